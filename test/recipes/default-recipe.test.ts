@@ -14,6 +14,7 @@ import {
 } from '../../packages/coordinator/src/options/resolve-options.ts';
 import { buildConfigFile } from '../../packages/coordinator/src/planning/config-file.ts';
 import { planRun } from '../../packages/coordinator/src/planning/plan-run.ts';
+import { readRunMetadata } from '../../packages/coordinator/src/planning/run-metadata.ts';
 import { npy, writeFiles } from '../../packages/data/src/testing.ts';
 import { type Finished, root, temporaryDirectory } from '../support/harness.ts';
 import { trainHere } from '../support/here.ts';
@@ -107,6 +108,24 @@ describe('default recipe', () => {
     const run = await train(t, '--epsilon', '3');
     assert.equal((await run.summary()).recipe, 'gan');
     assert.doesNotMatch(run.output(), /one sample at a time/);
+  });
+
+  test('describes floats as images only to recipes that read pixels', async (t) => {
+    const directory = await temporaryDirectory(t);
+    const pixels = Float32Array.from({ length: 300 * 64 }, (_, index) => index % 17);
+    const labels = Int32Array.from({ length: 300 }, (_, index) => index % 3);
+    await writeFiles(directory, {
+      'x.npy': npy('<f4', [300, 8, 8], pixels),
+      'y.npy': npy('<i4', [300], labels),
+    });
+    const given = async (...args: string[]) => {
+      const { size, config } = await plan(['--data', directory, ...args], 'cpu');
+      const { data } = readRunMetadata(config.file)!.given!;
+      return [size.recipe, (data['x'] ?? data.image).shape, data.label.classes];
+    };
+    assert.deepEqual(await given(), ['conv-gan', [8, 8, 1], 3]);
+    assert.deepEqual(await given('--recipe', 'vae'), ['vae', [8, 8, 1], 1]);
+    assert.deepEqual(await given('--recipe', 'points'), ['points', [8, 8], 1]);
   });
 
   test('images of 784 pixels train in any shape, and without a warning', async (t) => {

@@ -53,6 +53,7 @@ const rooms: Readonly<Record<string, readonly string[]>> = {
     'labels',
     'layouts',
     'tables',
+    'pixels',
     'arrays',
     'common',
   ],

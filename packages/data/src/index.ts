@@ -10,6 +10,7 @@ export { type DataDescription, describeData } from './loading/infer-kind.ts';
 export { classesOfRows, givenData } from './loading/field-specs.ts';
 export { countClasses, measureImages } from './loading/image-statistics.ts';
 export { labelsTopic } from './common/label-values.ts';
+export { inputsOfImages } from './pixels/infer-pixels.ts';
 export { leftOutLabelsTopic } from './labels/class-labels.ts';
 export { fileDataset } from './common/file-dataset.ts';
 export { openIdx } from './arrays/idx-dataset.ts';
@@ -59,7 +60,7 @@ export { choicesAsIn } from './loading/earlier-table.ts';
 
 export { createListings, type Listings } from './common/listings.ts';
 export type { DataPlan } from './loading/find-files.ts';
-export { type DatasetSpec, datasetSpecSchema } from './loading/spec.ts';
+export { type DatasetSpec, datasetSpecSchema, holdsArrays } from './loading/spec.ts';
 export { loadDataset, planData, type PlanRequest } from './plan-data.ts';
 export { type InputOrigin, originOfInput } from './loading/input-origin.ts';
 export { exportedSchemaOf } from './tables/exported-schema.ts';

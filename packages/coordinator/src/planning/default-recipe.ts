@@ -47,6 +47,7 @@ export async function chooseDefaultRecipe(
   const {
     kind,
     why,
+    isDoubtful = false,
     defaultRecipe: ofMedium,
   } = await describeData(data, { ...requestOf(options, 'train'), table }, split.listings);
   const name =
@@ -54,7 +55,7 @@ export async function chooseDefaultRecipe(
       ? ofMedium!
       : kind === 'text'
         ? defaultRecipes.text
-        : recipeForFields(await split.open(options, kind === 'pictures'), kind);
+        : recipeForFields(await split.open(options, kind === 'pictures' && !isDoubtful), kind);
   return chosen(name === defaultRecipes.mnist ? await forMnist() : name, `${data} holds ${why}`);
 }
 
@@ -75,7 +76,7 @@ async function startsDense(source: InitSource | undefined): Promise<boolean> {
 }
 
 function recipeForFields(
-  { source, fields, unusable = [] }: Dataset,
+  { source, fields, unusable = [], nameOf }: Dataset,
   kind: 'pictures' | 'numbers',
 ): string {
   const refuse = (problem: string): never => {
@@ -93,29 +94,34 @@ function recipeForFields(
   const largest = fields.toSorted(
     (one, other) => elementCount(other.shape) - elementCount(one.shape),
   )[0]!;
-  const asNumbers = `If they are no images, give --recipe ${fields.some(({ shape }) => shape.length === 0) ? defaultRecipes.table : defaultRecipes.arrays}.`;
-  if (
-    kind === 'pictures' &&
-    !fields.some(({ dtype, shape }) => dtype === 'uint8' && shape.length > 0)
-  )
+  const images = fields.filter(({ dtype, shape }) => dtype === 'uint8' && shape.length > 0);
+  const hasScalar = fields.some(({ shape }) => shape.length === 0);
+  if (kind === 'pictures' && images.length === 0)
     refuse(
-      `${largest.dtype} in '${largest.name}', and images are bytes from 0 to 255. Save those from 0 to 1 as (255 * x).round().astype('uint8'), and others without the factor. ${asNumbers}`,
+      `${largest.dtype} in '${largest.name}', in the shape of images, but with values that do not look like pixels. If they are images, save them as uint8 from 0 to 255. If they are no images, give --recipe ${hasScalar ? defaultRecipes.table : defaultRecipes.arrays}.`,
     );
+  // Such bytes remain with a data module, whose fields are not converted, and with two channels.
   if (
-    kind === 'numbers' &&
     largest.dtype === 'uint8' &&
     largest.shape.length === 3 &&
-    largest.shape[0]! <= 4
+    largest.shape[0]! <= 4 &&
+    ![1, 3, 4].includes(largest.shape[2]!)
   )
     refuse(
       `images with their channels first in '${largest.name}'. Save numpy.moveaxis(x, 1, -1), which puts them last.`,
     );
-  // One of several columns can be predicted from the others.
-  if (kind === 'numbers')
-    return fields.some(({ shape }) => shape.length === 0)
-      ? defaultRecipes.table
-      : defaultRecipes.arrays;
-  return fields.some(({ dtype, shape }) => dtype === 'uint8' && elementCount(shape) === 28 * 28)
+  if (kind === 'numbers') {
+    // One of several columns can be predicted from the others.
+    if (hasScalar) return defaultRecipes.table;
+    if (fields.every(({ dtype }) => dtype === 'int32'))
+      refuse(
+        `only rows of whole numbers, which do not look like images. If '${largest.name}' holds pixels, give --recipe ${defaultRecipes.mnist}. To generate such rows, save them as float32.`,
+      );
+    return defaultRecipes.arrays;
+  }
+  // Arrays of these sizes are mostly digits, MNIST's and scikit-learn's, which must not be mirrored.
+  const sizes = nameOf === undefined ? [28 * 28, 8 * 8] : [28 * 28];
+  return images.some(({ shape }) => sizes.includes(elementCount(shape)))
     ? defaultRecipes.mnist
     : defaultRecipes.images;
 }

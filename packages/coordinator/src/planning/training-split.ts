@@ -2,6 +2,7 @@
  * Opens the training split before there is a recipe: to choose one, and to describe the data to it.
  */
 import {
+  type DataInput,
   type DeviceKind,
   LockstepError,
   type Needs,
@@ -11,6 +12,8 @@ import {
 import {
   choicesAsIn,
   type DatasetSpec,
+  holdsArrays,
+  inputsOfImages,
   knownTableOf,
   type DataRequest,
   type Dataset,
@@ -37,14 +40,16 @@ interface SplitRequest {
   readonly flags: DataFlags;
   readonly needs: Needs;
   readonly settings: Settings;
+  /** What the recipe is expected to read. Without it, arrays are described as they are stored. */
+  readonly draftInputs?: readonly DataInput[] | undefined;
 }
 
 type FilledInFlags = Partial<Pick<Options, 'pictureSize' | 'target' | 'columns'>>;
 
 export interface TrainingSplit {
   readonly listings: Listings;
-  /** Opens the data as a recipe gets it that predicts a column or class. Later calls return the same. */
-  open(flags: DataFlags, findsClasses?: boolean): Promise<Dataset>;
+  /** Opens the data as a recipe gets it that predicts a column, or the class of an image. */
+  open(flags: DataFlags, areImages?: boolean): Promise<Dataset>;
   /**
    * Opens it for a recipe function, in the form that an earlier run gave to its data. Returns the
    * flags that the data or that run has filled in.
@@ -53,6 +58,8 @@ export interface TrainingSplit {
     request: SplitRequest,
     earlier: EarlierRun | undefined,
   ): Promise<{ readonly dataset: Dataset; readonly filledIn: FilledInFlags }>;
+  /** Whether the data is known to hold no arrays, whose reading depends on the recipe's inputs. */
+  lacksArrays(): boolean;
   unusable(): NonNullable<Dataset['unusable']>;
   close(): void;
 }
@@ -67,7 +74,10 @@ export function createTrainingSplit(
   const open = async (
     options: DataFlags,
     needs: Pick<Needs, 'target' | 'columns'>,
-    reading: Pick<DataRequest, 'largestImage' | 'earlierImages' | 'medium' | 'findsClasses'> = {},
+    reading: Pick<
+      DataRequest,
+      'largestImage' | 'earlierImages' | 'medium' | 'findsClasses' | 'draftInputs'
+    > = {},
   ): Promise<Dataset> => {
     if (reading.medium !== undefined && options.data === undefined)
       throw new LockstepError(
@@ -95,8 +105,13 @@ export function createTrainingSplit(
   };
   return {
     listings,
-    open: (flags, findsClasses) => open(flags, { target: true }, { findsClasses }),
-    async openFor({ flags, needs, settings }, earlier) {
+    open: (flags, areImages) =>
+      open(
+        flags,
+        { target: true },
+        areImages ? { findsClasses: true, draftInputs: inputsOfImages } : {},
+      ),
+    async openFor({ flags, needs, settings, draftInputs }, earlier) {
       const isResized =
         typeof needs.largestSide === 'string' && namesSet(flags).includes(needs.largestSide);
       const before = isResized ? undefined : earlier;
@@ -106,9 +121,10 @@ export function createTrainingSplit(
         earlierImages: before?.about.given?.data.image,
         medium: chooseMedium(needs, settings, earlier),
         findsClasses: needsClasses(needs, settings),
+        draftInputs,
       };
-      // To choose a recipe, the data was opened with its classes.
-      if (!reading.findsClasses && spec?.labels !== undefined) close();
+      // Arrays may have been opened with other images and classes, to choose or to draft a recipe.
+      if (spec !== undefined && holdsArrays(spec)) close();
       const first = await open(sized, needs, reading);
       const choices = before === undefined ? {} : tableOptionsAsIn(before, first, spec!, sized);
       const filledIn = { ...choices, pictureSize: first.pictureSize ?? sized.pictureSize };
@@ -117,6 +133,7 @@ export function createTrainingSplit(
       close();
       return { dataset: await open({ ...flags, ...filledIn }, needs), filledIn };
     },
+    lacksArrays: () => spec !== undefined && !holdsArrays(spec),
     unusable: () => dataset?.unusable ?? [],
     close,
   };

@@ -12,5 +12,6 @@ export function inferArrays(paths: readonly string[]): ArraysSpec {
     isTransposed: /^emnist/i.test(set),
     findsSplitsInNames: true,
     readsTrueAsWhite: true,
+    readsFortranOrder: true,
   };
 }

@@ -11,14 +11,18 @@ import { type DataFile, maximumResidentBytes, partOf, residentFile } from '../co
 import {
   type Dataset,
   distinguished,
+  type Field,
   type Split,
   type StringArray,
   type UnusableField,
 } from '../common/dataset.ts';
-import { type Column, fileDataset, withFiles } from '../common/file-dataset.ts';
+import { fileDataset, withFiles } from '../common/file-dataset.ts';
 import { isNpy } from '../common/file-kinds.ts';
 import { refuseData, shortList } from '../common/refuse-data.ts';
 import { type Part, partFor, partIn, partOfArray } from '../common/split-names.ts';
+import type { Decision } from '../common/understanding.ts';
+import { type CountedColumn, joinClasses } from './class-arrays.ts';
+import { inRowOrder } from './fortran-order.ts';
 import { NoSamples, readNpyHeader } from './npy.ts';
 import { openNpyStrings } from './npy-strings.ts';
 import type { ArraysSpec } from './spec.ts';
@@ -40,6 +44,9 @@ export function openNpy(spec: ArraysSpec, path: string): Promise<Dataset> {
   );
 }
 
+/** The files of a folder take at most as much memory as this many of the largest size. */
+const mostResidentFiles = 8;
+
 /** Opens a split of the .npy files in a folder. `isOfSplit`: the folder holds this split alone. */
 export async function openNpyFolder(
   spec: ArraysSpec,
@@ -59,12 +66,18 @@ export async function openNpyFolder(
     );
   const own = [...arrays].filter(([name]) => chosen.some(({ storedName }) => storedName === name));
   const paths = own.map(([, file]) => join(path, file));
-  return withFiles(paths, (files) => {
-    const named = chosen.map(
-      (array) => [array, files.find((file) => nameOf(file.path) === array.storedName)!] as const,
-    );
-    return datasetOf(`NumPy files in ${path}`, named, files, spec);
-  });
+  // Hundreds of classes, in a file each, would not fit into memory together.
+  const residentBytes = maximumResidentBytes * Math.min(1, mostResidentFiles / paths.length);
+  return withFiles(
+    paths,
+    (files) => {
+      const named = chosen.map(
+        (array) => [array, files.find((file) => nameOf(file.path) === array.storedName)!] as const,
+      );
+      return datasetOf(`NumPy files in ${path}`, named, files, spec);
+    },
+    residentBytes,
+  );
 }
 
 export function openNpz(spec: ArraysSpec, path: string, split: Split): Promise<Dataset> {
@@ -158,12 +171,23 @@ function noSplit(path: string, split: Split, names: readonly string[], advice: s
 }
 
 /** Reads the headers of the arrays of numbers, and says why the others cannot be fields. */
-function readHeaders(arrays: readonly (readonly [NamedArray, DataFile])[]) {
+function readHeaders(arrays: readonly (readonly [NamedArray, DataFile])[], spec: ArraysSpec) {
   const unusable: UnusableField[] = [];
   const stringArrays: StringArray[] = [];
-  const read = arrays.flatMap(([{ name, storedName }, file]) => {
+  let hasBooleans = false;
+  const read = arrays.flatMap(([{ name, storedName }, file]): CountedColumn[] => {
     try {
-      return [{ name, storedName, file, ...readNpyHeader(file) }];
+      const header = readNpyHeader(file, spec.readsFortranOrder);
+      const { dtype, isBoolean, storedAs, offset } = header;
+      const [count, ...shape] = header.shape;
+      const more = {
+        ...(isBoolean && spec.readsTrueAsWhite && { isBoolean }),
+        ...(storedName !== name && { storedName }),
+      };
+      hasBooleans ||= isBoolean === true;
+      const field = { name, shape, dtype, path: file.path, ...more };
+      const rows = header.isFortranOrder ? inRowOrder(file, header.shape, offset) : file;
+      return [{ field, count, file: rows, offset, storedAs }];
     } catch (error) {
       if (!(error instanceof LockstepError) || arrays.length === 1) throw error;
       unusable.push({ name, reason: error.message, mayBeImages: !(error instanceof NoSamples) });
@@ -172,7 +196,7 @@ function readHeaders(arrays: readonly (readonly [NamedArray, DataFile])[]) {
       return [];
     }
   });
-  return { read, unusable, stringArrays };
+  return { read, unusable, stringArrays, hasBooleans };
 }
 
 /**
@@ -185,48 +209,52 @@ function datasetOf(
   files: readonly DataFile[],
   spec: ArraysSpec,
 ): Dataset {
-  const { read, unusable, stringArrays } = readHeaders(arrays);
-  const largest = read.toSorted(
-    (left, right) => elementCount(right.shape) - elementCount(left.shape),
-  )[0];
+  const { read, unusable, stringArrays, hasBooleans } = readHeaders(arrays, spec);
+  const sizeOf = ({ count, field }: CountedColumn): number => count * elementCount(field.shape);
+  const largest = read.toSorted((left, right) => sizeOf(right) - sizeOf(left))[0];
   if (largest === undefined) refuseData(unusable[0]!.reason);
-  const count = largest.shape[0];
-  const columns: Column[] = [];
-  for (const { name, storedName, file, shape: all, dtype, isBoolean, storedAs, offset } of read) {
-    const [own, ...shape] = all;
-    if (own !== count) {
-      const reason = `${largest.file.path} has ${count} samples, but ${file.path} has ${own}. Save arrays with a row for each sample, and move other arrays elsewhere.`;
-      unusable.push({ name, reason, mayBeImages: false });
-      continue;
-    }
-    const more = {
-      ...(isBoolean && spec.readsTrueAsWhite && { isBoolean }),
-      ...(storedName !== name && { storedName }),
-    };
-    columns.push({
-      field: { name, shape, dtype, path: file.path, ...more },
-      file,
-      offset,
-      storedAs,
-    });
+  if (spec.classArrays !== undefined) {
+    // A class that cannot be read must not be left out unnoticed.
+    const damaged = unusable.find(({ mayBeImages }) => mayBeImages);
+    if (damaged !== undefined) refuseData(damaged.reason);
+    return joinClasses(source, read, files, spec.classArrays);
   }
-  // Such arrays are samples too, with other counts: often each is a class.
-  const alike = read.filter(
-    ({ shape }) =>
-      shape[0] !== count &&
-      shape.length > 1 &&
-      shape.slice(1).join() === largest.shape.slice(1).join(),
-  );
-  const summary = `Only the ${count} samples of ${largest.storedName} are read, and not those of ${shortList(alike.map(({ storedName }) => storedName))}. If each array is a class, join them: numpy.savez('data.npz', ${largest.dtype === 'uint8' ? 'image' : 'x'}=numpy.concatenate(ARRAYS), label=numpy.repeat(range(len(ARRAYS)), [len(x) for x in ARRAYS])).`;
-  const decisions = alike.length === 0 ? [] : [{ topic: 'arrays', isWarning: true, summary }];
-  const isDark = !spec.readsTrueAsWhite && read.some(({ isBoolean }) => isBoolean);
+  const { count } = largest;
+  for (const { field, count: own } of read.filter((each) => each.count !== count)) {
+    const reason = `${largest.file.path} has ${count} samples, but ${field.path} has ${own}. Save arrays with a row for each sample, and move other arrays elsewhere.`;
+    unusable.push({ name: field.name, reason, mayBeImages: false });
+  }
+  const columns = read.filter((each) => each.count === count);
   return {
     ...fileDataset({ source, count, files, columns }),
+    arrays: read.map(({ field }) => field),
     unusable,
     stringArrays,
-    decisions,
-    ...(isDark && { formerReading: 'true as 1' }),
+    decisions: warnOfUnread(read, largest, spec),
+    ...(hasBooleans && !spec.readsTrueAsWhite && { formerReading: 'true as 1' }),
   };
+}
+
+/** Warns of arrays that hold samples like those that are read, and are left out. */
+function warnOfUnread(
+  arrays: readonly CountedColumn[],
+  largest: CountedColumn,
+  { imageArray }: ArraysSpec,
+): Decision[] {
+  const chosen = arrays.find(({ field }) => field.name === imageArray);
+  const { field, count } = chosen ?? largest;
+  const unread = arrays.filter(
+    (each) =>
+      (each.count !== count || (chosen !== undefined && each !== chosen)) &&
+      field.shape.length > 0 &&
+      each.field.shape.join() === field.shape.join(),
+  );
+  if (unread.length === 0) return [];
+  const nameInFile = ({ name, storedName = name }: Field): string => storedName;
+  const choice =
+    chosen === undefined ? '' : ' --fields image=NAME chooses among arrays of equal length.';
+  const summary = `Only the ${count} samples of ${nameInFile(field)} are read, and not those of ${shortList(unread.map((each) => nameInFile(each.field)))}.${choice} If each array is a class, join them: numpy.savez('data.npz', ${field.dtype === 'uint8' ? 'image' : 'x'}=numpy.concatenate(ARRAYS), label=numpy.repeat(range(len(ARRAYS)), [len(x) for x in ARRAYS])).`;
+  return [{ topic: 'arrays', isWarning: true, summary }];
 }
 
 const maximumArrays = 64;

@@ -5,6 +5,7 @@ import { type DataFile, maximumResidentBytes } from '../common/data-file.ts';
 import type { StringArray } from '../common/dataset.ts';
 import { asRefusal, refuseData } from '../common/refuse-data.ts';
 import { parseNpyHeader } from './npy.ts';
+import { readPickledStrings } from './pickled-strings.ts';
 
 const highestCodePoint = 0x10ffff;
 const replacementCharacter = 0xfffd;
@@ -23,16 +24,26 @@ export function openNpyStrings(file: DataFile): Pick<StringArray, 'count' | 'rea
   const [count] = shape;
   if (elementCount(shape) !== count) return undefined;
   // pandas keeps strings as objects, which NumPy saves with pickle.
-  const pickled = `${file.path} holds pickled Python objects. Save it as numpy.array(labels, dtype=str).`;
-  if (descr === '|O') return { count, read: () => refuseData(pickled) };
+  const pickled = `${file.path} holds pickled Python objects that are not all strings. Save it as numpy.array(labels, dtype=str).`;
+  const readRest = (): Buffer => {
+    const bytes = Buffer.alloc(file.size - offset);
+    file.read(offset, bytes);
+    return bytes;
+  };
+  const isSmall = file.size <= maximumResidentBytes;
+  if (descr === '|O')
+    return {
+      count,
+      read: () =>
+        (isSmall ? readPickledStrings(readRest(), count) : undefined) ?? refuseData(pickled),
+    };
   const rowBytes = Number(length) * (kind === 'U' ? 4 : 1);
   const isIntact = count * rowBytes === file.size - offset;
-  if (!isIntact || file.size > maximumResidentBytes) return undefined;
+  if (!isIntact || !isSmall) return undefined;
   return {
     count,
     read() {
-      const bytes = Buffer.alloc(count * rowBytes);
-      file.read(offset, bytes);
+      const bytes = readRest();
       if (kind === 'U' && order === '>') bytes.swap32();
       return Array.from({ length: count }, (_, index) => {
         const row = bytes.subarray(index * rowBytes, (index + 1) * rowBytes);

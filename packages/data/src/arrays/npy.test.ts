@@ -27,13 +27,10 @@ const good: readonly [file: string, dtype: string, shape: number[], values: numb
   ['u2-big-endian.npy', 'int32', [], [1, 65535, 258]],
   ['i4-big-endian.npy', 'int32', [2], [1, -2, 3, 2 ** 30]],
   ['bool.npy', 'uint8', [], [1, 0, 1]],
+  ['fortran.npy', 'uint8', [3], [0, 1, 2, 3, 4, 5]],
 ];
 
 const bad: readonly [file: string, says: RegExp][] = [
-  [
-    'fortran.npy',
-    /fortran\.npy cannot be used: it is in Fortran order\. Save numpy\.ascontiguousarray\(x\)/,
-  ],
   ['f2.npy', /its dtype is '<f2'; b1, u1, .* can be read\. Save x\.astype\('float32'\)/],
   ['structured.npy', /its header has no numeric dtype \(structured arrays/],
   ['scalar.npy', /the array is a scalar, and needs a first axis/],

@@ -5,6 +5,7 @@
 import { type DataType, elementCount, LockstepError } from '@lockstep/shared';
 import type { DataFile } from '../common/data-file.ts';
 import type { StoredAs } from '../common/file-dataset.ts';
+import { maximumFortranBytes } from './fortran-order.ts';
 
 /** NumPy makes an array of objects of samples whose lengths differ. */
 const raggedAdvice =
@@ -16,6 +17,7 @@ interface NpyHeader {
   readonly isBoolean: true | undefined;
   readonly storedAs: StoredAs | undefined;
   readonly offset: number;
+  readonly isFortranOrder: boolean;
 }
 
 /**
@@ -64,7 +66,8 @@ const failureOf =
 /** Reads the header of an array of any plain type. `descr` is that type, such as `<f4`. */
 export function parseNpyHeader(
   file: DataFile,
-): Pick<NpyHeader, 'shape' | 'offset'> & { readonly descr: string } {
+  readsFortranOrder = false,
+): Pick<NpyHeader, 'shape' | 'offset' | 'isFortranOrder'> & { readonly descr: string } {
   const fail = failureOf(file);
   const { text, offset } = headerText(file, fail);
   // A Python dictionary, of which NumPy writes these three entries.
@@ -76,14 +79,16 @@ export function parseNpyHeader(
     return fail('its header has no numeric dtype (structured arrays cannot be used)', NoSamples);
   if (order === undefined || dimensions === undefined)
     return fail("its header lacks 'shape' or 'fortran_order'");
-  if (order === 'True') fail('it is in Fortran order. Save numpy.ascontiguousarray(x)');
-  return { descr, shape: shapeOf(dimensions, fail), offset };
+  const isFortranOrder = order === 'True';
+  if (isFortranOrder && (!readsFortranOrder || file.size > maximumFortranBytes))
+    fail('it is in Fortran order. Save numpy.ascontiguousarray(x)');
+  return { descr, shape: shapeOf(dimensions, fail), offset, isFortranOrder };
 }
 
 /** Reads the header of an array of numbers. */
-export function readNpyHeader(file: DataFile): NpyHeader {
+export function readNpyHeader(file: DataFile, readsFortranOrder = false): NpyHeader {
   const fail = failureOf(file);
-  const { descr, shape, offset } = parseNpyHeader(file);
+  const { descr, shape, offset, isFortranOrder } = parseNpyHeader(file, readsFortranOrder);
   const type =
     /^[<>|=]/.test(descr) && Object.hasOwn(types, descr.slice(1))
       ? types[descr.slice(1)]
@@ -105,7 +110,14 @@ export function readNpyHeader(file: DataFile): NpyHeader {
   const storedAs = native.test(descr)
     ? undefined
     : { bytes, get: (view: DataView, at: number) => get(view, at, isLittle) };
-  return { shape, dtype, isBoolean: descr.endsWith('b1') || undefined, storedAs, offset };
+  return {
+    shape,
+    dtype,
+    isBoolean: descr.endsWith('b1') || undefined,
+    storedAs,
+    offset,
+    isFortranOrder,
+  };
 }
 
 /** Parses and checks the dimensions in a header: `60000, 28, 28`. */

@@ -1,6 +1,10 @@
 /** The part of a spec for IDX files, NumPy's arrays, CIFAR and data modules. */
 import { z } from 'zod';
 
+/** The name of each array that holds a class, and that of its class, in the order of the classes. */
+const classArraysSchema = z.array(z.object({ array: z.string(), name: z.string() })).readonly();
+export type ClassArrays = z.infer<typeof classArraysSchema>;
+
 export const arraysSpecSchema = z.object({
   kind: z.literal('arrays'),
   /** Whether IDX files store their images column by column. */
@@ -12,5 +16,11 @@ export const arraysSpecSchema = z.object({
   findsSplitsInNames: z.boolean(),
   /** Whether `true` is white as a pixel, and not the level 1. */
   readsTrueAsWhite: z.boolean(),
+  /** Whether arrays in Fortran order are read. Otherwise they are unusable. */
+  readsFortranOrder: z.boolean().optional(),
+  /** With these, the arrays are joined into the fields `image` and `label`. */
+  classArrays: classArraysSchema.optional(),
+  /** For the log: the array whose images are read, if others like it are left out. */
+  imageArray: z.string().optional(),
 });
 export type ArraysSpec = z.infer<typeof arraysSpecSchema>;

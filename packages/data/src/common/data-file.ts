@@ -62,10 +62,14 @@ export function readPart(path: string, buffer: Buffer, position: number): Buffer
   });
 }
 
-export async function openDataFile(path: string): Promise<DataFile> {
+/** A file of more than `residentBytes` stays on the disk. */
+export async function openDataFile(
+  path: string,
+  residentBytes = maximumResidentBytes,
+): Promise<DataFile> {
   const facts = await statFile(path);
   const stamp = `${path} ${facts.size} ${facts.mtimeMs}`;
-  if (facts.size <= maximumResidentBytes) {
+  if (facts.size <= residentBytes) {
     const stored = await readFile(path).catch((cause: unknown) => unreadable(path, cause));
     return residentFile(
       path,

@@ -1,5 +1,6 @@
 /** The request for data that `--data` and the options beside it make. */
 import type {
+  DataInput,
   DataSpecs,
   MediumFormat,
   RealSpec,
@@ -109,6 +110,11 @@ export interface DataRequest extends DataChoices {
    * for and renumbered: other recipes get every array under its own name, with its own values.
    */
   readonly findsClasses?: boolean | undefined;
+  /**
+   * While a recipe function is yet to be called with the data: what it is expected to read. Arrays
+   * that these inputs take as pixels are read as images.
+   */
+  readonly draftInputs?: readonly DataInput[] | undefined;
   /** `--fields`: new names for fields. `image=x,label=y` reads the field x as `image`. */
   readonly fields?: string | undefined;
   /** `--tokenizer`: the path of a tokenizer. Without it, the tokens of text are its bytes. */

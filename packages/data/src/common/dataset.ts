@@ -107,6 +107,8 @@ export interface Dataset extends Omit<DatasetInfo, 'sha256'> {
   readonly notes?: readonly string[];
   /** Fields that cannot be read. This is an error only if the recipe reads them. */
   readonly unusable?: readonly UnusableField[];
+  /** Of NumPy's files: all arrays of numbers as they are stored, whatever their lengths. */
+  readonly arrays?: readonly Field[];
   /** Those of `unusable` that hold strings. */
   readonly stringArrays?: readonly StringArray[];
   /**

@@ -108,10 +108,11 @@ export function checkedField(
 export async function withFiles<T>(
   paths: readonly string[],
   use: (files: readonly DataFile[]) => T | Promise<T>,
+  residentBytes?: number,
 ): Promise<T> {
   const files: DataFile[] = [];
   try {
-    for (const path of paths) files.push(await openDataFile(path));
+    for (const path of paths) files.push(await openDataFile(path, residentBytes));
     return await use(files);
   } catch (error) {
     for (const file of files) file.close();

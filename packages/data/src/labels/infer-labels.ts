@@ -5,6 +5,7 @@ import type { Dataset, Field } from '../common/dataset.ts';
 import { type LabelValue, readLabelValues } from '../common/label-values.ts';
 import { asRefusal, refuseData, shortList } from '../common/refuse-data.ts';
 import { named } from '../common/samples.ts';
+import { imageCandidates } from '../pixels/image-shape.ts';
 import type { LabelSource, LabelsSpec } from './spec.ts';
 
 /**
@@ -69,13 +70,17 @@ function rankOf({ name }: NamedArray): number {
   return rank < 0 ? usualNames.length : rank;
 }
 
-/** Rows of bytes come last: they may be one-hot labels, or a flat copy of the images. */
+/**
+ * The images have been read as bytes by now. Bytes in any other shape come last, and are no images
+ * if they are named as labels, which may be one-hot.
+ */
 function findImages(fields: readonly Field[]): Field | undefined {
   const bytes = fields.filter(({ dtype, shape }) => dtype === 'uint8' && elementCount(shape) > 1);
   return (
     fields.find(({ name }) => name === 'image') ??
-    bytes.find(({ shape }) => shape.length > 1) ??
-    bytes.find((field) => rankOf(field) === usualNames.length)
+    [...imageCandidates(bytes), ...bytes].find(
+      (field) => field.shape.length > 1 || rankOf(field) === usualNames.length,
+    )
   );
 }
 

@@ -27,6 +27,12 @@ function strings(...values: string[]): Buffer {
   );
   return npy('<U6', [values.length], points);
 }
+/** Four objects, as `pickle.dumps(numpy.array(values, dtype=object))` wrote them. */
+const pickled = (hex: string): Buffer => npy('|O', [4], Buffer.from(hex, 'hex'));
+const protocol3 =
+  '8003636e756d70792e5f636f72652e6d756c746961727261790a5f7265636f6e7374727563740a7100636e756d70790a6e6461727261790a71014b008571024301627103877104527105284b014b04857106636e756d70790a64747970650a710758020000004f387108898887710952710a284b0358010000007c710b4e4e4e4affffffff4affffffff4b3f74710c62895d710d28580100000037710e58060000004bc3a4666572710f680e680f65747110622e';
+const protocol4 =
+  '8004959b000000000000008c166e756d70792e5f636f72652e6d756c74696172726179948c0c5f7265636f6e7374727563749493948c056e756d7079948c076e6461727261799493944b0085944301629487945294284b014b04859468038c0564747970659493948c024f3894898887945294284b038c017c944e4e4e4affffffff4affffffff4b3f749462895d94288c0137948c064bc3a46665729468136814657494622e';
 const beside = (arrays: Files): Files =>
   Object.fromEntries(
     Object.entries({ x_train: images, ...arrays }).map(([name, bytes]) => [`${name}.npy`, bytes]),
@@ -67,6 +73,8 @@ describe('labels of arrays', () => {
     ['signs', beside({ Y: integers(1, -1, 1, 1) }), '1 -1 1 1', '-1 1'],
     ['one-hot rows', beside({ label: npy('|u1', [4, 3], oneHot) }), '2 0 2 0', '0 2'],
     ['strings', beside({ label: strings('🐕', 'Käfer', 'a', 'a') }), '🐕 Käfer a a', 'Käfer a 🐕'],
+    ['pickled strings', beside({ y: pickled(protocol3) }), '7 Käfer 7 Käfer', '7 Käfer'],
+    ['pickled strings in frames', beside({ y: pickled(protocol4) }), '7 Käfer 7 Käfer', '7 Käfer'],
     ['bytes', beside({ y: npy('|S2', [4], Buffer.from('109\x00109\x00')) }), '10 9 10 9', '9 10'],
     [
       'IDX files',
@@ -127,7 +135,8 @@ describe('labels of arrays', () => {
       [floats(20_240_101, 20_240_100, 1, 1), /sample 0 holds the float/],
       [strings('a', 'a', '', 'b'), /sample 2 has a string of 0 characters/],
       [npy('|O', [4], digits), /pickled.*dtype=str/],
-      [integers(0, 1), /counts 4 samples, but .* counts 2/],
+      [pickled(protocol4.replace('6814', '4e')), /objects that are not all strings/],
+      [integers(0, 1), /has 4 samples, but .* has 2/],
     ] as const) {
       const request = await requestFor(t, beside({ y }));
       assert.match(warnings(await loadDataset(request)).join(), reason);

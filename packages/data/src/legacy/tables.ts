@@ -32,8 +32,8 @@ export function tableRulesOf(run: StoredData | undefined): TableRules {
 /** What a run of any release knows of its table without the files. Empty for other data. */
 export function knownTableOf(run: StoredData | undefined): KnownTable {
   const reader = run?.spec?.reader;
-  if (reader !== undefined)
-    return reader.kind === 'table' || reader.kind === 'pixel-table' ? reader : {};
+  if (reader?.kind === 'pixel-table') return { ...reader, pixels: run?.spec?.pixels?.[0] };
+  if (reader !== undefined) return reader.kind === 'table' ? reader : {};
   return {
     schema: storedValue(run, 'columns', tableSchema),
     layout: storedValue(run, 'table layout', tableLayout),

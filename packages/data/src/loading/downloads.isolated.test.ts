@@ -82,8 +82,8 @@ describe('public data set downloads', () => {
     );
   });
 
-  test('FER2013: warns if an ignored column makes up most of the table', async () => {
-    const table = `emotion,pixels,Usage\n${rows((row) => [row % 7, `${row} `.repeat(64), row < 20 ? 'Training' : 'Test'])}`;
+  test('warns if an ignored column makes up most of the table', async () => {
+    const table = `emotion,pixels,Usage\n${rows((row) => [row % 7, `${row} `.repeat(60), row < 20 ? 'Training' : 'Test'])}`;
     assert.match(
       warnings(await open({ 'fer.csv': table })).join(),
       /Most of the table is left out: 'pixels'/,

@@ -34,6 +34,7 @@ import type { LayoutSpec } from '../layouts/spec.ts';
 import type { FileInventory } from '../layouts/file-inventory.ts';
 import { checkNoMedia, guessMedium } from '../media/infer-medium.ts';
 import { mediumNamed } from '../media/recipe-medium.ts';
+import { holdClasses } from '../pixels/infer-class-arrays.ts';
 import { findTexts, isArrays } from './infer-format.ts';
 import { type Search, seeing } from './infer-search.ts';
 import {
@@ -195,7 +196,7 @@ async function guessSamples(
     if (areImagesTheData(await surveyAs(images), search, isUnpacked)) return images;
   }
   const arrays = files.filter(({ name }) => isNpy(name));
-  return areArraysSamples(arrays) ? { format: 'sample-arrays' } : undefined;
+  return areArraysSamples(arrays) && !holdClasses(arrays) ? { format: 'sample-arrays' } : undefined;
 }
 
 /** Images may merely illustrate the tables or arrays beside them. */

@@ -1,11 +1,13 @@
 /** Finds the kind of model that fits the data, for runs without `--recipe`. */
 import { type DataKind, textField } from '../common/data-kind.ts';
 import type { DataRequest } from '../common/data-request.ts';
-import type { Dataset, Field } from '../common/dataset.ts';
+import type { Dataset } from '../common/dataset.ts';
 import { folderOf, type ListedFile } from '../common/file-list.ts';
 import { createListings, type Listings } from '../common/listings.ts';
 import { counted } from '../common/wording.ts';
 import { mediumNamed } from '../media/recipe-medium.ts';
+import { findAlikeImages } from '../pixels/infer-class-arrays.ts';
+import { findImages, findImageShaped, inputsOfImages } from '../pixels/infer-pixels.ts';
 import { planOf } from './find-files.ts';
 import { findGuessed, inferFilesAt, inferReader, specOfFlags } from './infer-spec.ts';
 import { openDataset } from './open-dataset.ts';
@@ -17,6 +19,8 @@ export interface DataDescription {
   readonly defaultRecipe?: string;
   /** The evidence for the kind of data, in words: '312 images in 4 folders'. */
   readonly why: string;
+  /** For `pictures`: only the shape of an array speaks for images, and not its values. */
+  readonly isDoubtful?: true;
 }
 
 /** Recognises the kind of data at `path` from its training split. Throws `data-invalid`. */
@@ -42,8 +46,11 @@ export async function describeData(
   const { isPrivate, isIndependent } = specOfFlags(request);
   const spec = { files, reader, isPrivate, isIndependent };
   const dataset = await openDataset(planOf(spec, found, request, listings));
-  dataset.close();
-  return describeFields(dataset);
+  try {
+    return describeFields(dataset, isPrivate || choices?.table?.target !== undefined);
+  } finally {
+    dataset.close();
+  }
 }
 
 function describeSamples(candidates: Candidates, files: readonly ListedFile[]): DataDescription {
@@ -56,36 +63,28 @@ function describeSamples(candidates: Candidates, files: readonly ListedFile[]): 
   return { kind: 'pictures', why: counted(files.length, 'image') + where };
 }
 
-function describeFields({ fields, count }: Dataset): DataDescription {
-  const image = fields.find(isImage);
-  if (image !== undefined)
-    return { kind: 'pictures', why: `${counted(count, 'image')} of ${image.shape.join(' x ')}` };
+/** `ignoresValues`: only bytes count as images, as in a private run, or if a target is named. */
+function describeFields(dataset: Dataset, ignoresValues: boolean): DataDescription {
+  const { fields, count } = dataset;
   const tokens = fields.find(
     ({ name, dtype, shape }) => name === textField && dtype === 'int32' && shape.length === 1,
   );
+  const others = { ...dataset, fields: fields.filter((field) => field !== tokens) };
+  const certain = findImages(others, ignoresValues);
+  const image = certain ?? findImageShaped(others);
+  if (image !== undefined) {
+    const classes = findAlikeImages(dataset, {
+      draftInputs: inputsOfImages,
+      isPrivate: ignoresValues,
+    })?.classArrays;
+    const amount = classes ? `${classes.length} arrays of images` : counted(count, 'image');
+    const why = `${amount} of ${image.shape.join(' x ')}`;
+    return { kind: 'pictures', why, ...(certain === undefined && { isDoubtful: true }) };
+  }
   if (tokens !== undefined)
     return { kind: 'text', why: `${counted(count, 'row')} of ${tokens.shape.join()} tokens` };
   return {
     kind: 'numbers',
     why: `${counted(count, 'sample')} of ${fields.map(({ name }) => name).join(', ')}`,
   };
-}
-
-/** The least length of a row of bytes that counts as an image. */
-const fewestPixels = 64;
-
-/**
- * Whether a field holds images: its shape is [height, width, channels], [height, width], or a row
- * of bytes that make a square.
- */
-function isImage({ shape, dtype }: Field): boolean {
-  const [height, width, channels] = shape;
-  if (shape.length === 3) return [1, 3, 4].includes(channels!);
-  if (shape.length === 2) return dtype === 'uint8' || height === width;
-  return (
-    shape.length === 1 &&
-    dtype === 'uint8' &&
-    height! >= fewestPixels &&
-    Number.isInteger(Math.sqrt(height!))
-  );
 }

@@ -9,17 +9,16 @@ import type { DataRequest } from '../common/data-request.ts';
 import type { Listings } from '../common/listings.ts';
 import { refuseData } from '../common/refuse-data.ts';
 import { inferImages } from '../images/infer-images.ts';
-import { inferLabels } from '../labels/infer-labels.ts';
 import { inferMedia } from '../media/infer-media.ts';
 import { mediumNamed } from '../media/recipe-medium.ts';
 import { inferTable } from '../tables/infer-table.ts';
 import { inferText } from '../text/infer-text.ts';
 import { findFiles, type Found } from './find-files.ts';
 import { type FoundSplits, textsOfSplit } from './find-splits.ts';
+import { withArrayImages } from './infer-array-images.ts';
 import { inferFiles } from './infer-files.ts';
 import { isPacked, searchFor } from './infer-search.ts';
 import type { GuessedFiles } from './infer-splits.ts';
-import { openDataset } from './open-dataset.ts';
 import type { DatasetSpec, FilesSpec, ReaderSpec } from './spec.ts';
 
 /** Throws `data-invalid` if the training split cannot be read, or `disk`. */
@@ -27,38 +26,14 @@ export async function inferSpec(request: DataRequest, listings: Listings): Promi
   const guessed = await inferFilesAt(request, listings);
   const found = await findGuessed(guessed, request, listings);
   const reader = await inferReader(guessed, found, request, listings);
-  const spec = { files: guessed.files, reader, ...specOfFlags(request) };
+  const asStored = { files: guessed.files, reader, ...specOfFlags(request) };
+  const spec = await withArrayImages(asStored, found, request, listings);
   if (found.kind === 'samples' || request.path === undefined) return spec;
-  const labels = await inferArrayLabels(spec, found, request, listings);
-  if (labels === undefined && request.labels !== undefined)
+  if (spec.labels === undefined && request.labels !== undefined)
     refuseData(
       `--labels applies only to data with a file for each sample, or to image arrays if the recipe takes its classes from the data and there is no --epsilon. Drop --labels, and use --fields label=NAME to name the labels in ${request.path}.`,
     );
-  return { ...spec, ...(labels && { labels }) };
-}
-
-/**
- * A data module names its fields and classes itself. In a private run, one sample of a new class
- * must not change the indices of all others.
- */
-async function inferArrayLabels(
-  { files, reader, fields, isPrivate }: DatasetSpec,
-  found: FoundSplits,
-  request: DataRequest,
-  listings: Listings,
-): Promise<DatasetSpec['labels']> {
-  const hasArrays =
-    reader.kind === 'pixel-table' || (reader.kind === 'arrays' && found.train.format !== 'module');
-  if (request.findsClasses !== true || !hasArrays || isPrivate) return undefined;
-  const spec = { files, reader, fields, isPrivate, isIndependent: false };
-  return listings.once(['labels', request.path, spec, request.labels], async () => {
-    const dataset = await openDataset({ ...request, split: 'train', spec, found });
-    try {
-      return inferLabels(dataset, request);
-    } finally {
-      dataset.close();
-    }
-  });
+  return spec;
 }
 
 export const inferFilesAt = async (

@@ -17,10 +17,11 @@ import { asRefusal, checkPath, refuseData } from '../common/refuse-data.ts';
 import { isTextual, startOfText } from '../common/text-reader.ts';
 import { scalingFor } from '../images/image-size.ts';
 import { readPicture } from '../images/read-image.ts';
+import { convertPixels } from '../pixels/read-pixels.ts';
 import { withDateOrdersOf } from '../tables/infer-date-orders.ts';
 import { withMarksOf } from '../tables/infer-decimal-marks.ts';
 import { sniffTable } from '../tables/infer-format.ts';
-import { inferFurtherColumns, inferPixelColumns } from '../tables/infer-pixels.ts';
+import { inferFurtherColumns, inferOtherForm, inferPixelColumns } from '../tables/infer-pixels.ts';
 import {
   modelColumns,
   type ModelSample,
@@ -29,6 +30,7 @@ import {
   type TrainingRequest,
   withNames,
 } from '../tables/new-rows.ts';
+import { unpackPixels, unpackRow } from '../tables/packed-pixels.ts';
 import { pixelsOfRow, withoutColumns } from '../tables/pixel-table.ts';
 import { cellOf, type Table } from '../tables/table.ts';
 import type { Row } from '../tables/table-rows.ts';
@@ -218,15 +220,24 @@ async function openPixels(
   known: TrainingRequest['known'],
 ): Promise<NewSamples> {
   const table = await sniffTable([path], sheet);
-  const furtherColumns = inferFurtherColumns(table);
+  const form = await inferOtherForm(table);
+  const furtherColumns = form?.furtherColumns ?? inferFurtherColumns(table);
   const isLabelLast = known.isLabelLast === true;
   const pixelColumns =
-    known.pixelColumns && inferPixelColumns(withoutColumns(table, furtherColumns), isLabelLast);
-  const pixelsOf = pixelsOfRow(table, elementCount(spec.shape), {
+    form?.pixelColumns ??
+    (known.pixelColumns && inferPixelColumns(withoutColumns(table, furtherColumns), isLabelLast));
+  const bytesOf = pixelsOfRow(unpackPixels(table, form?.packed), elementCount(spec.shape), {
     furtherColumns,
     isLabelLast,
     pixelColumns,
   });
+  const pixelsOf = (row: Row): Uint8Array => {
+    const bytes = bytesOf(unpackRow(table, form?.packed, row));
+    if (known.pixels === undefined) return bytes;
+    const image = new Uint8Array(bytes.length);
+    convertPixels(bytes, known.pixels, image, () => `${path}: ${table.locationOf(row.line)}`);
+    return image;
+  };
   return {
     ...table,
     hasDecimalComma: false,

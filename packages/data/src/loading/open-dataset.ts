@@ -12,7 +12,8 @@ import { type ImageSets, openImages } from '../images/image-dataset.ts';
 import { openSampleArrays } from '../images/sample-arrays.ts';
 import { withClassLabels } from '../labels/class-labels.ts';
 import { openMedia } from '../media/media-dataset.ts';
-import { openTable } from '../tables/table-dataset.ts';
+import { withPixels } from '../pixels/read-pixels.ts';
+import { hasOwnTestRows, openTable } from '../tables/table-dataset.ts';
 import { openText } from '../text/text-dataset.ts';
 import type { OpenOptions } from '../text/token-file.ts';
 import type { DataPlan, DataUse, FoundSamples } from './find-files.ts';
@@ -87,7 +88,8 @@ async function openSplitFiles(
 ): Promise<Dataset> {
   const { reader } = plan.spec;
   const split = splitOnDisk(plan);
-  const files = filesOfSplit(found, split);
+  const isInOneTable = reader.kind === 'pixel-table' && hasOwnTestRows(reader);
+  const files = filesOfSplit(found, isInOneTable ? 'train' : split);
   const { format, paths } = files;
   const options = readOptionsOf(plan.spec, plan);
   if (reader.kind === 'text')
@@ -105,10 +107,11 @@ async function openSplitFiles(
   );
 }
 
-/** Applies `--fields`, reads labels as classes, and gives these the order of an earlier run. */
-function renamed(dataset: Dataset, { fields, labels, classOrder }: DatasetSpec): Dataset {
+/** Applies `--fields`, reads pixels and classes, and gives the classes an earlier run's order. */
+function renamed(dataset: Dataset, { fields, pixels, labels, classOrder }: DatasetSpec): Dataset {
   const named = fields === undefined ? dataset : withNames(dataset, fields);
-  return withClassOrder(labels === undefined ? named : withClassLabels(named, labels), classOrder);
+  const read = pixels === undefined ? named : withPixels(named, pixels);
+  return withClassOrder(labels === undefined ? read : withClassLabels(read, labels), classOrder);
 }
 
 /** Renames fields, and takes the plan's split if a share is held out. */

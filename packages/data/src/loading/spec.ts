@@ -9,6 +9,7 @@ import { imagesSpecSchema } from '../images/spec.ts';
 import { labelsSpecSchema } from '../labels/spec.ts';
 import { conventionsSchema, dialectsSchema, layoutSpecSchema } from '../layouts/spec.ts';
 import { mediaSpecSchema } from '../media/spec.ts';
+import { pixelsSpecSchema } from '../pixels/spec.ts';
 import { tableSpecSchema } from '../tables/spec.ts';
 import { textSpecSchema } from '../text/spec.ts';
 import { fileNamesSchema, nameSchema } from './compact-names.ts';
@@ -126,6 +127,8 @@ export const datasetSpecSchema = z.object({
   fields: z.string().optional(),
   holdOut: z.number().optional(),
   groupBy: z.string().optional(),
+  /** The arrays that are converted to images of bytes, with their channels last. */
+  pixels: pixelsSpecSchema.optional(),
   /** How arrays become images and classes. Without it, they are read as they are stored. */
   labels: labelsSpecSchema.optional(),
   /** The names of classes in the order of an earlier run, by field. */
@@ -136,3 +139,10 @@ export const datasetSpecSchema = z.object({
   isIndependent: z.boolean(),
 });
 export type DatasetSpec = z.infer<typeof datasetSpecSchema>;
+
+/** Whether the samples are in arrays or a table of pixels, which may be converted to images. */
+export function holdsArrays({ files, reader }: DatasetSpec): boolean {
+  // A data module names its fields and classes itself.
+  if (files.kind === 'mnist' || (files.kind === 'file' && files.format === 'module')) return false;
+  return ['arrays', 'pixel-table', 'sample-arrays'].includes(reader.kind);
+}

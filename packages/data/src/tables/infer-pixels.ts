@@ -1,9 +1,18 @@
 /** Guesses whether the rows of a table are images, and which of its columns are no pixels. */
 import type { DataKind } from '../common/data-kind.ts';
+import { partIn } from '../common/split-names.ts';
 import type { TableRules } from './infer-rules.ts';
-import { isByte, isLabelName, isSquare, labelColumn, withoutColumns } from './pixel-table.ts';
-import type { PixelColumns } from './spec.ts';
-import { firstRowOf, type Table } from './table.ts';
+import {
+  isByte,
+  isColourSquare,
+  isLabelName,
+  isSquare,
+  labelColumn,
+  withoutColumns,
+} from './pixel-table.ts';
+import { pixelsInCell } from './packed-pixels.ts';
+import type { PackedPixels, PixelColumns, PixelTableSpec } from './spec.ts';
+import { firstRowOf, forEachRow, type Table } from './table.ts';
 import type { Row } from './table-rows.ts';
 
 /** Whether the table holds images beside its `further` columns. Throws `data-invalid` without rows. */
@@ -144,4 +153,65 @@ export async function endsWithLabel(table: Table): Promise<boolean> {
       last.add(cells[table.names.length - 1]!);
     }
   return last.size > 1;
+}
+
+type PixelForm = Pick<PixelTableSpec, 'furtherColumns' | 'pixelColumns' | 'packed'>;
+
+/**
+ * Recognises colour pixels in columns, and all pixels in one cell. Beside them, the table may have
+ * one label, an index, and with packed pixels a column of splits.
+ */
+export async function inferOtherForm(table: Table): Promise<PixelForm | undefined> {
+  const { names, hasNames } = table;
+  if (!hasNames) return undefined;
+  const { cells } = await firstRowOf(table);
+  const columns = [...names.keys()];
+  const pixels = columns.filter((column) => isPixelName(names[column]!));
+  const packed = cells.findIndex(holdsImage);
+  const isColour =
+    isColourSquare(pixels.length) &&
+    // Programs number the columns of any table, but few have as many as 28 x 28 x 3.
+    (pixels.length >= 3 * 28 * 28 || /pixel/i.test(names[pixels[0]!]!)) &&
+    pixels.every((column) => isByte(cells[column]!));
+  if (!isColour && packed < 0) return undefined;
+  const splits = isColour ? undefined : await inferSplitColumn(table);
+  const taken = new Set(isColour ? pixels : [packed, splits?.column]);
+  const indexes = columns.filter((column) => !taken.has(column) && isIndexName(names[column]!));
+  const [label, other] = columns.filter((each) => !taken.has(each) && !indexes.includes(each));
+  if (other !== undefined) return undefined;
+  if (isColour) {
+    const at = label === undefined ? -1 : label - indexes.filter((each) => each < label).length;
+    const kept = names.filter((_, column) => !indexes.includes(column));
+    const order = sortByNumbers(
+      [...kept.keys()].filter((column) => column !== at),
+      kept,
+    );
+    return { furtherColumns: indexes, pixelColumns: { label: at, order } };
+  }
+  const count = pixelsInCell(cells[packed]!).length;
+  return {
+    furtherColumns: [],
+    pixelColumns: { label: label === undefined ? -1 : 0 },
+    packed: { pixels: packed, count, label, splits },
+  };
+}
+
+function holdsImage(cell: string): boolean {
+  const pixels = pixelsInCell(cell);
+  return pixels.length >= certainPixels && isSquare(pixels.length) && pixels.every(isByte);
+}
+
+/** Of several test splits, as FER2013 has them, the one that comes first is read. */
+async function inferSplitColumn(table: Table): Promise<PackedPixels['splits']> {
+  const column = table.names.findIndex((name) => /^(usage|split|partition|set)$/i.test(name));
+  if (column < 0) return undefined;
+  const cells = new Set<string>();
+  await forEachRow(table, (row) => cells.add(row.cells[column]!));
+  const [train, test, validation] = ['train', 'test', 'validation'].map((part) =>
+    [...cells].find((cell) => partIn(cell) === part),
+  );
+  const heldOut = test ?? validation;
+  return train === undefined || heldOut === undefined
+    ? undefined
+    : { column, train, test: heldOut };
 }

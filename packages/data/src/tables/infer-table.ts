@@ -13,6 +13,7 @@ import {
   endsWithLabel,
   holdsPixels,
   inferFurtherColumns,
+  inferOtherForm,
   inferPixelColumns,
 } from './infer-pixels.ts';
 import { privateRulesFor } from './infer-private-columns.ts';
@@ -37,6 +38,9 @@ export async function inferTable(files: TableFiles, request: TableRequest): Prom
   const table = await sniffTable(files.train, request.table?.sheet);
   // Whoever asks for numbers, or names a target, has a use for further columns.
   const usesAll = request.wanted === 'numbers' || request.table?.target !== undefined;
+  const form = usesAll ? undefined : await inferOtherForm(table);
+  if (form !== undefined)
+    return { kind: 'pixel-table', ...table.format, isLabelLast: false, ...form };
   const further = usesAll ? [] : inferFurtherColumns(table);
   return (await inferPixels(table, further, request)) ?? inferColumns(table, files, request);
 }

@@ -7,7 +7,12 @@ import { profileColumns } from './column-profile.ts';
 import { refuseUnanswered } from './describe-table.ts';
 import { withMarksOf } from './infer-decimal-marks.ts';
 import { sniffTable } from './infer-format.ts';
-import { holdsPixels, inferFurtherColumns, inferPixelColumns } from './infer-pixels.ts';
+import {
+  holdsPixels,
+  inferFurtherColumns,
+  inferOtherForm,
+  inferPixelColumns,
+} from './infer-pixels.ts';
 import { currentTableRules, type TableRules } from './infer-rules.ts';
 import type { TableRequest } from './infer-table.ts';
 import { lineOfTotals } from './infer-totals.ts';
@@ -27,6 +32,8 @@ export async function inferTestTable(
   await firstRowOf(table);
   const file = { ...table.format, sha256: await sha256OfFiles(paths) };
   if (spec.kind === 'pixel-table') {
+    const form = await inferOtherForm(table);
+    if (form !== undefined) return { ...spec, test: { ...file, ...form } };
     const furtherColumns = inferFurtherColumns(table);
     if (!(await holdsPixels(table, furtherColumns, rules, 'pictures')))
       refuseData(`${table.path} does not hold pixels, but the training table ${train[0]} does.`);

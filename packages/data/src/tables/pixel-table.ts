@@ -1,4 +1,4 @@
-/** Reads tables whose rows are the pixels of one square grey image, with or without its label. */
+/** Reads tables whose rows are the pixels of one square image, with or without its label. */
 import { type Column, columnInMemory } from '../common/file-dataset.ts';
 import type { PixelTableSpec } from './spec.ts';
 import {
@@ -15,6 +15,8 @@ import type { Row } from './table-rows.ts';
 
 export const isLabelName = (name: string): boolean => /^(label|class|target|digit)$/i.test(name);
 export const isSquare = (count: number): boolean => count > 1 && Number.isInteger(Math.sqrt(count));
+/** Whether so many pixels make a square in three colours. Fewer are likelier features. */
+export const isColourSquare = (count: number): boolean => count >= 3 * 8 * 8 && isSquare(count / 3);
 export const isByte = (cell: string): boolean =>
   cell !== '' && (Number(cell) & 255) === Number(cell);
 
@@ -63,7 +65,8 @@ export function locateColumns(
   if (at === undefined) return undefined;
   const others = kept.filter((column) => column !== kept[at]);
   const pixels = pixelColumns?.order?.map((each) => kept[each]!) ?? others;
-  return isSquare(pixels.length) && pixels.length === others.length
+  return (isSquare(pixels.length) || isColourSquare(pixels.length)) &&
+    pixels.length === others.length
     ? { label: kept[at], pixels }
     : undefined;
 }
@@ -77,6 +80,8 @@ export async function readPixels(
   const { path } = table;
   const { label, pixels } = locateColumns(table, reading) ?? refuseChangedTable(path);
   const side = Math.sqrt(pixels.length);
+  // The order of the colours in a row is inferred as for arrays.
+  const shape = Number.isInteger(side) ? [side, side] : [pixels.length];
   const labels: Example[] = [];
   // A cell is a slice that keeps its whole piece of the file in memory, so equal ones share one.
   const cells = new Map<string, string>();
@@ -89,7 +94,7 @@ export async function readPixels(
     labels.push({ line: row.line, cell: cells.get(cell)! });
   });
   const image = columnInMemory(
-    { name: 'image', shape: [side, side], dtype: 'uint8', path },
+    { name: 'image', shape, dtype: 'uint8', path },
     path,
     Buffer.concat(images),
   );

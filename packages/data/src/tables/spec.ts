@@ -1,5 +1,6 @@
 /** How a table is read, as plain JSON. `infer-table.ts` makes it, and `openTable` follows it. */
 import { z } from 'zod';
+import type { PixelReading } from '../pixels/spec.ts';
 import { type TableSchema, tableSchema } from './table-schema.ts';
 
 /** Where the names and the rows of a table are. The names themselves are read from the file. */
@@ -50,6 +51,16 @@ const pixelColumns = z.object({
   order: z.array(z.int().min(0)).optional(),
 });
 
+/** The positions of the columns in a table that has all pixels of an image in one cell. */
+const packedPixels = z.object({
+  pixels: z.int().min(0),
+  /** The number of pixels in a cell. */
+  count: z.int().min(1),
+  label: z.int().min(0).optional(),
+  /** The column that tells each row's split, and the cells that mark the two splits in it. */
+  splits: z.object({ column: z.int().min(0), train: z.string(), test: z.string() }).optional(),
+});
+
 const pixelTableSpec = tableFormat.extend({
   kind: z.literal('pixel-table'),
   furtherColumns,
@@ -57,7 +68,15 @@ const pixelTableSpec = tableFormat.extend({
   isLabelLast: z.boolean(),
   /** Absent in a run that reads pixels by position, also those of tests and predictions. */
   pixelColumns: pixelColumns.optional(),
-  test: testFormat.extend({ furtherColumns, pixelColumns: pixelColumns.optional() }).optional(),
+  /** With this, the other fields describe the table whose cells have been unpacked into columns. */
+  packed: packedPixels.optional(),
+  test: testFormat
+    .extend({
+      furtherColumns,
+      pixelColumns: pixelColumns.optional(),
+      packed: packedPixels.optional(),
+    })
+    .optional(),
 });
 
 const columnTableSpec = tableFormat.extend({
@@ -95,6 +114,7 @@ export type TableLayout = z.infer<typeof tableLayout>;
 export type TableFormat = z.infer<typeof tableFormat>;
 export type RecordFormat = z.infer<typeof recordFormat>;
 export type PixelColumns = z.infer<typeof pixelColumns>;
+export type PackedPixels = z.infer<typeof packedPixels>;
 export type PixelTableSpec = z.infer<typeof pixelTableSpec>;
 export type ColumnTableSpec = z.infer<typeof columnTableSpec> & {
   /**
@@ -110,6 +130,8 @@ export interface KnownTable extends TableFormat {
   readonly schema?: TableSchema | undefined;
   readonly isLabelLast?: boolean | undefined;
   readonly pixelColumns?: PixelColumns | undefined;
+  /** How the run has converted the rows of a table of pixels. */
+  readonly pixels?: PixelReading | undefined;
 }
 
 /** The files of a table: one for each split, or shards of Parquet. */

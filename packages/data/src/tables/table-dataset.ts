@@ -1,10 +1,10 @@
 /**
  * Tables as data sets. Each column is a field, or each row is a label and the pixels of a square
- * grey image, as in Kaggle's MNIST.
+ * image, as in Kaggle's MNIST.
  */
 import { isDeepStrictEqual } from 'node:util';
 import type { ReadOptions } from '../common/data-request.ts';
-import { type Dataset, distinguished, fieldBytes } from '../common/dataset.ts';
+import { type Dataset, distinguished, fieldBytes, type Split } from '../common/dataset.ts';
 import { type Column, columnInMemory, fileDataset } from '../common/file-dataset.ts';
 import { decisionOnGroups, noGroups } from '../common/groups.ts';
 import { cacheLatest } from '../common/latest.ts';
@@ -18,7 +18,8 @@ import {
   refuseUnanswered,
   remarksOn,
 } from './describe-table.ts';
-import { type AllowedLabels, locateColumns, readPixels } from './pixel-table.ts';
+import { decisionOnPackedPixels, unpackPixels } from './packed-pixels.ts';
+import { type AllowedLabels, isColourSquare, locateColumns, readPixels } from './pixel-table.ts';
 import { readTable } from './read-table.ts';
 import type { ColumnTableSpec, PixelTableSpec, TableFiles, TableSpec } from './spec.ts';
 import { identityOf, quoted, refuseChangedTable, type Table, withoutLine } from './table.ts';
@@ -36,12 +37,19 @@ export async function openTable(
   options: TableOptions,
 ): Promise<Dataset> {
   if (options.split === 'train') return openTraining(spec, files.train, options);
-  const table = await readTable(files.test!, spec.test!);
+  const table = await (hasOwnTestRows(spec)
+    ? readTable(files.train, spec)
+    : readTable(files.test!, spec.test!));
   const training = await openTraining(spec, files.train, options);
   if (spec.kind === 'table') return testDataset(table, spec, training);
   const classes = training.fields.find(({ name }) => name === 'label')?.names;
-  return pixelDataset(table, { ...spec, ...spec.test }, classes ?? 'bytes');
+  const reading = hasOwnTestRows(spec) ? spec : { ...spec, packed: undefined, ...spec.test };
+  return pixelDataset(table, reading, classes ?? 'bytes', 'test');
 }
+
+/** Whether the test split is in the same table as the training split. */
+export const hasOwnTestRows = (spec: TableSpec): boolean =>
+  spec.kind === 'pixel-table' && spec.packed?.splits !== undefined;
 
 async function openTraining(
   spec: TableSpec,
@@ -54,31 +62,34 @@ async function openTraining(
     const table = await readTable(paths, spec);
     // With named classes, one row of a private run could change the numbers of all others.
     const dataset = await (spec.kind === 'pixel-table'
-      ? pixelDataset(table, spec, options.isIndependent ? 'bytes' : 'any')
+      ? pixelDataset(table, spec, options.isIndependent ? 'bytes' : 'any', 'train')
       : columnDataset(table, spec, options));
     return { ...dataset, decisions: [...decisionsOnLayout(table), ...dataset.decisions!] };
   });
 }
 
 async function pixelDataset(
-  table: Table,
+  stored: Table,
   spec: PixelTableSpec,
   allowed: AllowedLabels,
+  split: Split,
 ): Promise<Dataset> {
-  const { furtherColumns, isLabelLast } = spec;
+  const { furtherColumns, isLabelLast, packed } = spec;
+  const table = unpackPixels(stored, packed, split);
   const columns = await readPixels(table, spec, allowed);
   const located = locateColumns(table, spec);
-  const isByPosition = isDeepStrictEqual(
-    located,
-    locateColumns(table, { furtherColumns, isLabelLast }),
-  );
+  const isByPosition =
+    (isColourSquare(located!.pixels.length) && spec.pixelColumns?.order === undefined) ||
+    isDeepStrictEqual(located, locateColumns(table, { furtherColumns, isLabelLast }));
   const variants = [
     ...variantsOfLayout(table),
     ...(furtherColumns.length > 0 ? [`without the columns ${furtherColumns.join()}`] : []),
     ...(furtherColumns.length === 0 && isLabelLast ? ['with the label last'] : []),
     ...(isByPosition ? [] : ['with columns by name']),
+    ...(packed === undefined ? [] : [`the ${split} split of packed pixels`]),
   ];
   const decisions = [
+    ...(packed === undefined ? [] : [decisionOnPackedPixels(stored, packed)]),
     ...decisionsOnPixels(table, spec),
     ...(isByPosition ? [] : [decisionOnPixelNames(table, located!)]),
   ];

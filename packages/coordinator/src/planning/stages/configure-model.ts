@@ -56,7 +56,7 @@ export async function configureModel(
  * Makes a recipe with the base that `--init-from` names among its arguments. Only a recipe with
  * `bases` keeps that argument, in its hash too.
  */
-function makeTrial(
+export function makeTrial(
   definition: RecipeDefinition,
   args: RecipeArguments | undefined,
   base: PretrainedBase | undefined,

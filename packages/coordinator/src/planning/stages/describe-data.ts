@@ -7,13 +7,17 @@ import {
   type Listings,
   formatTopic,
   givenData,
+  inputsOfImages,
   isCaption,
   leftOutLabelsTopic,
   loadDataset,
   measureImages,
   planData,
 } from '@lockstep/data';
+import { isRecipePath, type RecipeDefinition } from '@lockstep/models';
 import {
+  type DataInput,
+  dataInputs,
   elementCount,
   type PretrainedBase,
   LockstepError,
@@ -40,6 +44,7 @@ import { findTokenizer } from '../resources.ts';
 import { inheritSettings } from '../fine-tuning/earlier-run.ts';
 import { inherit } from '../fine-tuning/inherit.ts';
 import type { TrainingSplit } from '../training-split.ts';
+import { makeTrial } from './configure-model.ts';
 
 type Flags = DataFlags & Pick<Options, 'recipe' | 'delta'>;
 
@@ -47,6 +52,7 @@ interface DescriptionRequest {
   readonly flags: Flags;
   readonly needs: Needs;
   readonly settings: Settings;
+  readonly draftInputs?: readonly DataInput[];
 }
 
 /** A description before anything is inherited. */
@@ -55,11 +61,12 @@ type OwnDescription = DataDescription & { readonly given: RecipeArguments };
 export async function describeData(
   typed: Flags,
   pretrained: Pretrained,
-  { definition: { settings: defaults }, needs, set }: SelectedRecipe,
+  { definition, needs, set }: SelectedRecipe,
   split: TrainingSplit,
   context: PlanContext,
 ): Promise<DataDescription> {
   const flags = { ...typed, set };
+  const { settings: defaults } = definition;
   if (defaults === undefined) return { resolvedFlags: pickResolved(flags), decisions: [] };
   const { earlier, base } = pretrained;
   const taken = earlier && inheritSettings(earlier, flags, defaults, needs);
@@ -67,7 +74,7 @@ export async function describeData(
   const target = chooseTarget(flags, needs, settings, defaults);
   const request = { flags: { ...flags, target }, needs, settings };
   const own = await (needs.packedRows === undefined
-    ? describeSamples(request, pretrained, split, context)
+    ? describeForInputs(request, definition, pretrained, split, context)
     : describePackedRows(request, base, split.listings, context));
   if (earlier === undefined) return own;
   const inherited = inherit(earlier, own.given, taken!);
@@ -89,6 +96,49 @@ function chooseTarget(
   return isSet && tableChoicesOf(flags).target === undefined
     ? String(settings[target])
     : flags.target;
+}
+
+/**
+ * Only a recipe knows whether it reads an array as pixels or as numbers. So a draft of it is made
+ * for the arrays as they are stored, and those that the draft reads as pixels are described again,
+ * as images. A recipe that cannot be made for the stored arrays is tried with images too.
+ */
+async function describeForInputs(
+  request: DescriptionRequest,
+  definition: RecipeDefinition,
+  pretrained: Pretrained,
+  split: TrainingSplit,
+  context: PlanContext,
+): Promise<OwnDescription> {
+  const { flags, needs, settings } = request;
+  const describe = (draftInputs?: readonly DataInput[]): Promise<OwnDescription> =>
+    describeSamples(
+      { ...request, ...(draftInputs && { draftInputs }) },
+      pretrained,
+      split,
+      context,
+    );
+  // The built-in recipes with classes all read images, and need their heights and widths.
+  if (!isRecipePath(flags.recipe ?? '') && needsClasses(needs, settings))
+    return describe(inputsOfImages);
+  let stored: OwnDescription;
+  try {
+    stored = await describe();
+  } catch (error) {
+    if (!(error instanceof LockstepError) || split.lacksArrays()) throw error;
+    return describe(inputsOfImages);
+  }
+  if (split.lacksArrays()) return stored;
+  let inputs: DataInput[];
+  try {
+    inputs = dataInputs(
+      makeTrial(definition, stored.given, pretrained.base, context.source).recipe,
+    );
+  } catch {
+    // If the arrays are no images, the next stage meets the recipe's error again, and reports it.
+    return describe(inputsOfImages).catch(() => stored);
+  }
+  return inputs.some(({ spec }) => 'range' in spec) ? describe(inputs) : stored;
 }
 
 /** Describes images, arrays, a table, media or text. */

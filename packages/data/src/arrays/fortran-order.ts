@@ -1,0 +1,45 @@
+/** Reads arrays that are stored column by column, as NumPy saves the values of a DataFrame. */
+import { elementCount } from '@lockstep/shared';
+import { type DataFile, residentFile } from '../common/data-file.ts';
+
+/** The largest array that is put into the order of its samples, which takes as much memory. */
+export const maximumFortranBytes = 2 ** 30;
+
+/** The file as it would be in C order. Its elements are rearranged when the first is read. */
+export function inRowOrder(file: DataFile, shape: readonly number[], offset: number): DataFile {
+  let rows: DataFile | undefined;
+  return {
+    ...file,
+    read(position, out) {
+      rows ??= residentFile(file.path, rearrange(file, shape, offset));
+      rows.read(position - offset, out);
+    },
+  };
+}
+
+function rearrange(file: DataFile, [count = 0, ...shape]: readonly number[], offset: number) {
+  const width = elementCount(shape);
+  const bytes = (file.size - offset) / (count * width);
+  const Words = bytes < 4 ? Uint8Array : Uint32Array;
+  const words = bytes / Words.BYTES_PER_ELEMENT;
+  const rows = new Words(count * width * words);
+  const column = new Words(count * words);
+  for (let element = 0; element < width; element += 1) {
+    file.read(offset + fortranIndex(element, shape) * count * bytes, new Uint8Array(column.buffer));
+    for (let row = 0; row < count; row += 1)
+      for (let word = 0; word < words; word += 1)
+        rows[(row * width + element) * words + word] = column[row * words + word]!;
+  }
+  return new Uint8Array(rows.buffer);
+}
+
+/** The position in Fortran order of the element that has this position in C order. */
+function fortranIndex(element: number, shape: readonly number[]): number {
+  let index = 0;
+  let rest = element;
+  for (const size of shape.toReversed()) {
+    index = index * size + (rest % size);
+    rest = Math.floor(rest / size);
+  }
+  return index;
+}
