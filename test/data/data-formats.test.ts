@@ -166,7 +166,7 @@ describe('data of other formats', { concurrency: false }, () => {
     assert.equal((await within(run, 'its end', run.exited)).code, errorTable.diverged.exitCode);
     assert.match(
       run.output(),
-      /^coordinator: The loss of step 1, phase fit is NaN\. .*\/x\.npy, field 'x': sample 5 holds NaN\.$/m,
+      /^coordinator: The loss of step 1, phase fit is NaN\. .*\/x\.npy, field 'x': sample 5 holds NaN, which is not finite\.$/m,
     );
   });
 });

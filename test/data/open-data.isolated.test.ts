@@ -258,7 +258,7 @@ describe('opened training data', () => {
       recipe: floats,
       log: loggerFrom((level) => (sentence) => void logged.push([sentence, level])),
     });
-    const sentence = `${join(request.path, 'x.npy')}, field 'x': sample 1 holds NaN.`;
+    const sentence = `${join(request.path, 'x.npy')}, field 'x': sample 1 holds NaN, which is not finite.`;
     assert.deepEqual([logged, data.flaw()], [[[sentence, 'warn']], sentence]);
   });
 

@@ -300,6 +300,7 @@ const commands: Record<string, (checkout: Checkout, t: TestContext) => Promise<v
     assert.equal(code, 0, output);
     assert.match(output, /Recipe conv-gan: 1 steps? of batch 128 in 4 shards/);
   },
+  'coordinator recipe --list': prints('coordinator recipe --list', /^conv-gan +Convolutional GAN/m),
   'coordinator status --json': prints('coordinator status --json', /"state": "completed"/),
   'coordinator watch runs': async (checkout) => {
     // Ctrl-C after it has served its page once.
@@ -331,6 +332,7 @@ const firstCommands = [
   'coordinator sample --class 7',
   'coordinator --help',
   'worker --help',
+  'coordinator recipe --list',
   'coordinator recipe gan > my-gan.ts',
   'coordinator --resume',
   'coordinator export --to runs/page',

@@ -11,6 +11,7 @@ export {
   transformersFiles,
 } from './export/language-model.ts';
 export { writeTensorFile } from './export/tensor-file.ts';
+export { recipeDescriptions } from './families/descriptions.ts';
 export { gpt } from './families/gpt/gpt.ts';
 export { builtInRecipe, recipeNames } from './families/index.ts';
 export { readLayersModel } from './formats/layers-model.ts';

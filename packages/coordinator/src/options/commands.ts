@@ -10,7 +10,7 @@ export const commandPurposes = {
   status: "Show a run's progress and checkpoints",
   checkpoint: 'Ask a run in progress to write a checkpoint',
   watch: 'Show runs in a browser, and compare them',
-  recipe: 'Print a built-in recipe as a file to change',
+  recipe: 'List the built-in recipes, or print one as a file to change',
   doctor: 'Check what this machine can train with',
   plan: 'Estimate how fast a number of GPUs can train',
   keys: 'Make keys, so that only your workers can join a run',

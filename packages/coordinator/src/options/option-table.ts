@@ -34,7 +34,7 @@ import {
   whole,
   wireFormats,
 } from '@lockstep/shared';
-import { recipeNames, defaultRecipes } from '@lockstep/models';
+import { defaultRecipes } from '@lockstep/models';
 import { gpuList } from './gpu-list.ts';
 
 /** Options that name a source of other options: a resumed run, or a config file. */
@@ -270,7 +270,8 @@ const changeableTable = {
   },
   recipe: {
     defaultDescription: `${defaultRecipes.mnist}, or one that suits --data`,
-    describe: `What to train: a recipe file, or a built-in recipe (${recipeNames.join(', ')})`,
+    describe:
+      'What to train: a recipe file, or a built-in recipe such as conv-gan, stylegan, pictures (diffusion), classifier, gpt or llama (LoRA). `coordinator recipe --list` describes all',
     placeholder: 'NAME|FILE',
     check: filePath,
   },

@@ -203,7 +203,7 @@ describe('media data sets', () => {
     const path = await folder(many(2));
     await assert.rejects(
       open(path, { isPrivate: true }),
-      refused(/one necklace .* is cut into many/),
+      refused(/each necklace .* is cut into many/),
     );
     for (const given of [path, join(path, '100.beads')])
       await assert.rejects(

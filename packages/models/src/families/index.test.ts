@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import { checkRecipe, LockstepError } from '@lockstep/shared';
+import { recipeDescriptions } from './descriptions.ts';
 import { builtInRecipe, families, recipeNames } from './index.ts';
 
 describe('built-in recipes', () => {
@@ -14,6 +15,11 @@ describe('built-in recipes', () => {
       'no name is in two families',
     );
     for (const name of recipeNames) assert.equal(checkRecipe(builtInRecipe(name), name).name, name);
+  });
+
+  test('every recipe has a description that fits a terminal line', () => {
+    for (const name of recipeNames)
+      assert.match(recipeDescriptions[name] ?? '', /^.{10,80}$/, name);
   });
 
   test('gan-seed keeps its original settings', () => {

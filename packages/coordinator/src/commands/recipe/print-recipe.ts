@@ -1,24 +1,36 @@
-/** `coordinator recipe`: prints a built-in recipe as a file to change. */
-import { copyOf, recipeNames } from '@lockstep/models';
-import { LockstepError, parseCommandLine } from '@lockstep/shared';
+/** `coordinator recipe`: lists the built-in recipes, or prints one as a file to change. */
+import { copyOf, recipeDescriptions, recipeNames } from '@lockstep/models';
+import { LockstepError, type OptionTable, readOptions, truth } from '@lockstep/shared';
+
+const recipeTable = {
+  list: { describe: 'List all built-in recipes, with a line on what each trains', check: truth },
+} as const satisfies OptionTable;
 
 const usage = {
   name: 'coordinator recipe',
-  synopsis: 'NAME',
-  purpose: `Prints a built-in recipe (${recipeNames.join(', ')}) as a recipe file to change.`,
+  synopsis: 'NAME | --list',
+  purpose: 'Prints the source of a built-in recipe, as a recipe file to change.',
   examples: [
+    ['coordinator recipe --list', 'show all built-in recipes'],
     ['coordinator recipe dcgan > dcgan.ts', 'make a copy, for coordinator --recipe ./dcgan.ts'],
   ],
 } as const;
 
 export async function printRecipe(argv: readonly string[]): Promise<number> {
-  const [name, ...rest] = argv;
-  await parseCommandLine(name?.startsWith('-') === true ? argv : rest, {}, usage);
-  if (name === undefined)
+  const name = argv[0]?.startsWith('-') === true ? undefined : argv[0];
+  const { list } = await readOptions(name === undefined ? argv : argv.slice(1), recipeTable, usage);
+  if (list === true && name !== undefined)
+    throw new LockstepError('usage', `--list contradicts the name '${name}'. Drop one of them.`);
+  if (list !== true && name === undefined)
     throw new LockstepError(
       'usage',
-      `coordinator recipe needs the name of a recipe: ${recipeNames.join(', ')}.`,
+      'coordinator recipe needs the name of a recipe, such as conv-gan. Add --list to see all.',
     );
-  process.stdout.write(copyOf(name));
+  process.stdout.write(name === undefined ? listRecipes() : copyOf(name));
   return 0;
+}
+
+function listRecipes(): string {
+  const width = Math.max(...recipeNames.map(({ length }) => length));
+  return recipeNames.map((name) => `${name.padEnd(width)}  ${recipeDescriptions[name]}\n`).join('');
 }

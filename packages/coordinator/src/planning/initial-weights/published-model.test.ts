@@ -137,7 +137,7 @@ describe('published models as initial weights', () => {
         { activation_function: 'gelu' },
         /the activation function is gelu in the loaded model, but gelu_new in .*Give the recipe gelu\.$/,
       ],
-      [{ activation_function: 'silu' }, /is swish there/],
+      [{ activation_function: 'silu' }, /is swish in the loaded model/],
       [
         { layer_norm_epsilon: 1e-12 },
         /the epsilon of layer normalization is 1e-12 in the loaded model, but 0\.00001 in/,
