@@ -425,7 +425,7 @@ describe('--dry-run', { skip: needsShell }, () => {
     for (const flag of ['--keys', '--metrics-token'])
       assert.match(await plan(`${digits} ${flag} ${directory}/missing`), /REFUSED .*missing/);
     const resume = `--resume --run-dir ${directory}`;
-    assert.match(await plan(`${resume} --steps 1`), /REFUSED .* it is past step 1/);
+    assert.match(await plan(`${resume} --steps 1`), /REFUSED .* it is already past step 1/);
     await rm(join(directory, 'checkpoints'), { recursive: true });
     assert.match(await plan(resume), /REFUSED The checkpoints .* are gone/);
     assert.ok(!(await readdir(directory)).includes('checkpoints'));

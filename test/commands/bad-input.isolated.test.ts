@@ -353,7 +353,7 @@ const cases: Readonly<
           '--steps',
           '156',
         ],
-        says: /step-000156-round-1 cannot be resumed: it is past step 156; give a larger total with --steps or --epochs\./,
+        says: /step-000156-round-1 cannot be resumed: it is already past step 156; give a larger total with --steps or --epochs\./,
       };
     },
     'a run without its config': withFile('run/losses.jsonl', '{"step":1}\n', () => ({

@@ -74,7 +74,7 @@ describe('sampling text', () => {
     assert.deepEqual(await refused.exited, { code: 2, signal: null });
     assert.match(
       refused.output(),
-      /--top-k is for texts and answers, and the recipe 'tiny-gan' makes images\. Drop it\./,
+      /--top-k is for texts and answers, but the recipe 'tiny-gan' makes images\. Drop it\./,
     );
   });
 });

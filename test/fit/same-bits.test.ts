@@ -52,7 +52,7 @@ test(
       async () => (await processesNaming([temporary])).length === 0 || undefined,
     );
     const again = await runScript(t, temporary, options);
-    assert.match(again.output, /Going on after step (28|37),/);
+    assert.match(again.output, /Resuming after step (28|37),/);
     assert.equal(again.hash, one.hash);
 
     // Nothing is left to train, so no workers start.

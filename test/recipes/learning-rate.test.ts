@@ -99,7 +99,7 @@ describe('learning rate schedules', () => {
       trainHere(t, { directory, args: ['--resume', '--steps', '8', '--evaluate-every', '3'] }),
       {
         code: 'resume-invalid',
-        message: /its learning rates follow evaluations every 2 steps, not 3/,
+        message: /depends on evaluations every 2 steps, not 3/,
       },
     );
     const resumed = await trainHere(t, { directory, args: ['--resume', '--steps', '8'] });

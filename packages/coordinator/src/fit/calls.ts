@@ -46,7 +46,7 @@ export async function inCall<Result>(
   if (internalsOf(model).isTraining)
     throw new LockstepError(
       'usage',
-      'This model is being trained already: await the other call first.',
+      'This model is already being trained: await the other call first.',
     );
   if (!known.has(given))
     known.set(given, { tf, trainer: new ModelTrainer(tf, model.optimizer.iterations) });

@@ -164,7 +164,7 @@ export function chooseSharding(
     );
   if (trained.some((weight) => Reflect.get(weight, 'constraint')))
     warnOnce(
-      'Constraints of weights are applied after each update, as in Keras. model.fit ignores them.',
+      'Weight constraints are applied after each update, as in Keras. model.fit ignores them.',
     );
 
   const forNormalization = normalizes
@@ -176,7 +176,7 @@ export function chooseSharding(
   if (shards > 1 && reason !== undefined) warnOfShards(reason, shards);
   if (shards > 1 && normalizes)
     warnOnce(
-      `Batch normalization uses the statistics of each of ${shards} shards, and model.fit those of the whole batch. With lockstep: { shards: 1 }, one worker does the same.`,
+      `Batch normalization uses the statistics of each of ${shards} shards, but model.fit uses those of the whole batch. For model.fit's results, give lockstep: { shards: 1 }, which uses one worker.`,
     );
   if (shards === 1 && wanted === undefined && batchSize > 1)
     warnOnce(

@@ -105,7 +105,7 @@ export class Journal {
     const steps = files.entries.reduce((sum, { epoch }) => sum + (epoch?.batches.length ?? 0), 0);
     if (steps > 0)
       warnOnce(
-        `Going on after step ${steps}, from ${directory}. Up to there, results are the recorded ones, callbacks that use the weights are left out, and other code sees the weights of that step. Only trained models are saved: a copy that the script keeps, such as a target network or a moving average, is not restored. To start anew, remove the directory.`,
+        `Resuming after step ${steps}, from ${directory}. Until that step, calls return their recorded results, callbacks that use the weights are skipped, and other code sees the weights of that step. Only trained models are saved: a copy that the script keeps, such as a target network or a moving average, is not restored. To start anew, remove the directory.`,
       );
   }
 

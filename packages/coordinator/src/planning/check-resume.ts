@@ -51,15 +51,15 @@ export function checkCheckpoint(
   // Commands that only use a run evaluate nothing.
   if (run.evaluateEvery !== undefined && was.evaluateEvery !== run.evaluateEvery)
     refuse(
-      `its learning rates follow evaluations every ${was.evaluateEvery} steps, not ${run.evaluateEvery} (--evaluate-every)`,
+      `its learning rate schedule (reduceOnPlateau) depends on evaluations every ${was.evaluateEvery} steps, not ${run.evaluateEvery} (--evaluate-every)`,
     );
   if (was.scheduleSteps !== run.scheduleSteps)
     refuse(
-      `its schedules span ${was.scheduleSteps} steps, not ${run.scheduleSteps} (scheduleSteps in config.json)`,
+      `its learning rate schedules span ${was.scheduleSteps} steps, not ${run.scheduleSteps} (scheduleSteps in config.json)`,
     );
   const { cursor, roundsIntoStep } = checkpoint;
   if (cursor.step > totalSteps || (cursor.step === totalSteps && roundsIntoStep > 0))
-    refuse(`it is past step ${totalSteps}; give a larger total with --steps or --epochs`);
+    refuse(`it is already past step ${totalSteps}; give a larger total with --steps or --epochs`);
 }
 
 /**

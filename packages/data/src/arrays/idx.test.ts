@@ -121,7 +121,7 @@ const malformed: [what: string, bytes: Buffer, pattern: RegExp][] = [
   [
     'absurd dimensions',
     idx([0xffffffff, 0xffff, 0xffff], new Uint8Array(9)),
-    /offset 12: the dimensions 4294967295 x 65535 x 65535 need more than any disk holds/,
+    /offset 12: the dimensions 4294967295 x 65535 x 65535 are impossibly large/,
   ],
 ];
 

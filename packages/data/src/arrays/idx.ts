@@ -65,7 +65,7 @@ export function readIdxHeader(
       );
     length *= dimension;
     if (length > Number.MAX_SAFE_INTEGER)
-      fail(at, `the dimensions ${shape.join(' x ')} need more than any disk holds`);
+      fail(at, `the dimensions ${shape.join(' x ')} are impossibly large`);
   });
   const found = size - offset;
   const wanted = `dimensions ${shape.join(' x ')} need`;

@@ -274,7 +274,7 @@ async function openArchive(archive: DataFile): Promise<Map<string, DataFile>> {
     zip = await openPromise(archive.path, { lazyEntries: true, autoClose: false });
     for await (const entry of zip.eachEntry()) {
       if (arrays.size === maximumArrays)
-        throw new Error(`it has more than ${maximumArrays} arrays`);
+        throw new Error(`the archive has more than ${maximumArrays} arrays, which is the limit`);
       arrays.set(entry.fileName.replace(/\.npy$/i, ''), await arrayIn(archive, zip, entry));
     }
     return arrays;

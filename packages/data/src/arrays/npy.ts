@@ -135,7 +135,7 @@ function shapeOf(
     );
   if (shape.includes(0)) fail(`${shown} is empty`);
   if (count >= 2 ** 32 || !Number.isSafeInteger(8 * elementCount(shape)))
-    fail(`${shown} is larger than any disk`);
+    fail(`${shown} is impossibly large`);
   return [count, ...rest];
 }
 

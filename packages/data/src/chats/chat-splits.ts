@@ -90,7 +90,7 @@ function describeGroups(
   if (groupBy === noGroups) return decisionOnGroups(noGroups, 'Each sample is held out by itself.');
   if (groupBy !== byPrompt && chats.every(({ group }) => group === undefined))
     refuseData(
-      `--group-by ${groupBy}: no record has a value in this field, for example ${chats[0]!.location}. Give the name of a field, prompt, or none.`,
+      `--group-by ${groupBy}: no record has a value in this field (see ${chats[0]!.location}). Give the name of a field, prompt, or none.`,
     );
   const together = `The ${noun} with the same ${groupBy} are a group, which is held out whole`;
   if (isIndependent) return decisionOnGroups(groupBy, `${together}.`);

@@ -184,7 +184,7 @@ export async function gunzipBounded(
 
 function refuseEnd(path: string, size: number): never {
   refuseData(
-    `${path}: the file ends after ${size} bytes, before the requested sample. Has it changed?`,
+    `${path}: the file ends after ${size} bytes, before the requested sample. Has the file changed since the run began?`,
   );
 }
 

@@ -87,7 +87,9 @@ async function* bytesOf(path: string, pieceBytes = 2 ** 20): AsyncGenerator<Buff
         (count += piece.length) >
         Math.max(unpackingLimit.bytes, unpackingLimit.ratio * file.bytesRead)
       )
-        throw new Error(`it holds more than ${unpackingLimit.ratio} times its size`);
+        throw new Error(
+          `it unpacks to more than ${unpackingLimit.ratio} times its size, which is the limit`,
+        );
       yield piece;
     }
   } catch (cause) {

@@ -126,7 +126,7 @@ export function parsed<T>(schema: z.ZodType<T>, value: unknown): T {
   if (result.success) return result.data;
   throw new LockstepError(
     'config-invalid',
-    "about.data in the run's config.json, which says how its data is read, was changed or written by a later version of Lockstep. Restore the file, or upgrade Lockstep.",
+    "The field about.data of the run's config.json, which says how the data is read, was edited, or was written by a later version of Lockstep. Restore the file, or upgrade Lockstep.",
     { cause: result.error },
   );
 }

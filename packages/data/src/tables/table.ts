@@ -136,6 +136,6 @@ export function refuseTable(path: string, problem: string): never {
 
 export function refuseChangedTable(path: string): never {
   refuseData(
-    `${path} is not the table that the run began with: its names or columns differ. Restore the file, or start a new run.`,
+    `${path} is not the table that the run began with: its header or columns differ. Restore the file, or start a new run.`,
   );
 }

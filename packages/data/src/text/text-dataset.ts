@@ -106,7 +106,9 @@ function cut({ source, tokens, field: spec, share, split }: Text, length: number
       : Math.min(all - 1, share.most, Math.max(1, Math.round(share.part * all)));
   const isHeldOut = split === 'test' && share !== undefined;
   if (isHeldOut && heldOut === 0)
-    refuseData(`${source} is too short for a test split: it has one sample of ${length} tokens.`);
+    refuseData(
+      `${source} is too short for a test split: it has only one sample of ${length} tokens.`,
+    );
   const [first, count] = isHeldOut ? [all - heldOut, heldOut] : [0, all - heldOut];
   const field: Field = { ...spec, shape: [length] };
   return {

@@ -93,15 +93,23 @@ describe('invalid safetensors files', () => {
     [
       'tensors that overlap',
       location('other', 4, 8),
-      /'other' is at 4 to 8, and the tensor before it ends at 8/,
+      /'other' takes the bytes 4 to 8, but the previous tensor ends at 8/,
     ],
-    ['a gap', location('one', 0, 4), /'other' is at 8 to 12, and the tensor before it ends at 4/],
+    [
+      'a gap',
+      location('one', 0, 4),
+      /'other' takes the bytes 8 to 12, but the previous tensor ends at 4/,
+    ],
     [
       'a tensor that leaves the file',
       location('other', 8, 16),
       /has \d+ bytes, but its header says \d+: it is truncated or damaged/,
     ],
-    ['a tensor that ends before it begins', location('other', 8, 4), /'other' is at 8 to 4/],
+    [
+      'a tensor that ends before it begins',
+      location('other', 8, 4),
+      /'other' takes the bytes 8 to 4/,
+    ],
     ['negative offsets', location('one', -4, 8), /its header is damaged: one\.data_offsets\.0/],
     [
       'a type of another size',

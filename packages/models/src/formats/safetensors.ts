@@ -190,7 +190,7 @@ async function readHeader(
     if (begin !== previousEnd || end < begin)
       invalid(
         path,
-        `its header is damaged: '${name}' is at ${begin} to ${end}, and the tensor before it ends at ${previousEnd}`,
+        `its header is damaged: the tensor '${name}' takes the bytes ${begin} to ${end}, but the previous tensor ends at ${previousEnd}`,
       );
     previousEnd = end;
   }

@@ -89,7 +89,7 @@ export function loadOnDemand<Network>(
   for (const name of names) {
     const get = (): never => {
       missing ??= name;
-      throw new Error(`the network '${name}' is not loaded`);
+      throw new Error(`the network '${name}' is needed, but its weights were not loaded`);
     };
     Object.defineProperty(networks, name, { get, enumerable: true, configurable: true });
   }

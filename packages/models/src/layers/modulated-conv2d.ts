@@ -68,7 +68,7 @@ export function modulatedConv2dClass(tf: Tf): LayerClass {
       const [features, style, noise] = shapes;
       if (features?.length !== 4 || style?.length !== 2)
         throw new Error(
-          `layer '${this.name}' takes a list of features [n, height, width, channels] and a style [n, length]`,
+          `layer '${this.name}' takes a list of two tensors: features [n, height, width, channels] and a style [n, length]`,
         );
       const { filters, kernelSize } = this.settings;
       const normal = tf.initializers.randomNormal({ stddev: 1 });

@@ -215,5 +215,7 @@ function nameAndFreeze(model: LayersModel, wanted: CompiledModel['weights']): vo
   const found = new Set<unknown>(model.trainableWeights);
   const odd = weights.find((weight) => trained.has(weight) !== found.has(weight));
   if (odd !== undefined)
-    refuse(`Workers cannot train or freeze the weight '${odd.originalName}' as the script does.`);
+    refuse(
+      `Workers cannot reproduce whether the weight '${odd.originalName}' is trainable or frozen in the script.`,
+    );
 }

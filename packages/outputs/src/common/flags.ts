@@ -108,7 +108,7 @@ export function checkSampleFlags(
 ): void {
   refuseOtherFlags(flags, accepted, (name) =>
     name in typicalUses
-      ? `is for ${typicalUses[name]}, and the recipe '${recipe.name}' makes ${noun}`
+      ? `is for ${typicalUses[name]}, but the recipe '${recipe.name}' makes ${noun}`
       : `does not apply to the ${noun} that the recipe '${recipe.name}' makes`,
   );
 }

@@ -36,7 +36,7 @@ describe('planStyles', () => {
     assert.throws(
       () =>
         checkRecipe({ ...builtInRecipe('stylegan'), styles: { ...styles, inputs: ['w'] } }, 'It'),
-      /no random input: 'w'/,
+      /a random input of the recipe, not 'w'/,
     );
   });
 });

@@ -168,11 +168,11 @@ describe(
     it('rejects malformed nvidia-smi output', async () => {
       await assert.rejects(
         visibleGpus(await machine('echo "Segmentation fault"')),
-        faulty('broken', /answered 'Segmentation fault'/),
+        faulty('broken', /printed 'Segmentation fault'/),
       );
       await assert.rejects(
         visibleGpus(await machine("echo '  MIG 1g.5gb Device 0: (UUID: MIG-1)'")),
-        faulty('broken', /answered '  MIG 1g.5gb/),
+        faulty('broken', /printed '  MIG 1g.5gb/),
       );
     });
 

@@ -70,7 +70,9 @@ export async function parseCommandLine<Table extends OptionTable>(
     const isList = table[positional]!.check.type === 'list';
     const values = [(parsed[positional] ?? []) as string | string[], plain].flat();
     if (!isList && values.length > 1)
-      refuse(`Unknown argument: ${plain.at(-1)!}. ${flagOf(positional)} is ${values[0]!} already.`);
+      refuse(
+        `Unknown argument: ${plain.at(-1)!}. ${flagOf(positional)} is already set to ${values[0]!}.`,
+      );
     parsed[positional] = values;
   }
   const typed = typedOptions(table, parsed);

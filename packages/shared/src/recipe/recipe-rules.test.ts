@@ -265,7 +265,7 @@ const cases: readonly [path: (string | number)[], value: unknown, says: RegExp][
   [
     ['describe', 'input'],
     'label',
-    /describe\.input names no images: 'label' must be a field of data with a range, or 'real'/,
+    /describe\.input must name a field of images: 'label' must be a field of data with a range, or 'real'/,
   ],
   [['describe', 'classes'], 1, /describe\.classes cannot be '1'/],
   [['generate'], 1, /generate must be a function/],
@@ -315,11 +315,11 @@ describe('recipe validation', () => {
     );
     assert.match(
       refusal(recipe({ ...written, continues: 'text' })),
-      /generate.continues names no field of tokens: 'text'/,
+      /generate.continues must name a field of tokens: 'text'/,
     );
     assert.match(
       refusal(recipe(written, 'float32')),
-      /generate.continues names no field of tokens: 'tokens'/,
+      /generate.continues must name a field of tokens: 'tokens'/,
     );
   });
 

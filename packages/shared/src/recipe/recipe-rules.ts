@@ -356,7 +356,10 @@ function checkDeclaredNames(recipe: Fields, fail: Fail): void {
   for (const [field, names] of Object.entries({ data: Object.keys(data), inputs }))
     for (const name of names)
       if (reserved.includes(name))
-        fail(`${field}.${name}`, `has a reserved name (${reserved.join(', ')})`);
+        fail(
+          `${field}.${name}`,
+          `has a reserved name (${reserved.join(', ')}): choose another name`,
+        );
   for (const name of inputs)
     if (Object.hasOwn(data, name)) fail(`data.${name}`, 'has the same name as one of the inputs');
   for (const name of Object.keys(recipe.bases ?? {}))
@@ -371,7 +374,7 @@ function checkSampling(recipe: Fields, fail: Fail): void {
   if (written !== undefined && data[written.continues]?.classes === undefined)
     fail(
       'generate.continues',
-      `names no field of tokens: '${written.continues}' must be a field of data with dtype int32 and classes`,
+      `must name a field of tokens: '${written.continues}' must be a field of data with dtype int32 and classes`,
     );
   if (
     recipe.generate !== undefined &&
@@ -390,7 +393,7 @@ function checkSampling(recipe: Fields, fail: Fail): void {
   )
     fail(
       'describe.input',
-      `names no images: '${describe.input}' must be a field of data with a range, or 'real'`,
+      `must name a field of images: '${describe.input}' must be a field of data with a range, or 'real'`,
     );
   if (conditionedOn !== undefined) {
     const field = data[conditionedOn];
@@ -399,12 +402,18 @@ function checkSampling(recipe: Fields, fail: Fail): void {
     const wanted =
       'must be a field of data with shape [] and classes, or the field of captions that the recipe is given';
     if (!isClass && !isCaption)
-      fail('conditionedOn', `names neither classes nor captions: '${conditionedOn}' ${wanted}`);
+      fail(
+        'conditionedOn',
+        `must name a field of classes or captions: '${conditionedOn}' ${wanted}`,
+      );
   }
   const { classSelector, inputs } = recipe;
   if (classSelector === undefined) return;
   if (!Object.hasOwn(inputs, classSelector.input))
-    fail('classSelector.input', `names no random input: '${classSelector.input}'`);
+    fail(
+      'classSelector.input',
+      `must name a random input of the recipe, not '${classSelector.input}'`,
+    );
   if (classSelector.intervals.length !== data[conditionedOn ?? '']?.classes)
     fail('classSelector.intervals', 'must have an interval for each class of conditionedOn');
 }
@@ -438,7 +447,7 @@ function checkReadInputs(recipe: Fields, fail: Fail): void {
     if (read.every((input) => input === stepName))
       fail(
         `phases[${index}].inputs`,
-        'must name at least one input with samples, or its loss has nothing to average over',
+        'must name at least one input with samples, since the loss is a mean over samples',
       );
     checkList(`phases[${index}].inputs`, read, 'input', [...samples, stepName, ...inputs], fail);
   });
@@ -446,7 +455,7 @@ function checkReadInputs(recipe: Fields, fail: Fail): void {
     if (!read.some((input) => samples.includes(input)))
       fail(
         `evaluations[${index}].inputs`,
-        "must name 'real' or a field of data: an evaluation goes through the samples of a split",
+        "must name 'real' or a field of data: an evaluation iterates over the samples of a split",
       );
     checkList(`evaluations[${index}].inputs`, read, 'input', [...samples, ...inputs], fail);
   });
@@ -456,7 +465,7 @@ function checkReadInputs(recipe: Fields, fail: Fail): void {
     if (data[target]?.dtype === undefined || data[target].shape.length > 0)
       fail(
         'predict.target',
-        `names no number or class: '${target}' must be a field of data with shape [] and a dtype`,
+        `must name a field with a number or a class: '${target}' must be a field of data with shape [] and a dtype`,
       );
   }
 }
@@ -521,7 +530,7 @@ function checkImageFields(recipe: Fields, fail: (field: string, problem: string)
     fail('edit', 'needs images of the shape [height, width, channels]');
   for (const input of recipe.styles?.inputs ?? [])
     if (!Object.hasOwn(recipe.inputs, input))
-      fail('styles.inputs', `names no random input: '${input}'`);
+      fail('styles.inputs', `must name a random input of the recipe, not '${input}'`);
 }
 
 /**

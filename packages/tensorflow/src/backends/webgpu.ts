@@ -122,7 +122,7 @@ async function openDevice(adapter: GpuAdapter, name: string): Promise<GpuDevice>
   } catch (error) {
     throw new LockstepError(
       'gpu-unavailable',
-      `Backend webgpu: ${name} provides no device: ${firstLine(error)}`,
+      `Backend webgpu: ${name} provides no WebGPU device: ${firstLine(error)}`,
       { cause: error },
     );
   }

@@ -61,9 +61,10 @@ export function checkNetwork(
 function checkLayer(layer: Layer, refuseLayer: Refuse): void {
   if (layer.getClassName().startsWith('Random'))
     refuseLayer(
-      'draws random numbers of its own: remove it, or feed the network noise as an input, which a recipe declares in its inputs',
+      'draws random numbers of its own: remove the layer, or feed the network noise as an input, which a recipe declares in its inputs',
     );
-  if (layer.stateful) refuseLayer('keeps state between batches: build it without stateful: true');
+  if (layer.stateful)
+    refuseLayer('keeps state between batches: build the layer without stateful: true');
   // The layers of a nested model are checked themselves. Moving averages of batch normalization are
   // kept as state.
   if (

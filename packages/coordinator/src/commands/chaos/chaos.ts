@@ -178,7 +178,7 @@ async function disturb(
   if (run.totals().steps === steps && performance.now() > deadlineMs)
     throw new LockstepError(
       'workers-missing',
-      `The run has done no step in the ${stepTimeoutMs / 1000} s since the last fault: see its coordinator.log. This is a bug of Lockstep: please report it with the run directory.`,
+      `The run has completed no step in the ${stepTimeoutMs / 1000} s since the last fault: see its coordinator.log. This is a bug of Lockstep: please report it with the run directory.`,
     );
   for (const line of verdictOf(injector.injected, [start, calm, run.totals()], longestGapMs))
     log.info(line);

@@ -158,6 +158,6 @@ function readStoredPrivacy(
   if (spent <= privacy.epsilon) return privacy;
   throw new LockstepError(
     'resume-invalid',
-    `${totalSteps} steps would spend epsilon ${spent.toFixed(3)}, and the budget of the run is ${privacy.epsilon}: its noise was chosen for the length that it began with. Drop --steps and --epochs.`,
+    `${totalSteps} steps would spend epsilon ${spent.toFixed(3)}, and the budget of the run is ${privacy.epsilon}: the noise multiplier was chosen for the run's original length. Drop --steps and --epochs.`,
   );
 }

@@ -98,7 +98,7 @@ export function decodeCheckpoint(
     if ((state === undefined) !== (layout === undefined))
       throw invalid(
         join(directory, headerFileName),
-        `does not say in which file the state of ${network.name} is`,
+        `does not name the file with the state of ${network.name}`,
       );
     return {
       ...network,

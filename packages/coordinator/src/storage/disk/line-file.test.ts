@@ -67,7 +67,7 @@ describe('reading lines', () => {
       read(path),
       (error) =>
         error instanceof LockstepError &&
-        /x is damaged: the line at byte 0 has no end/.test(error.message),
+        /x is damaged: the line at byte 0 is incomplete/.test(error.message),
     );
   });
 

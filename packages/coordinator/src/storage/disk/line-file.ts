@@ -172,7 +172,7 @@ export async function* linesOf(path: string, from = 0): AsyncGenerator<Line> {
       if (rest.length > maximumLineBytes)
         throw new LockstepError(
           'resume-invalid',
-          `${path} is damaged: the line at byte ${start} has no end. ${advice}`,
+          `${path} is damaged: the line at byte ${start} is incomplete. ${advice}`,
         );
     }
   } catch (error) {

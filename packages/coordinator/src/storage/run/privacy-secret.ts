@@ -46,7 +46,7 @@ export async function openSecret(
   if (mirrorTo !== undefined && isInRun)
     throw new LockstepError(
       'usage',
-      'The secret of a private run is not copied to --mirror-to, and the run cannot be resumed without it. Keep it outside of the run directory: --privacy-secret FILE.',
+      'The privacy secret of a run is not copied to --mirror-to, and the run cannot be resumed without it. Keep it outside of the run directory: --privacy-secret FILE.',
     );
   const path = privacySecret ?? (resumes && join(resumes, secretName));
   if (path !== undefined && (await exists(path)))

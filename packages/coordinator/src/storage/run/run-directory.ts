@@ -264,7 +264,9 @@ async function openRunDirectory(
   rewind?: () => Promise<void>,
 ): Promise<RunDirectory> {
   const dropped = (name: string) => (lines: number) => {
-    warn(`${lines} lines of ${join(path, name)} are lost: the disk failed for too long.`);
+    warn(
+      `${lines} lines of ${join(path, name)} are lost: the disk could not be written for too long.`,
+    );
     appendEvent({ event: 'lines-lost', file: name, lines });
   };
   const open = (name: string) =>

@@ -77,7 +77,7 @@ function tracksOf(file: Buffer): { readonly tracks: Buffer[]; readonly isWhole: 
         : file.indexOf(endOfTrack, at + 8);
     end = marked < 0 ? stated : marked + endOfTrack.length;
     if (tracks.push(file.subarray(at + 8, end)) > mostTracks)
-      throw new UnusableSource(`it has more than ${mostTracks} tracks`);
+      throw new UnusableSource(`it has more than ${mostTracks} tracks, which is the limit`);
   }
   return { tracks, isWhole: end <= file.length };
 }

@@ -79,7 +79,9 @@ export function tokensOfPiece(piece: Piece, format: MusicFormat, remark: Remark)
     if (isPitched(note)) state('length', note.length);
     tokens.push(format.tokens[isPitched(note) ? 'pitch' : 'drum'].first + note.pitch);
     if (tokens.length > mostTokens)
-      throw new UnusableSource(`it needs more than ${mostTokens / 1e6} million tokens`);
+      throw new UnusableSource(
+        `it needs more than ${mostTokens / 1e6} million tokens, which is the limit`,
+      );
   }
   for (const predicate of remarks) remark(predicate);
   return [...tokens, marks.end];

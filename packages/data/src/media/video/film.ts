@@ -49,7 +49,9 @@ export async function openFilm(path: string, remark: Remark): Promise<Footage> {
   if (stream === undefined || rate === undefined || stream.width * stream.height === 0)
     throw new EmptySource('it has no video stream');
   if (stream.width * stream.height > mostPixels)
-    throw new UnusableSource(`its ${stream.width} x ${stream.height} pixels are more than 8K`);
+    throw new UnusableSource(
+      `its ${stream.width} x ${stream.height} pixels exceed the limit of 8K`,
+    );
   if (!plainPixels.includes(stream.pix_fmt))
     remark('are converted to 8-bit 4:2:0 by ffmpeg, whose versions may differ in the last bits');
   if (['smpte2084', 'arib-std-b67'].includes(stream.color_transfer))

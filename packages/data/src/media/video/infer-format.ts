@@ -47,7 +47,7 @@ export async function chooseFormat(
   if (seen.length === 0)
     throw new UnusableSource(
       problem ??
-        'it has still images, which are neither numbered frames nor a grid of sprites; for sprite sheets, give the size of a frame, as in --set cell=64x64',
+        'the folder has still images, which are neither numbered frames nor a grid of sprites; for sprite sheets, give the size of a frame, as in --set cell=64x64',
     );
   const aspect = median(seen.map(({ width, height }) => width / height));
   const longer = Math.min(side, median(seen.map(({ width, height }) => Math.max(width, height))));

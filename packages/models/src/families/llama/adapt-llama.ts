@@ -101,7 +101,9 @@ export function adaptLlama(json: unknown, options: LlamaOptions = {}): AdaptedLl
         readonly adapter?: Apply;
       };
       if (base === undefined || network === undefined)
-        throw new Error("adaptLlama needs a base called 'base', and a network called 'adapter'");
+        throw new Error(
+          "adaptLlama needs the recipe to declare a base model called 'base' (in bases) and a network called 'adapter' (in networks)",
+        );
       const held = Object.entries(layer === adapterLayer ? network.weights : network.frozenWeights);
       if (held.length === 0)
         throw new Error(

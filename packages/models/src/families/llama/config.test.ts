@@ -142,11 +142,11 @@ describe('Llama config', () => {
     ],
     [
       { model_type: 'gemma3_text', layer_types: ['full_attention', 'chunked_attention'] },
-      /layer_types that are not/,
+      /invalid layer_types: expected/,
     ],
     [
       { model_type: 'smollm3', no_rope_layers: [1] },
-      /no_rope_layers that are not 1 or 0 for each of its 2 layers/,
+      /invalid no_rope_layers: expected 1 or 0 for each of its 2 layers/,
     ],
     [{ model_type: 'phi3', resid_pdrop: 0.1 }, /resid_pdrop 0.1/],
     [

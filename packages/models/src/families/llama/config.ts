@@ -264,7 +264,7 @@ function otherBlocksOf(
       !all.every((block) => list[block] === first || list[block] === last)
     )
       return refuse(
-        `has ${name} that are not ${JSON.stringify(first)} or ${JSON.stringify(last)} for each of its ${layers} layers`,
+        `has an invalid ${name}: expected ${JSON.stringify(first)} or ${JSON.stringify(last)} for each of its ${layers} layers`,
       );
     return all.filter((block) => list[block] === other);
   };

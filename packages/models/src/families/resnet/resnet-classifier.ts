@@ -60,7 +60,7 @@ function recipeFor({
     const pooled = pooledFeatures(tf, networks.resnet, images);
     if (pooled.shape[1] !== features)
       throw new Error(
-        `the ResNet's last stage has ${pooled.shape[1]! / 1.75} channels: write that as num_features into a config.json beside it`,
+        `the ResNet's last stage has ${pooled.shape[1]! / 1.75} channels: write that number as num_features into a config.json beside the weights`,
       );
     return { features: pooled, logits: networks.head<Tensor>(pooled) };
   };

@@ -85,7 +85,7 @@ export async function showClassifying(
 
 async function fetchWeights({ file, shapes }: Classifies['bases'][string]): Promise<BaseWeights> {
   const response = await fetch(file);
-  if (!response.ok) throw new Error(`${file} cannot be loaded (${response.status})`);
+  if (!response.ok) throw new Error(`${file} cannot be loaded (HTTP status ${response.status})`);
   const all = new Float32Array(await response.arrayBuffer());
   let end = 0;
   const next = (shape: readonly number[]): BaseWeight => ({

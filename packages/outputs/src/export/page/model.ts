@@ -83,7 +83,9 @@ export async function withNetworks<T>(
   }
   throw fault instanceof Error
     ? fault
-    : new Error('TensorFlow.js starts neither with WebAssembly nor with plain JavaScript');
+    : new Error(
+        'TensorFlow.js cannot start in this browser, neither on WebAssembly nor on plain JavaScript',
+      );
 }
 
 async function loadNetwork(build: NetworkBuilder, path: string): Promise<Apply> {

@@ -95,7 +95,7 @@ export function createResidentFlats<Name extends string>(
     ): void {
       if (gradient.length !== length || weights.length !== length)
         throw new Error(
-          `a gradient of ${gradient.length} elements cannot update ${weights.length} weights`,
+          `a gradient of ${gradient.length} elements cannot update ${weights.length} weights: the lengths must be equal`,
         );
       const changed = workspace.view(weights);
       const direction = workspace.view(gradient);

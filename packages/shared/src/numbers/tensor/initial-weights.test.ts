@@ -191,7 +191,10 @@ describe('weight initializers', () => {
       ...whole,
       parameters: [whole.parameters[0]!, { ...whole.parameters[1]!, offset: 5 }],
     };
-    assert.throws(() => initialFlat({ ...whole, length: 7 }, 1, 1), /fill 6 of 7/);
+    assert.throws(
+      () => initialFlat({ ...whole, length: 7 }, 1, 1),
+      /fill only 6 of the buffer's 7/,
+    );
     assert.throws(() => initialFlat({ ...whole, length: 5 }, 1, 1), /does not start where/);
     assert.throws(() => initialFlat({ ...gap, length: 7 }, 1, 1), /does not start where/);
   });

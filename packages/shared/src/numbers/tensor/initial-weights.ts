@@ -44,7 +44,9 @@ export function* initialFlatInParts(
     offset = end;
   }
   if (offset !== flat.length)
-    throw new Error(`initialFlat: parameters fill ${offset} of ${flat.length} elements`);
+    throw new Error(
+      `initialFlat: the parameters fill only ${offset} of the buffer's ${flat.length} elements`,
+    );
   return flat;
 }
 

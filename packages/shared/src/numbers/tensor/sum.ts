@@ -43,7 +43,9 @@ export function* sumInParts(
       `sumInto: cannot add an array of ${wrong.length} elements to one of ${target.length}`,
     );
   if (sources.indexOf(target, 1) !== -1)
-    throw new Error('sumInto: the target array may be only the first of the arrays that are added');
+    throw new Error(
+      'sumInto: the target may be only the first of the sources, since it is overwritten during the sum',
+    );
   const work = (start: number, end: number): void => sumPart(target, sources, rounded, start, end);
   yield* threads.share(target.length, work, { do: 'sum', flats: [target, ...sources], rounded });
 }

@@ -103,7 +103,8 @@ function createInstrument(
     for (const series of knownSeries(declaration, recipe)) metric.inc(series, 0);
     return metric;
   }
-  if (buckets === undefined) throw new Error(`the histogram ${name} declares no buckets`);
+  if (buckets === undefined)
+    throw new Error(`the Prometheus histogram ${name} declares no buckets`);
   const Histogram = loadPromClient('Histogram');
   const metric = new Histogram({ ...configuration, buckets: [...buckets] });
   for (const series of knownSeries(declaration, recipe)) metric.zero(series);

@@ -306,9 +306,9 @@ function connectSecond(
   warn: (sentence: string) => void,
 ) {
   const address = endpoint.replace(/\d+$/, offer.port);
-  const hint = `Open that port, or drop --encrypt control. Until then tensors are encrypted, which takes longer.`;
+  const hint = `Open that port, or drop --encrypt control. Until then, tensors use the encrypted connection, which is slower.`;
   const timer = setTimeout(
-    () => warn(`The channel for tensors at ${address} cannot be reached. ${hint}`),
+    () => warn(`The separate connection for tensors at ${address} cannot be reached. ${hint}`),
     timeoutMs,
   ).unref();
   const session = createSession('client', offer, (frames) => transport.send(frames), deliver);

@@ -125,5 +125,5 @@ function check({ channels, rate }: Audio, first: Audio): void {
   for (const samples of channels)
     for (let at = 0; at < samples.length; at += 1)
       if (!(Math.abs(samples[at]!) <= 0x1_0000_0000))
-        throw new UnusableSource('it has samples that are NaN or huge');
+        throw new UnusableSource('it has samples that are NaN or far out of range');
 }
