@@ -96,6 +96,8 @@ test('container image', timeLimit, async (t) => {
       endpoint,
       '--metrics-port',
       '0',
+      '--log-level',
+      'debug',
     ];
     const coordinate = ['coordinator', ...options, ...settings, '--steps', String(steps)];
     const work = (name: string, ...flags: readonly string[]): string =>
@@ -110,8 +112,8 @@ test('container image', timeLimit, async (t) => {
     start('kept', [...restarted, '--pid', 'host', '--volume', `${runs}:/runs`], coordinate);
     work('a', '--pid', 'host');
     work('b');
-    await says(podman, 'kept', / a joined: .* through shared memory\./);
-    await says(podman, 'kept', / b joined: .* in messages\./);
+    await says(podman, 'kept', / a exchanges tensors through shared memory\./);
+    await says(podman, 'kept', / b exchanges tensors in messages\./);
     await says(podman, 'kept', /Training with 2 workers/);
     signal('kept', 'SIGTERM');
     await says(podman, 'kept', /Stopped after step \d+: stopped by SIGTERM[^]* b joined: /);

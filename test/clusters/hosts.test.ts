@@ -23,6 +23,9 @@ import { longOnly } from '../support/form.ts';
 import { requireBuild } from '../support/tensorflow.ts';
 import { allDigits } from '../support/few-digits.ts';
 
+/** The debug log says when gradients are sent in buckets. */
+const debugLog = ['--log-level', 'debug'];
+
 const steps = 24;
 const short = [
   '--shards',
@@ -131,7 +134,7 @@ describe('several hosts', { concurrency: false, skip: needsHosts }, () => {
         '--trace',
       ]);
       const on = (host: number, ...more: string[]): Promise<Program> =>
-        startWorker(t, run, [...native, ...allDigits, ...more], hosts[host]!.enter);
+        startWorker(t, run, [...native, ...allDigits, ...debugLog, ...more], hosts[host]!.enter);
       const [killed] = await Promise.all([on(1), on(2, '--processes', '2')]);
       await stepsDone(run, 1);
       await eventually(
@@ -175,7 +178,12 @@ describe('several hosts', { concurrency: false, skip: needsHosts }, () => {
     const run = await startOn(t, first!, [...args, '--workers', '4', '--steps', '1000']);
     const [slow] = await Promise.all(
       ['slow', 'a', 'b', 'c'].map((name, index) =>
-        startWorker(t, run, [...native, ...allDigits, '--name', name], others[index]!.enter),
+        startWorker(
+          t,
+          run,
+          [...native, ...allDigits, ...debugLog, '--name', name],
+          others[index]!.enter,
+        ),
       ),
     );
     const areBothPhasesCut = () => slow!.output().split('now sent in buckets').length > 2;

@@ -63,7 +63,7 @@ async function figuresOf(t: TestContext, node: string, recipe: string): Promise<
   // three processes.
   if (process.platform === 'linux')
     assert.equal(
-      run.output().match(/ joined: .* through shared memory\./g)?.length,
+      readFileSync(join(directory, 'events.jsonl'), 'utf8').match(/"carrier":"shm"/g)?.length,
       2,
       run.output(),
     );

@@ -48,7 +48,7 @@ describe('a worker with its own --data', { concurrency: false }, () => {
     );
     assert.match(
       worker.output(),
-      /Its --data is not the data of the run \(SHA-256 [0-9a-f]{12}, the run has [0-9a-f]{12}\)/,
+      /The worker's --data is not the data of the run \(SHA-256 [0-9a-f]{12}, the run has [0-9a-f]{12}\)/,
     );
     assert.equal((await eventsNamed(run, 'worker-refused'))[0]!['code'], 'data-invalid');
   });

@@ -118,7 +118,7 @@ const commands: Record<string, (checkout: Checkout, t: TestContext) => Promise<v
       `coordinator --spawn --recipe examples/lsgan.mjs --workers 1 ${spawned}`,
     );
     assert.equal(code, 0, output);
-    const next = await checkout.run(/Generate with it: (.*)/.exec(output)![1]!);
+    const next = await checkout.run(/To generate samples: (.*)/.exec(output)![1]!);
     assert.equal(next.code, 0, next.output);
   },
   'coordinator export --to runs/page': async (checkout) => {
@@ -298,7 +298,7 @@ const commands: Record<string, (checkout: Checkout, t: TestContext) => Promise<v
       `coordinator --spawn --workers 1 --steps 1 --grid-every 0 --metrics-port 0 ${anyPort}`,
     );
     assert.equal(code, 0, output);
-    assert.match(output, /Recipe conv-gan: 1 steps? of batch 128 in 4 shards/);
+    assert.match(output, /Recipe conv-gan: 1 step .* batch size 128 in 4 shards/);
   },
   'coordinator recipe --list': prints('coordinator recipe --list', /^conv-gan +Convolutional GAN/m),
   'coordinator status --json': prints('coordinator status --json', /"state": "completed"/),

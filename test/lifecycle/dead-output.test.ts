@@ -206,7 +206,7 @@ describe('unwritable output', { concurrency: 2, skip: needsProc }, () => {
         for (const name of ['local-0', 'local-1']) {
           const log = await readFile(join(directory, 'workers', `${name}.log`), 'utf8');
           assert.match(log, /SIGHUP received/);
-          assert.match(log, /Worker ends: The run is over/);
+          assert.match(log, /The coordinator saves the model\. Exiting\./);
         }
       },
     );

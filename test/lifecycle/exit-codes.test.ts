@@ -119,7 +119,7 @@ const cases: Readonly<
       const worker = await startWorker(t, run);
       await stepsDone(run, 3);
       worker.child.kill('SIGUSR2');
-      return { program: worker, says: /Worker ends: stopped by SIGUSR2/ };
+      return { program: worker, says: /Stopped by SIGUSR2\. Exiting\./ };
     },
   },
   'compute-failed': {

@@ -231,7 +231,7 @@ describe('faults', { concurrency: 2, skip: needsProc }, () => {
     );
     // The same start may succeed later.
     await eventually(a, 'a worker that waits', () =>
-      /the run is to go on: .* Looking for a coordinator at ipc:/.test(a.output()),
+      /the run can be resumed: .* Looking for a coordinator at ipc:/.test(a.output()),
     );
   });
 
@@ -260,7 +260,7 @@ describe('faults', { concurrency: 2, skip: needsProc }, () => {
     assert.match(
       ancient!,
       new RegExp(
-        `It sent protocol version 99, not ${protocolVersion}: install Lockstep \\S+ \\(protocol ${protocolVersion}\\) on its machine`,
+        `The worker sent protocol version 99, not ${protocolVersion}: install Lockstep \\S+ \\(protocol ${protocolVersion}\\) on its machine`,
       ),
     );
     const liars = [

@@ -152,7 +152,7 @@ describe('machines with GPUs', () => {
     );
     assert.match(
       run.output(),
-      /batch 1024 in 4 shards[^]*so the run takes the defaults for CPUs\.\n.*batch 256 in 4 shards/,
+      /batch size 1024 in 4 shards[^]*so the run takes the defaults for CPUs\.\n.*batch size 256 in 4 shards/,
     );
   });
 });

@@ -14,7 +14,7 @@ import {
   stopWith,
 } from '../support/harness.ts';
 import { freeze, needsProc } from '../support/processes.ts';
-import { eventsNamed, stepsDone, waitForLate } from '../support/scenarios.ts';
+import { eventsNamed, stepsDone, waitForLate, topologyReasons } from '../support/scenarios.ts';
 
 /** Nothing makes training pause, so every fault falls among rounds that were handed out. */
 const args = [
@@ -37,7 +37,7 @@ const happened = (run: Run, event: string, worker: string) =>
 
 describe('rounds scheduled ahead', { skip: needsProc }, () => {
   test('match per-round messages bit for bit through a kill, freeze, join and resume', async (t) => {
-    const own = ['--workers', '3', '--worker-timeout', '3', ...endless];
+    const own = ['--workers', '3', '--worker-timeout', '3', '--log-level', 'debug', ...endless];
     const run = await startRun(t, { args: [...args, ...own] });
     const [, killed, frozen] = await Promise.all(
       ['stays', 'killed', 'frozen'].map((name) => startWorker(t, run, ['--name', name])),
@@ -64,9 +64,9 @@ describe('rounds scheduled ahead', { skip: needsProc }, () => {
       startRun(t, { args: [...args, ...spawn(1), ...steps, '--carrier', 'inline'] }),
     ]);
     const [ours, theirs] = await Promise.all([resumed.completed(), inline.completed()]);
-    assert.match(resumed.output(), /Rounds are handed out ahead/);
+    assert.match(await topologyReasons(resumed), /Rounds are handed out ahead[^\n]*$/);
     assert.match(
-      inline.output(),
+      await topologyReasons(inline),
       /Each round takes a message over ZeroMQ, since .*--carrier inline/,
     );
     assert.deepEqual(ours.weightsSha256, theirs.weightsSha256);

@@ -57,7 +57,7 @@ describe('process lifecycle', { concurrency: 2, skip: needsProc }, () => {
     const run = await startRun(t, { bind, args: [...quick, '--steps', '3'] });
     await run.completed();
     assert.deepEqual(await within(worker, 'its end', worker.exited), { code: 0, signal: null });
-    assert.match(worker.output(), /Worker ends: The run is over: All 3 steps are done/);
+    assert.match(worker.output(), /INFO All 3 steps are done\. .* Exiting\./);
   });
 
   const cores = availableParallelism();

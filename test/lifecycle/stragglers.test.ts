@@ -114,12 +114,12 @@ test('a slow worker and a slow link are reported within ten steps, with their ca
   // On a machine that is busy with other things a worker may be told of more than once, but nobody
   // else, and with no other cause.
   const logged =
-    /Worker (?:computes-long is late .* because it computes longer|far-away is late .* because its messages take longer)/;
+    /Worker (?:computes-long is a straggler: .* because it computes longer|far-away is a straggler: .* because its messages take longer)/;
   const lines = await eventually(run, 'a line about each', () => {
     const all = run
       .output()
       .split('\n')
-      .filter((line) => line.includes('is late again and again: its answers'));
+      .filter((line) => line.includes('is a straggler: its results'));
     return (
       ['computes-long', 'far-away'].every((name) =>
         all.some((line) => line.includes(`Worker ${name} `)),

@@ -223,7 +223,7 @@ describe('TensorFlow threads', () => {
       const flags = ['--backend', 'tensorflow', '--connect', await run.endpoint()];
       const workers = [0, 1, 2, 3].map(() => start(t, 'worker', flags, environment));
       const { weightsSha256 } = await run.completed();
-      for (const worker of workers) assert.match(worker.output(), /Computes with 4 threads/);
+      for (const worker of workers) assert.match(worker.output(), /Using 4 CPU threads/);
       const alone = [
         '--spawn',
         '--backend',

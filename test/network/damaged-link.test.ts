@@ -84,7 +84,7 @@ describe('a link that corrupts bits', { concurrency: true, skip: needsProc }, ()
     );
     assert.match(
       worker.output(),
-      /Tensors arrived damaged 4 times in a row\. Check the network between it and the coordinator/,
+      /Tensors arrived damaged 4 times in a row\. Check the network between the worker and the coordinator/,
     );
     assert.equal((await run.losses()).length, 0);
   });

@@ -86,7 +86,10 @@ describe('a multi-process worker', { concurrency: false, skip: needsProc }, () =
     );
     assert.deepEqual(await outcomeOf(run), await undisturbed(t));
     assert.equal(
-      worker.output().match(/has ended \(SIGKILL\)\. The others compute its shards\./g)?.length,
+      worker
+        .output()
+        .match(/has ended \(SIGKILL\)\. The worker's other processes take over its shards\./g)
+        ?.length,
       2,
     );
     assert.deepEqual(await eventsNamed(run, 'worker-left'), []);
@@ -150,7 +153,7 @@ describe('a multi-process worker', { concurrency: false, skip: needsProc }, () =
     const run = await startRun(t, { args: [...short, '--workers', '1', '--shards', '2'] });
     const worker = await team(t, run, 3);
     await eventually(worker, 'the warning', () =>
-      /Of 3 processes 2 have work: the run needs more shards/.exec(worker.output()),
+      /Only 2 of this worker's 3 processes have a shard/.exec(worker.output()),
     );
     const { code, output } = await refusal(t, 'worker', ['--processes', '2', '--gpu', '0']);
     assert.equal(code, 2);

@@ -123,7 +123,8 @@ describe('learning rate schedules', () => {
     const misspelt = await recipeWith(t, "reduceOnPlateau: { metric: 'loos:min' }");
     await assert.rejects(trainHere(t, { args: [...misspelt, ...steps(8), ...evaluating] }), {
       code: 'recipe-invalid',
-      message: /goes by loos:min \(reduceOnPlateau\), and no evaluation of the recipe has it/,
+      message:
+        /follows the metric loos:min \(reduceOnPlateau\), but no evaluation of the recipe reports/,
     });
   });
 

@@ -125,6 +125,11 @@ export async function eventsNamed(run: RunFiles, event: string): Promise<Line[]>
   return (await run.events()).filter((line) => line['event'] === event);
 }
 
+/** Why a run that has ended chose its topologies, one reason on each line. */
+export async function topologyReasons(run: RunFiles): Promise<string> {
+  return (await eventsNamed(run, 'topology')).map(({ reason }) => String(reason)).join('\n');
+}
+
 /**
  * Stops a worker so that the run waits for it in a round of `phase` (of any phase, if undefined),
  * and stays there.

@@ -90,7 +90,9 @@ async function main(): Promise<number> {
   });
   if (outcome.code !== undefined && outcome.code !== 'stopped')
     throw new LockstepError(outcome.code, outcome.reason);
-  log.info(`Worker ends: ${outcome.reason}`);
+  log.info(
+    `${outcome.reason.replace(/^./, (first) => first.toUpperCase()).replace(/\.?$/, '.')} Exiting.`,
+  );
   restart.after(outcome.reason);
   return outcome.code === undefined ? 0 : errorTable[outcome.code].exitCode;
 }

@@ -22,6 +22,7 @@ import type { Effect, Event, Run } from './core/events.ts';
 import { createState, nextDeadlineMs, type Options, type State } from './core/state.ts';
 import { step } from './core/step.ts';
 import { noObserver, type Observer } from './metrics/observer.ts';
+import { createProgressLog } from './metrics/progress-log.ts';
 import { createAnswers } from './wire/answers.ts';
 import { type BasePieces, createBasePieces } from './wire/base-pieces.ts';
 import { receive } from './wire/inbound.ts';
@@ -92,21 +93,30 @@ export async function runWorker(options: RuntimeOptions): Promise<Outcome> {
   let end: (outcome: Outcome) => void;
   const ended = new Promise<Outcome>((resolve) => (end = resolve));
 
+  const countShards = createProgressLog(log, clock.nowMs);
+
   function* perform(effect: Effect): Chunked<void> {
     if (effect.do === 'hello') send(encode({ type: 'hello', ...identity, region: sharing.offer }));
     else if (effect.do === 'ready') {
-      log.info(`Joined the run ${effect.message.runId} at ${endpoint}.`);
+      log.info(
+        `Joined the run ${effect.message.runId} at ${endpoint}, as worker ${identity.name}.`,
+      );
       const shared = {
         carrier: sharing.carrier().name,
         hasMailbox: sharing.hasMailbox() || undefined,
         hasSamples: sharing.table() !== undefined || undefined,
       };
       send(encode({ ...effect.message, ...shared }));
-    } else if (effect.do === 'send') send(encode(effect.message));
-    else if (effect.do === 'answer')
+    } else if (effect.do === 'send') {
+      send(encode(effect.message));
+      if (effect.message.type === 'report') countShards(effect.message.shards);
+    } else if (effect.do === 'answer') {
       yield* answers.send(effect.answer, effect.isLast, effect.isPosted);
-    else if (effect.do === 'prepare') jobs.prepare(effect.run);
-    else if (effect.do === 'compute') jobs.compute(effect.order);
+      if (effect.answer.task === 'gradient') countShards(effect.answer.outcomes.length);
+    } else if (effect.do === 'prepare') {
+      log.info(describeRun(effect.run));
+      jobs.prepare(effect.run);
+    } else if (effect.do === 'compute') jobs.compute(effect.order);
     else if (effect.do === 'borrow') jobs.borrow(effect.order);
     else if (effect.do === 'train') jobs.takeRound(effect.round);
     else if (effect.do === 'recall') jobs.recall(effect.why, effect.abandonsFrom);
@@ -128,6 +138,11 @@ export async function runWorker(options: RuntimeOptions): Promise<Outcome> {
   await transport.close(lingerMs);
   sharing.close();
   return outcome;
+}
+
+function describeRun({ recipe, batchSize, shardCount }: Run): string {
+  const shards = `${shardCount} shard${shardCount === 1 ? '' : 's'}`;
+  return `Connected. Compiling and checking the model of recipe ${recipe.name}: batch size ${batchSize} in ${shards} (micro-batches).`;
 }
 
 /** Turns the changes of the connection into events. A lost one also drops waiting answers. */

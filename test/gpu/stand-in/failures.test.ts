@@ -71,7 +71,7 @@ describe('GPU failures on the stand-in', { skip: withoutCuda }, () => {
         );
         assert.deepEqual([code, counts.fallbackConvolutions], [0, 0], output);
         assert.doesNotMatch(output, /WARN/);
-        assert.match(run.output(), /batch 8192 in 4 shards/);
+        assert.match(run.output(), /batch size 8192 in 4 shards/);
         assertEnginesFit(t, convolutionsFile, rtx3050);
       },
     );

@@ -95,7 +95,7 @@ describe('GPU machines on the stand-in', { skip: withoutCuda }, () => {
         await eventually(run, 'a step', async () => (await run.losses()).length > 0, timeoutMs);
         assert.match(
           run.output(),
-          /computes with cuda, so the run takes the defaults for GPUs\.[^]*steps of batch 8192 in 4 shards.* --set width=32,/,
+          /computes with cuda, so the run takes the defaults for GPUs\.[^]*batch size 8192 in 4 shards.* --set width=32,/,
         );
         const config = JSON.parse(
           await readFile(join(run.directory, 'config.json'), 'utf8'),
@@ -295,7 +295,10 @@ describe('GPU machines on the stand-in', { skip: withoutCuda }, () => {
         timeoutMs,
       });
       await run.completed();
-      assert.match(run.output(), /batch 256 in 16 shards, 60000 samples, learning rate 0\.004,/);
+      assert.match(
+        run.output(),
+        /batch size 256 in 16 shards \(micro-batches\), learning rate 0\.004,/,
+      );
       await (
         await startRun(t, {
           args: ['--resume', '--steps', '3'],

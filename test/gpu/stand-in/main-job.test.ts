@@ -12,7 +12,7 @@ import {
   startRun,
   temporaryDirectory,
 } from '../../support/harness.ts';
-import { eventsNamed } from '../../support/scenarios.ts';
+import { eventsNamed, topologyReasons } from '../../support/scenarios.ts';
 import { requireBuild } from '../../support/tensorflow.ts';
 import { isLong } from '../../support/form.ts';
 import { assertCloseLosses } from './numbers.ts';
@@ -50,7 +50,10 @@ async function trainOnGpus(t: TestContext, gpus: number, topology: string): Prom
   assert.deepEqual(await eventsNamed(run, 'replica-fault'), []);
   const ways = (await eventsNamed(run, 'topology')).map(({ way }) => way);
   assert.deepEqual(ways, [topology === 'mesh' ? 'replicas' : 'star']);
-  assert.equal(run.output().includes('Rounds are handed out ahead'), topology === 'star');
+  assert.equal(
+    (await topologyReasons(run)).includes('Rounds are handed out ahead'),
+    topology === 'star',
+  );
   for (const [gpu, worker] of workers.entries()) {
     const { openedGpus, launches } = countsOf(directory, worker.child.pid!);
     assert.ok(openedGpus === 2 ** gpu && launches > 500, `GPU ${gpu}: ${openedGpus}, ${launches}`);

@@ -32,7 +32,7 @@ import { fixedSamples } from '../../../packages/worker/src/compute/inputs/fixed-
 import { findDisagreement } from '../../../packages/worker/src/compute/replica/check-gpu.ts';
 import { trainHere } from '../../support/here.ts';
 import { assertLent, everyUpdateRun, resultOf } from '../../support/replicas.ts';
-import { eventsNamed } from '../../support/scenarios.ts';
+import { eventsNamed, topologyReasons } from '../../support/scenarios.ts';
 import { isLong } from '../../support/form.ts';
 import * as buckets from '../../native/buckets.ts';
 import { replicaOf } from '../replica.ts';
@@ -177,7 +177,7 @@ describe('GPU replicas', () => {
         const run = await train(t, ['--wire', wire, '--workers', String(workers)], { driver });
         assert.deepEqual(await resultOf(run), await starResult(t, wire));
         await assertLent(run);
-        assert.match(run.output(), /weights and optimizer stay on the GPU/);
+        assert.match(await topologyReasons(run), /weights and optimizer stay on the GPU/);
         // Only the memory of exchanges is registered, and the driver refuses none of it.
         if (workers === 1) assert.deepEqual(results, []);
         else assert.ok(results.includes(0) && !results.includes(invalidValue), results.join());

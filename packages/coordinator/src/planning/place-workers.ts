@@ -11,6 +11,7 @@ import {
 } from '@lockstep/shared';
 import type { Options } from '../options/option-table.ts';
 import { checkWorkers, defaultWorkers } from '../options/resolve-options.ts';
+import { shortPath } from '../options/short-path.ts';
 import type { Cores } from './advice/workers.ts';
 import { chooseBackend } from '../machine/local-workers/backend-check.ts';
 import type { Cleanups } from '../machine/cleanups.ts';
@@ -94,5 +95,5 @@ export function resumeCommand(path: string, placement?: Placement): string {
     visible !== undefined && job === undefined && placement?.options.gpus === undefined;
   const names = gpus.map((gpu) => (gpu.uuid.startsWith('MIG-') ? gpu.uuid : gpuNumber(gpu)));
   const choice = isChosenByVariable && gpus.length > 0 ? ` --gpus ${names.join(',')}` : '';
-  return `${commandFor('coordinator')} --resume --run-dir ${shellWord(path)}${choice}`;
+  return `${commandFor('coordinator')} --resume --run-dir ${shellWord(shortPath(path))}${choice}`;
 }

@@ -1,4 +1,5 @@
 import assert from 'node:assert/strict';
+import { resolve } from 'node:path';
 import { describe, test } from 'node:test';
 import { createLogger } from '@lockstep/shared';
 import { type Announcement, announce } from './announce.ts';
@@ -35,7 +36,7 @@ function linesOf(
         batchSize: { value: 64, origin: 'typed' },
         epochs: { value: 1, origin: 'recipe' },
         steps: { value: 937, origin: 'derived', from: ['epochs', 'batchSize'] },
-        learningRate: { value: 0.001, origin: 'recipe' },
+        learningRate: { value: options.learningRate ?? 0.001, origin: 'recipe' },
       },
       resolvedFlags: { set, learningRate: options.learningRate },
     },
@@ -45,7 +46,7 @@ function linesOf(
     url: 'http://127.0.0.1:9464',
     link: 'http://127.0.0.1:9464/',
   };
-  const run = { checkpoint: undefined };
+  const run = { checkpoint: undefined, directory: { path: resolve('run') } } as Announcement['run'];
   announce({
     addresses: { ...links, metricsPort: 9464, isOpenToRead: false, hasKeys: false, ...others },
     options: { ...defaults, ...options },
@@ -62,23 +63,20 @@ function linesOf(
 describe('startup log', () => {
   test('names what is trained and where to watch it', () => {
     assert.deepEqual(linesOf({}), [
-      'INFO Recipe digits: 937 steps of batch 64 in 4 shards, 60000 samples, seed 1.',
-      'INFO Plan: batch size 64 (typed), epochs 1 (recipe), steps 937 (from epochs and batch size), learning rate 0.001 (recipe). --dry-run shows all of it.',
+      'INFO Recipe digits: 937 steps (1 epoch of 60000 MNIST samples), batch size 64 in 4 shards (micro-batches), learning rate 0.001, seed 1.',
+      'INFO Run directory: run',
       'INFO Live page at http://127.0.0.1:9464/',
     ]);
   });
 
   test("shows a learning rate that overrides the recipe's", () => {
-    assert.match(
-      linesOf({ learningRate: 1.41e-4 })[0]!,
-      /60000 samples, learning rate 0\.000141, seed 1\.$/,
-    );
+    assert.match(linesOf({ learningRate: 1.41e-4 })[0]!, /, learning rate 0\.000141, seed 1\.$/);
   });
 
   test("shows the recipe's settings, including GPU defaults", () => {
     assert.match(
       linesOf({}, {}, ['width=32', 'depth=1'])[0]!,
-      /60000 samples, --set width=32 depth=1, seed 1\.$/,
+      /, --set width=32 depth=1, seed 1\.$/,
     );
   });
 
@@ -89,9 +87,9 @@ describe('startup log', () => {
       [{ spawn: false }, listening],
       [{ metricsPort: 0 }, listening],
       [{ bind: 'tcp://127.0.0.1:0' }, listening],
-      [{ data: 'pictures' }, 'INFO Data: MNIST: image 28 x 28'],
     ] as const)
       assert.equal(linesOf(options)[2], line);
+    assert.equal(linesOf({ data: 'pictures' })[1], 'INFO Data: MNIST: image 28 x 28');
     assert.match(linesOf({}, { isOpenToRead: true }).at(-1)!, /^WARN .*--metrics-token/);
   });
 

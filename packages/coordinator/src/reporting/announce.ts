@@ -18,6 +18,7 @@ import {
 import { describeChanges, type Steering } from '../options/changes.ts';
 import type { DatasetInfo } from '@lockstep/data';
 import { type Options, optionTable } from '../options/option-table.ts';
+import { shortPath } from '../options/short-path.ts';
 import type { OpenRun } from '../planning/open-run.ts';
 import type { PreparedRun } from '../planning/plan.ts';
 import { summarizePlan } from './plan-table.ts';
@@ -39,30 +40,24 @@ export interface Announcement {
   readonly addresses: Addresses;
   readonly options: Pick<Options, 'bind' | 'data' | 'metricsPort' | 'spawn'>;
   readonly prepared: PreparedRun;
-  readonly run: Pick<OpenRun, 'checkpoint'>;
+  readonly run: Pick<OpenRun, 'checkpoint' | 'directory'>;
   readonly log: Logger;
 }
 
 export function announce(announcement: Announcement): void {
   const { options, prepared, run: opened, log } = announcement;
   const { data } = options;
-  const { learningRate } = prepared.plan.resolvedFlags;
-  const { recipe, dataset } = prepared;
-  const { run, totalSteps } = prepared.plan;
-  const { checkpoint } = opened;
+  const { recipe, dataset, plan } = prepared;
+  const { run } = plan;
+  const { checkpoint, directory } = opened;
   const resuming =
     checkpoint === undefined ? '' : ` Resuming after step ${checkpoint.cursor.step}.`;
-  const length = `${totalSteps} steps of batch ${run.batchSize} in ${run.shardCount} shards, ${dataset.count} samples`;
-  const rate = learningRate === undefined ? '' : `, learning rate ${learningRate}`;
-  // They may be the recipe's own for GPUs, which nobody has typed.
-  const settings =
-    prepared.plan.resolvedFlags.set === undefined
-      ? ''
-      : `, --set ${prepared.plan.resolvedFlags.set.join(' ')}`;
-  log.info(`Recipe ${recipe.name}: ${length}${rate}${settings}, seed ${run.seed}.${resuming}`);
-  log.info(summarizePlan(prepared.plan.values));
-  if (data !== undefined)
-    log.info(`Data: ${describeData(dataset, prepared.plan.recipeFile !== undefined)}`);
+  log.info(`${describePlan(prepared, data === undefined)}${resuming}`);
+  log.debug(summarizePlan(plan.values));
+  if (data !== undefined) {
+    const described = describeData(dataset, plan.recipeFile !== undefined);
+    log.info(`Data: ${described.replace(data, () => shortPath(data))}`);
+  }
   if (
     run.recipe?.given?.statistics !== undefined &&
     dataset.fields.some(({ name }) => name === 'label')
@@ -70,16 +65,36 @@ export function announce(announcement: Announcement): void {
     log.info(describeClasses(recipe, run.recipe.given.statistics));
   if (checkpoint === undefined && run.privacy === undefined && hasFewImages(prepared))
     log.info(
-      `With only ${dataset.count} images, --recipe ${defaultRecipes.fewImages} is likely to give cleaner and larger ones, and sooner (docs/guides/images.md).`,
+      `With only ${dataset.count} images, --recipe ${defaultRecipes.fewImages} is likely to give cleaner and larger images, and sooner (docs/guides/images.md).`,
     );
+  log.info(`Run directory: ${shortPath(directory.path)}`);
   announceAddresses(announcement);
+}
+
+/** The plan in one sentence. `--dry-run` prints all of its values, and where they come from. */
+function describePlan({ recipe, dataset, plan }: PreparedRun, isMnist: boolean): string {
+  const { run, totalSteps, values, resolvedFlags } = plan;
+  const count = (amount: unknown, noun: string): string =>
+    `${String(amount)} ${noun}${amount === 1 ? '' : 's'}`;
+  const samples = count(dataset.count, isMnist ? 'MNIST sample' : 'sample');
+  const rate = values['learningRate']!.value;
+  const parts = [
+    `${count(totalSteps, 'step')} (${count(values['epochs']!.value, 'epoch')} of ${samples})`,
+    `batch size ${run.batchSize} in ${count(run.shardCount, 'shard')} (micro-batches)`,
+    // Networks whose rates differ are listed by name.
+    typeof rate === 'number' ? `learning rate ${rate}` : `learning rates (${rate})`,
+    // The settings may be the recipe's own for GPUs, which nobody has typed.
+    ...(resolvedFlags.set === undefined ? [] : [`--set ${resolvedFlags.set.join(' ')}`]),
+    `seed ${run.seed}`,
+  ];
+  return `Recipe ${recipe.name}: ${parts.join(', ')}.`;
 }
 
 /** Says what has become of the labels, for a recipe that uses them if they are classes. */
 function describeClasses(recipe: Recipe, { classCounts }: ImageStatistics): string {
   const { classes } = conditionOf(recipe);
   if (classes !== undefined)
-    return `It learns ${generatedClasses(recipe).length} classes, from the labels.`;
+    return `The model is conditioned on the labels: ${generatedClasses(recipe).length} classes.`;
   return classCounts === undefined
     ? `The labels are not used: they do not give each image one of at most ${mostCountedClasses} classes.`
     : 'The labels are not used.';

@@ -3,7 +3,7 @@ import { carrierWords, type Logger, UserMessage, msg, type Reason } from '@locks
 import type { RecordEntry } from '../training/core/reports.ts';
 import type { Callback } from './callback.ts';
 import { handleEvents } from './run-events.ts';
-import { sentenceOf } from './live/event-text.ts';
+import { formatNumber, sentenceOf } from './live/event-text.ts';
 
 /**
  * The log level for each kind of event in events.jsonl. Kinds that are missing here are warnings.
@@ -11,9 +11,8 @@ import { sentenceOf } from './live/event-text.ts';
 const levels: Partial<Record<RecordEntry['event'], keyof Logger>> = {
   'worker-wrong': 'error',
   'shards-reassigned': 'info',
-  'loan-unchecked': 'info',
+  'loan-unchecked': 'debug',
   training: 'info',
-  topology: 'info',
   'rate-lowered': 'info',
 };
 
@@ -32,16 +31,21 @@ function messageOf(entry: RecordEntry, parts: Reason['parts']): UserMessage | st
  * judges its evaluations itself.
  */
 export function logEvents(log: Logger, isDriven = false): Callback {
+  let topology: string | undefined;
   const onEvent = handleEvents({
     record({ entry, parts }) {
       // `reportProgress` logs each wait once.
       if (entry.event === 'waiting') return;
+      if (entry.event === 'topology') {
+        if (entry.way !== topology) log.info(sentenceOf(entry));
+        topology = entry.way;
+        return log.debug(parts === undefined ? entry.reason : new UserMessage(parts));
+      }
       if (entry.event !== 'worker-joined')
         return log[levels[entry.event] ?? 'warn'](messageOf(entry, parts));
       const { worker, backend, device, card = device, host, carrier } = entry;
-      log.info(
-        `Worker ${worker} joined: ${backend} on ${card}, host ${host}, tensors ${carrierWords[carrier]}.`,
-      );
+      log.info(`Worker ${worker} joined: ${backend} on ${card}, host ${host}.`);
+      log.debug(`Worker ${worker} exchanges tensors ${carrierWords[carrier]}.`);
     },
     'written-checkpoint': ({ path }) => log.debug(`Checkpoint: ${path}`),
     'fail-checkpoint'({ error, isLast }) {
@@ -55,17 +59,14 @@ export function logEvents(log: Logger, isDriven = false): Callback {
         step === 1 ? Object.keys(gradientNorm).filter((phase) => gradientNorm[phase] === 0) : [];
       if (still.length > 0)
         log.warn(
-          `The gradient of ${still.join(', ')} is 0 in the first step. Unless the recipe means it, nothing is learned: comparisons, argMax and rounding have no gradient.`,
+          `The gradient of ${still.join(', ')} is 0 in the first step, so the model may learn nothing. Check the loss: comparisons, argMax and rounding have no gradient.`,
         );
     },
     // Numbers that are not finite end no run: the weights do not depend on an evaluation.
     'complete-evaluation'({ line: { step, evaluation, metrics } }) {
       const about = `Evaluation ${evaluation} after step ${step}`;
       const stats = Object.entries(metrics);
-      const shown = stats.map(
-        ([name, value]) =>
-          `${name} ${Number.isFinite(value) ? Number(value.toPrecision(5)) : value}`,
-      );
+      const shown = stats.map(([name, value]) => `${name} ${formatNumber(value)}`);
       log.info(`${about}: ${shown.join(', ')}.`);
       for (const [name, value] of stats)
         if (!Number.isFinite(value) && !isDriven)

@@ -1,4 +1,4 @@
-/** A plan's values with their origins: all as a table, and the main ones as a line of the log. */
+/** A plan's values with their origins: all as a table, and the main ones as a line of the debug log. */
 import { flagOf } from '@lockstep/shared';
 import { optionTable } from '../options/option-table.ts';
 import { describeOrigin, labelOf, type PlanValues, settingKey } from '../planning/plan-values.ts';
@@ -25,5 +25,5 @@ export function summarizePlan(values: PlanValues): string {
   const parts = ['batchSize', 'epochs', 'steps', 'learningRate'].map(
     (name) => `${labelOf(name)} ${values[name]!.value} (${describeOrigin(values[name]!)})`,
   );
-  return `Plan: ${parts.join(', ')}. --dry-run shows all of it.`;
+  return `Plan: ${parts.join(', ')}.`;
 }

@@ -4,6 +4,7 @@
  */
 import type { Previewer } from '@lockstep/outputs';
 import type { Logger } from '@lockstep/shared';
+import { shortPath } from '../options/short-path.ts';
 import type { RunDirectory } from '../storage/run/run-directory.ts';
 import type { RunEvent } from './run-events.ts';
 
@@ -34,7 +35,7 @@ export function createPreviewWriter(
       emit({ do: 'show-preview', step, format, bytes });
       const path = await directory.writePreview(step, format, bytes, attachment);
       const beside = attachment && `, and ${attachment.remark}, as .${attachment.ending}`;
-      log.info(`${title} of step ${step}: ${path}${beside ?? ''}`);
+      log.info(`${title} of step ${step}: ${shortPath(path)}${beside ?? ''}`);
     } catch (error) {
       log.error(
         `The ${title.toLowerCase()} of step ${step} could not be written: ${(error as Error).message}`,

@@ -116,9 +116,7 @@ function createWaitLog({ workerCommand }: Plan, log: Logger, clock: Clock): (sta
       const preparing = preparingWorkers(state);
       if (preparing.length === 0) timer = clock.after(preparingMs, namePreparing);
       else
-        log.info(
-          `Preparing: ${nameFirst(preparing)}. Each worker computes every phase twice, to see that its bits repeat.`,
-        );
+        log.info(`Connected, and still compiling and checking the model: ${nameFirst(preparing)}.`);
     };
     timer?.cancel();
     if (state.stage !== 'gathering' && state.stage !== 'starved') return;

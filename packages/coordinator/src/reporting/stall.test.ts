@@ -157,7 +157,7 @@ describe('stall indicator', () => {
     for (const name of ['a', 'b'])
       gathering.workers.set(name, { name, isReady: false } as unknown as Worker);
     time.advance(60_000);
-    assert.match(lines[1]!, /^Preparing: a, b\. /);
+    assert.match(lines[1]!, /^Connected, and still compiling .*: a, b\.$/);
     assert.equal(lines.length, 2);
     emit({ do: 'change-state', state: Object.assign(gathering, { stage: 'ended' }) });
     assert.equal(time.pending(), 0);

@@ -99,8 +99,8 @@ describe('worker timing', () => {
     rounds(60, 400);
     rounds(60, 0);
     assert.equal(lines.length, 2, lines.join('\n'));
-    assert.match(lines[0]!, /^Worker c is late again and again: .* because it computes longer\.$/);
-    assert.equal(lines[1], 'Worker c keeps up with the others again.');
+    assert.match(lines[0]!, /^Worker c is a straggler: .* because it computes longer\.$/);
+    assert.equal(lines[1], 'Worker c keeps up with the other workers again.');
   });
 
   test('flags a busy worker as a straggler, but not an idle one', () => {

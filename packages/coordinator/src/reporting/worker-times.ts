@@ -122,7 +122,8 @@ function createCounts(metrics: Metrics, log: Logger, nowMs: () => number) {
     const warning = warnings.get(worker) ?? { sinceMs: nowMs() };
     if (cause === undefined) {
       warnings.delete(worker);
-      if (warning.cause !== undefined) log.info(`Worker ${worker} keeps up with the others again.`);
+      if (warning.cause !== undefined)
+        log.info(`Worker ${worker} keeps up with the other workers again.`);
       return;
     }
     warnings.set(worker, warning);
@@ -130,7 +131,7 @@ function createCounts(metrics: Metrics, log: Logger, nowMs: () => number) {
     warning.cause = cause;
     const seconds = stragglers.standing(worker)!.lateSeconds.toFixed(2);
     log.warn(
-      `Worker ${worker} is late again and again: its answers take ${seconds} s longer, because ${causeWords[cause]}.`,
+      `Worker ${worker} is a straggler: its results take ${seconds} s longer than the other workers', because ${causeWords[cause]}.`,
     );
   }
   return {

@@ -214,7 +214,7 @@ export class Runtime {
       type: 'malformed',
       peer,
       code: 'refused',
-      reason: 'It sent more than was asked of it, and faster than it is read.',
+      reason: 'The worker sent unrequested messages faster than the coordinator could read them.',
     });
   }
 

@@ -8,7 +8,7 @@ function choose(worker: Partial<ThreadedWorker>, run: object, environment = {}) 
   const threads = chooseThreads(
     { threads: undefined, processes: 1, hasThreads: true, ...worker },
     { execution: 'graph', arithmetic: newestArithmetic, ...run },
-    { info() {}, warn: (sentence) => warnings.push(sentence) },
+    { debug() {}, info() {}, warn: (sentence) => warnings.push(sentence) },
     { cores: 16, memoryBytes: 2 ** 34 },
     environment,
   );

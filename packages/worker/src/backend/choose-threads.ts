@@ -26,7 +26,7 @@ export interface ThreadedWorker {
 export function chooseThreads(
   { threads: given, processes, hasThreads }: ThreadedWorker,
   run: ThreadedRun & Pick<Run, 'workers'>,
-  log: Pick<Logger, 'info' | 'warn'>,
+  log: Pick<Logger, 'debug' | 'info' | 'warn'>,
   machine = { cores: usableCores(), memoryBytes: memoryBytes() },
   environment: NodeJS.ProcessEnv = process.env,
 ): number {
@@ -35,7 +35,7 @@ export function chooseThreads(
     : 'only the TensorFlow for CPUs that lockstep-native installs has threads';
   if (obstacle !== undefined) {
     if ((given ?? 1) > 1) log.warn(`--threads ${given} has no effect: ${obstacle}.`);
-    else if (hasThreads) log.info(`Computes with one thread: ${obstacle}.`);
+    else if (hasThreads) log.debug(`Using 1 CPU thread: ${obstacle}.`);
     return 1;
   }
   const { count: inRun = 1, bytesEach: workerBytes = smallestWorkerBytes } = run.workers ?? {};
@@ -50,11 +50,10 @@ export function chooseThreads(
       workers: count * processes,
       workerBytes,
     });
-  const amount = threads === 1 ? 'one thread' : `${threads} threads`;
+  const amount = `${threads} CPU thread${threads === 1 ? '' : 's'}`;
   const where = processes === 1 ? '' : ' in each process';
-  const others = share === undefined ? 'workers of the run on this machine' : 'tasks on this node';
-  const why =
-    given === undefined && count > 1 ? `, which leaves room for all ${count} ${others}` : '';
-  log.info(`Computes with ${amount}${where}${why} (--threads).`);
+  const others = share === undefined ? 'workers may share this machine' : 'tasks share this node';
+  const why = given === undefined && count > 1 ? `, since ${count} ${others}` : '';
+  log.info(`Using ${amount}${where}${why} (see --threads).`);
   return threads;
 }

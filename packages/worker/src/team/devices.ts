@@ -54,7 +54,7 @@ export async function findDevices(
   const advice = `Use --processes ${Math.max(1, found.length)}, or --backend wasm for processes on the CPU.`;
   throw new LockstepError(
     'gpu-unavailable',
-    `--processes ${processes} takes a GPU for each. Visible: ${describeGpus(found)}. ${advice}`,
+    `--processes ${processes} needs one GPU for each process. Visible: ${describeGpus(found)}. ${advice}`,
   );
 }
 

@@ -129,7 +129,7 @@ export function createMember(options: MemberOptions) {
      */
     async compute(task: Task, inputs: Inputs): Promise<GradientAnswer> {
       const life = current();
-      if (life === undefined) throw new ProcessEnded('before it was asked');
+      if (life === undefined) throw new ProcessEnded('before the request was sent');
       const missing = [...inputs.weights].filter(
         ([network, { number }]) => life.holds.get(network) !== number,
       );
@@ -202,7 +202,7 @@ function createLives({ index, load, recipeFile, start, carriers, log }: MemberOp
     isReady = false;
     fruitless = hasComputed ? 0 : fruitless + 1;
     const reason = failure?.message ?? `${name} has ended (${how}).`;
-    log.warn(`${reason} The others compute its shards.`);
+    log.warn(`${reason} The worker's other processes take over its shards.`);
     restarted = startAgain(last!, reason);
     restarted.catch(({ message }: Error) => log.error(`${message} ${name} is not started again.`));
   }
@@ -223,7 +223,7 @@ function createLives({ index, load, recipeFile, start, carriers, log }: MemberOp
     isReady = false;
     throw new LockstepError(
       'numerics-mismatch',
-      `${name} computes other bits than the one before it.`,
+      `${name} was restarted, and its results differ in their last bits from those before. Check its GPU, and restart the worker.`,
     );
   }
 

@@ -137,6 +137,6 @@ export function flatsOf(carrier: Carrier, { payload, frames }: Tensors): Float32
   const pieces = frames.map((frame) => [frame]);
   const flats = atOnce(carrier.unpack(payload, pieces));
   if (flats === undefined || flats === 'damaged')
-    throw new Error('The tensors of a message within the team are not there.');
+    throw new Error("A message between the worker's processes lacks its tensors.");
   return flats;
 }

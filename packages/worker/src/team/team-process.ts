@@ -65,7 +65,7 @@ export function startTeamProcess(launcher: readonly string[]): TeamProcess {
     child.once('error', ({ message }) => end(message));
     child.once('exit', (code, signal) => {
       const lackedMemory = signal === 'SIGKILL' && !child.killed && wasKilledForMemory();
-      const cause = 'killed for lack of memory: give the worker more, or lower --processes';
+      const cause = 'killed for lack of memory: give the worker more memory, or lower --processes';
       end(lackedMemory ? cause : (signal ?? `exit code ${code}`));
     });
   });

@@ -75,7 +75,7 @@ export async function openTeam({ gpus, backend, recipeFile, start, clock, log }:
         'Start a worker for each GPU instead (--gpu), and the coordinator with --allow-mixed-numerics.';
       throw new LockstepError(
         'numerics-mismatch',
-        `The ${members.length} processes of this worker compute different bits, as unequal GPUs do. ${advice}`,
+        `The ${members.length} processes of this worker compute results that differ in their last bits, as different GPU models do. ${advice}`,
       );
     },
   };
@@ -123,7 +123,7 @@ function createTeamCompute(team: PreparedTeam): Compute {
     async gradient({ shards, samples, shardDone, ...job }) {
       if (!hasWarned && shards.length < members.length)
         log.warn(
-          `Of ${members.length} processes ${shards.length} have work: the run needs more shards (coordinator --shards).`,
+          `Only ${shards.length} of this worker's ${members.length} processes have a shard to compute. To use all of them, start a new run with a higher coordinator --shards.`,
         );
       hasWarned = true;
       const inputs = inputsOf({ samples });

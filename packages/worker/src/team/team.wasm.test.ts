@@ -140,8 +140,10 @@ describe('a multi-process worker', () => {
       { message: failure.message },
     );
     assert.equal(
-      logged.filter((sentence) => sentence === `${failure.message} The others compute its shards.`)
-        .length,
+      logged.filter(
+        (sentence) =>
+          sentence === `${failure.message} The worker's other processes take over its shards.`,
+      ).length,
       6,
     );
     assert.equal(logged.filter((sentence) => sentence.endsWith('is not started again.')).length, 2);

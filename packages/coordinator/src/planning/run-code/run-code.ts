@@ -3,7 +3,7 @@
  * Nothing is executed here.
  */
 import { readFile } from 'node:fs/promises';
-import { basename, dirname, extname, join, relative, resolve } from 'node:path';
+import { basename, dirname, extname, join, resolve } from 'node:path';
 import {
   isCopiedPackageFile,
   isRecipePath,
@@ -22,6 +22,7 @@ import {
 import type { CommandLine } from '../../options/command-line.ts';
 import type { Base } from '../../options/resolve-options.ts';
 import { ResumeRefusal } from '../../options/resume-refusal.ts';
+import { shortPath } from '../../options/short-path.ts';
 import { recipeFolder } from '../../storage/run/run-directory.ts';
 import { listed } from '../plan-values.ts';
 import { readRunMetadata } from '../run-metadata.ts';
@@ -30,11 +31,6 @@ import { isTrusted, trustCode } from './trust.ts';
 interface Code extends RecipeFiles {
   readonly path: string;
 }
-
-const shown = (path: string): string => {
-  const near = relative('', path);
-  return near.startsWith('..') ? path : near;
-};
 
 /** Undefined for a file that is missing or broken: loading it says what is wrong. */
 async function readCode(path: string): Promise<Code | undefined> {
@@ -97,10 +93,10 @@ export async function chooseCode(
   const { data } = base.file;
   const dataHash = replaced.data === undefined ? await hashDataModule(data) : undefined;
   if (dataHash !== undefined && !(await isTrusted({ path: data as string, hash: dataHash }, run))) {
-    const path = shown(resolve(data as string));
+    const path = shortPath(resolve(data as string));
     throw new LockstepError(
       'data-invalid',
-      `${shown(base.path)} names the data module ${path}, which is code that you have not run before. Read it. If you trust it, name it once: '${commandFor('coordinator')} inspect --data ${shellWord(path)}'.`,
+      `${shortPath(base.path)} names the data module ${path}, which is code that you have not run before. Read it. If you trust it, name it once: '${commandFor('coordinator')} inspect --data ${shellWord(path)}'.`,
     );
   }
   const path = pathIn(base.file.recipe);
@@ -118,14 +114,14 @@ export async function chooseCode(
   if (!(await isTrusted({ ...copy, isCopy: true }, run))) throw untrusted(base, copy.path);
   return {
     base: { ...base, file: { ...base.file, recipe: resolve(copy.path) } },
-    remark: `${shown(path)} ${isGone ? 'is gone' : 'has changed'}, so the run's copy of it is used: ${shown(copy.path)}.`,
+    remark: `${shortPath(path)} ${isGone ? 'is gone' : 'has changed'}, so the run's copy of it is used: ${shortPath(copy.path)}.`,
   };
 }
 
 function untrusted({ path }: Base, recipe: string): LockstepError {
   return new LockstepError(
     'recipe-invalid',
-    `The run in ${shown(dirname(path))} needs the recipe ${shown(recipe)}, which is code that you have not run before. Read it and the files that it imports. If you trust it, add --recipe ${shellWord(shown(recipe))} once.`,
+    `The run in ${shortPath(dirname(path))} needs the recipe ${shortPath(recipe)}, which is code that you have not run before. Read it and the files that it imports. If you trust it, add --recipe ${shellWord(shortPath(recipe))} once.`,
   );
 }
 
@@ -137,9 +133,9 @@ export async function checkUnchanged(base: Base, recipe: string | undefined): Pr
   const copy = code && isCodeOfRun(code, base) ? undefined : await readCopy(base);
   if (copy === undefined) return;
   const changed = code === undefined ? [] : findChanged(code, copy);
-  const names = changed.length === 0 ? [shown(path)] : changed;
+  const names = changed.length === 0 ? [shortPath(path)] : changed;
   throw new ResumeRefusal(
-    `${shown(dirname(base.path))} cannot be resumed: the recipe is not the one that the run began with, since ${listed(names)} ${names.length === 1 ? 'has' : 'have'} changed. Add --recipe ${shellWord(shown(copy.path))} to resume with the run's copy`,
+    `${shortPath(dirname(base.path))} cannot be resumed: the recipe is not the one that the run began with, since ${listed(names)} ${names.length === 1 ? 'has' : 'have'} changed. Add --recipe ${shellWord(shortPath(copy.path))} to resume with the run's copy`,
     'weights',
   );
 }
@@ -157,6 +153,6 @@ function findChanged(code: Code, copy: Code): string[] {
   const own = changed.filter((name) => !isCopiedPackageFile(name));
   // A changed import may renumber the files of packages that are as they were.
   return own.length === 0 && changed.length > 0
-    ? [`a package that ${shown(code.path)} imports`]
-    : own.map((name) => shown(join(dirname(code.path), name)));
+    ? [`a package that ${shortPath(code.path)} imports`]
+    : own.map((name) => shortPath(join(dirname(code.path), name)));
 }

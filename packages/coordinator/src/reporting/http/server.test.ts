@@ -415,7 +415,7 @@ describe('HTTP server', () => {
         assert.deepEqual(JSON.parse(await read(`${kept}/status`)), status);
         assert.match(await read(`${kept}/metrics?run=run-0`), /^that run has ended/);
       }
-      assert.match(await read(`${prefix}s/`), /^nothing is served/);
+      assert.match(await read(`${prefix}s/`), /^unknown path/);
     }
   });
 

@@ -106,7 +106,11 @@ function answerer(
       request.socket.pause();
       await delay(refusalMs, undefined, { ref: false });
       if (!response.destroyed)
-        send(request, response, plain(429, 'asked too often: at most twenty times a second'));
+        send(
+          request,
+          response,
+          plain(429, 'too many requests: at most twenty a second are answered'),
+        );
       return;
     }
     const refusal =
@@ -126,7 +130,7 @@ function answerer(
           `${served} cannot be served: ${error instanceof Error ? error.message : String(error)}`,
         );
       warned.add(served);
-      answer = plain(500, 'this cannot be served; the log of the coordinator says why');
+      answer = plain(500, "internal error; the coordinator's log says why");
     }
     if (!response.destroyed) send(request, response, answer);
   };
@@ -178,13 +182,13 @@ function refusalOf(
     return undefined;
   return plain(
     421,
-    'this is not served under that name; use an address (http://127.0.0.1), or start with --metrics-url and the address in your browser',
+    'this host name is not allowed; use an IP address (http://127.0.0.1), or start with --metrics-url and the address in your browser',
   );
 }
 
 function notServed(routes: ReadonlyMap<string, Route>): Answer {
   const known = [...routes].map(([served, { about }]) => `${served.padEnd(10)} ${about}`);
-  return plain(404, ['nothing is served under this path; these are:', ...known].join('\n'));
+  return plain(404, ['unknown path; the known paths are:', ...known].join('\n'));
 }
 
 /**

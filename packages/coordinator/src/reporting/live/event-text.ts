@@ -7,7 +7,7 @@ type Entry = Readonly<Record<string, unknown>>;
 const maximumLength = 400;
 
 const sentences: Readonly<Record<string, string>> = {
-  'coordinator-started': 'Coordinator started (term {term}) after step {step}.',
+  'coordinator-started': 'Coordinator started at step {step}.',
   'coordinator-ended': 'Coordinator ended, {outcome}: {reason}',
   'worker-joined': 'Worker {worker} joined: {card}, host {host}.',
   'worker-left': 'Worker {worker} is gone: {reason}',
@@ -15,11 +15,16 @@ const sentences: Readonly<Record<string, string>> = {
   'worker-refused': 'Worker {worker} was refused: {reason}',
   'worker-quarantined': 'Worker {worker} is in quarantine: {reason}',
   'worker-wrong': 'Worker {worker} was wrong: {reason}',
-  'shards-reassigned': 'Shards {shards} of worker {worker} are assigned again.',
-  'best-evaluation':
-    'The best evaluation so far, after step {step}: {evaluation} has {metric} {value}.',
-  checkpoint: 'Checkpoint {path}.',
+  'shards-reassigned': 'The unfinished work of worker {worker} is reassigned, and not lost.',
+  'best-evaluation': 'Best {metric} so far: {value}, after step {step} (evaluation {evaluation}).',
+  checkpoint: 'Saved checkpoint {path}.',
   'lines-lost': '{lines} lines of {file} are lost.',
+};
+
+/** The entry's `reason` has the details, for the debug level. */
+const topologies: Readonly<Record<string, string>> = {
+  star: 'The coordinator averages the gradients and updates the model, as a parameter server (topology star).',
+  replicas: 'Each worker updates its own replica of the model, as in DDP (topology mesh).',
 };
 
 /**
@@ -28,6 +33,8 @@ const sentences: Readonly<Record<string, string>> = {
  */
 export function sentenceOf(entry: Entry): string {
   const event = String(entry['event']);
+  const way = String(entry['way']);
+  if (event === 'topology' && Object.hasOwn(topologies, way)) return topologies[way]!;
   const other = entry['reason'] === undefined ? '{event}' : '{reason}';
   const sentence = Object.hasOwn(sentences, event) ? sentences[event]! : other;
   const fields: Entry = { card: entry['device'], ...entry };
@@ -46,5 +53,11 @@ export function eventRow(entry: Entry): EventRow | undefined {
 
 function word(value: unknown): string {
   if (Array.isArray(value)) return value.map(word).join(', ');
-  return typeof value === 'string' || typeof value === 'number' ? String(value) : '?';
+  if (typeof value === 'number') return formatNumber(value);
+  return typeof value === 'string' ? value : '?';
+}
+
+/** Rounds a measured value to five significant digits. Whole numbers, such as steps, stay exact. */
+export function formatNumber(value: number): string {
+  return String(Number.isInteger(value) ? value : Number(value.toPrecision(5)));
 }

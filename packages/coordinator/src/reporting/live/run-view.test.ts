@@ -33,7 +33,7 @@ describe('live view of a run', () => {
     });
     assert.deepEqual(
       events.map(({ text }) => text),
-      ['Worker a joined: CPU, host h.', 'Coordinator started (term 1) after step 0.'],
+      ['Worker a joined: CPU, host h.', 'Coordinator started at step 0.'],
     );
     assert.deepEqual(grids, [2]);
 
@@ -142,7 +142,7 @@ describe('live view of a run', () => {
       (await everything(createRunView(run.path))).events.map(({ text }) => text),
       [
         'some-later-event.',
-        'Checkpoint step-000250.',
+        'Saved checkpoint step-000250.',
         'Worker {reason} is gone: the connection was lost.',
         'It draws {worker}.',
       ],

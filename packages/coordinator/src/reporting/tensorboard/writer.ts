@@ -21,7 +21,7 @@ function openEventFile({ plan: { term }, step: committed, directory }: StartedRu
   );
   const lost = (reason: string): void =>
     log.warn(
-      `Some of what TensorBoard would show is lost, and training goes on: ${path} cannot be written (${reason}).`,
+      `Some TensorBoard events are lost, and training goes on: ${path} cannot be written (${reason}).`,
     );
   const wallTime = (): number => Date.now() / 1000;
   const beginning = (): Uint8Array =>

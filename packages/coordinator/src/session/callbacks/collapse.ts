@@ -3,6 +3,7 @@ import { findOutputKind } from '@lockstep/outputs';
 import { commandFor, type Logger, shellWord } from '@lockstep/shared';
 import type { Advice } from '../../options/advice.ts';
 import { valueAfter } from '../../options/changes.ts';
+import { shortPath } from '../../options/short-path.ts';
 import { handleEvents } from '../../reporting/run-events.ts';
 import type { Metrics } from '../../reporting/metrics/metrics.ts';
 import { weightsPath } from '../../planning/advice/new-run.ts';
@@ -41,7 +42,7 @@ export async function watchCollapse(
     wasCollapsed = collapse !== undefined;
     if (!isNew || collapse.step < warnedStep + quietSteps) return;
     warnedStep = collapse.step;
-    const reason = `The training has collapsed by step ${collapse.step}: ${collapse.facts}. It goes on, and may recover. If not, ${adviseGoingBack(judges, training, checkpoints, resume)}`;
+    const reason = `The training has collapsed by step ${collapse.step}: ${collapse.facts}. Training continues, and may recover. If not, ${adviseGoingBack(judges, training, checkpoints, resume)}`;
     log.warn(reason);
     directory.appendEvent({ event: 'collapsed', step: collapse.step, reason });
   };
@@ -140,10 +141,10 @@ async function adviseAfterCollapse(
   };
   const [best] = findBestCheckpoints(judges, await checkpointNames(checkpointsPath));
   if (best?.isSound !== true)
-    return warn('No checkpoint is from before.', 'Train again at a lower rate');
+    return warn('No checkpoint is from before the collapse.', 'Train again at a lower rate');
   const use = findOutputKind(recipe) === undefined ? 'export --to DIR' : 'sample';
   return warn(
-    `The checkpoint of step ${best.step} was kept, for commands such as '${commandFor('coordinator')} ${use} --run-dir ${shellWord(path)} --step ${best.step}'.`,
+    `The checkpoint of step ${best.step} was kept, for commands such as '${commandFor('coordinator')} ${use} --run-dir ${shellWord(shortPath(path))} --step ${best.step}'.`,
     'Train on from there at a lower rate',
     { initFrom: weightsPath(path, best.step), initOptimizer: true },
   );

@@ -1,5 +1,6 @@
 /** Warns of a run that will not fit its disk, as soon as its first step shows what it writes. */
 import type { Logger } from '@lockstep/shared';
+import { shortPath } from '../../options/short-path.ts';
 import { handleEvents } from '../../reporting/run-events.ts';
 import { checkpointNames } from '../../storage/checkpoint/read.ts';
 import { formatBytes, freeBytesAt } from '../../storage/disk/disk-space.ts';
@@ -28,7 +29,7 @@ export async function warnOfFullDisk(
         const { neededBytes } = forecastDisk({ ...sizes, step: line.step, totalSteps, options });
         if (neededBytes <= freeBytes) return;
         log.warn(
-          `This run needs about ${formatBytes(neededBytes)} more, and the disk of ${directory.path} has ${formatBytes(freeBytes)} free: a checkpoint takes ${formatBytes(checkpointBytes)}, and the losses of a step ${lineBytes} bytes. Free space there, or stop the run, move its directory to a larger disk, and resume it with --run-dir.`,
+          `This run needs about ${formatBytes(neededBytes)} more, and the disk of ${shortPath(directory.path)} has ${formatBytes(freeBytes)} free: a checkpoint takes ${formatBytes(checkpointBytes)}, and the losses of a step ${lineBytes} bytes. Free space there, or stop the run, move its directory to a larger disk, and resume it with --run-dir.`,
         );
       },
     }),

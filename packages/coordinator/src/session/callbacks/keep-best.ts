@@ -8,7 +8,7 @@ export function keepBest({ take, endedWith, patience, totalSteps }: Best, log: L
     hasEnded(step) {
       if (step >= totalSteps || !endedWith(step)) return false;
       log.info(
-        `--patience ${patience} has ended this run before step ${totalSteps}: with a higher one it trains on.`,
+        `--patience ${patience} has ended this run before step ${totalSteps}: a higher --patience continues the training.`,
       );
       return true;
     },

@@ -3,6 +3,7 @@ import { hasTestSplit, planData } from '@lockstep/data';
 import { adapterOf } from '@lockstep/models';
 import { findOutputKind } from '@lockstep/outputs';
 import { commandFor, type Logger, type Manifest, type Recipe, shellWord } from '@lockstep/shared';
+import { shortPath } from '../../options/short-path.ts';
 import type { Callback } from '../../reporting/callback.ts';
 import type { Watched } from './watched.ts';
 
@@ -17,8 +18,8 @@ export function suggestNextCommands(
       if (!completed.wasComplete && !plan.evaluates && (recipe.evaluations ?? []).length > 0)
         log.info(
           (await hasTestSplit(await planData(plan.request)))
-            ? `What it does on held-out data: ${commandFor('coordinator')} --resume --evaluate-every 0 --run-dir ${shellWord(directory.path)}`
-            : 'To measure it on held-out data, train it with --hold-out 0.1 --evaluate-every epoch.',
+            ? `To evaluate the model on held-out data: ${commandFor('coordinator')} --resume --evaluate-every 0 --run-dir ${shellWord(shortPath(directory.path))}`
+            : 'To evaluate the model on held-out data, train it with --hold-out 0.1 --evaluate-every epoch.',
         );
       for (const line of nextCommands(recipe, completed.networks, directory.path)) log.info(line);
     },
@@ -32,17 +33,17 @@ function nextCommands(
   path: string,
 ): string[] {
   const command = (name: string, rest: string): string =>
-    `${commandFor('coordinator')} ${name} --run-dir ${shellWord(path)}${rest}`;
+    `${commandFor('coordinator')} ${name} --run-dir ${shellWord(shortPath(path))}${rest}`;
   const kind = findOutputKind(recipe);
   const lines: string[] = [];
   if (kind !== undefined)
     lines.push(
-      `Generate with it: ${command('sample', kind.exampleFlags === undefined ? '' : ` ${kind.exampleFlags}`)}`,
+      `To generate samples: ${command('sample', kind.exampleFlags === undefined ? '' : ` ${kind.exampleFlags}`)}`,
     );
   if (recipe.predict !== undefined)
-    lines.push(`Its answers for new rows: ${command('predict', ' --data NEW.csv')}`);
+    lines.push(`To predict for new rows: ${command('predict', ' --data NEW.csv')}`);
   else if (recipe.describe !== undefined)
-    lines.push(`Its answers for new images: ${command('predict', ' --data IMAGES')}`);
+    lines.push(`To predict for new images: ${command('predict', ' --data IMAGES')}`);
   if (networks.some(({ manifest }) => adapterOf(manifest) !== undefined))
     lines.push(`For llama.cpp and Ollama: ${command('export', ' --format gguf --to DIR')}`);
   return lines;

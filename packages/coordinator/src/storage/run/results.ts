@@ -1,5 +1,6 @@
 import { join } from 'node:path';
 import type { Logger, Manifest } from '@lockstep/shared';
+import { shortPath } from '../../options/short-path.ts';
 import type { Checkpoint } from '../checkpoint/header.ts';
 import { appendConstants, exportNetwork, isExported } from './model-export.ts';
 import type { RunDirectory } from './run-directory.ts';
@@ -96,10 +97,10 @@ export function logResults(
   if (best !== undefined) {
     const value = Number(best.value.toPrecision(5));
     log.info(
-      `The best model, with ${best.metric} ${value} after step ${best.step}: ${directory.bestModelPath}`,
+      `The best model, with ${best.metric} ${value} after step ${best.step}: ${shortPath(directory.bestModelPath)}`,
     );
   }
   log.info(
-    `${best === undefined ? 'The trained model' : `The last one, after step ${steps}`}: ${directory.modelPath}`,
+    `${best === undefined ? 'The trained model' : `The last one, after step ${steps}`}: ${shortPath(directory.modelPath)}`,
   );
 }

@@ -32,7 +32,7 @@ export function lowerRates(
       );
     }
     if (line.evaluation === evaluations.at(-1)?.name && !plateau.hasJudged()) {
-      const reason = `The learning rate of ${name} goes by ${metric} (reduceOnPlateau), and no evaluation of the recipe has it. Name one that there is, and start a new run.`;
+      const reason = `The learning rate of ${name} follows the metric ${metric} (reduceOnPlateau), but no evaluation of the recipe reports that metric. Name a reported metric, and start a new run.`;
       return { sentences, refusal: { code: 'recipe-invalid', reason } };
     }
   }

@@ -69,7 +69,12 @@ export function takeResult(state: State, event: Result): void {
   const { shards } = worker.work!;
   const fault = faultOf(event, shards, task.shards.length);
   if (fault !== undefined)
-    return refuse(state, event.from, 'compute-failed', `Its result was unusable: ${fault}.`);
+    return refuse(
+      state,
+      event.from,
+      'compute-failed',
+      `The worker's result was unusable: ${fault}.`,
+    );
   worker.needRequests = 0;
   noteInTime(worker);
   const { peer } = worker;

@@ -65,6 +65,6 @@ describe('shard scheduling', () => {
     const start = effects.find(
       (effect) => effect.do === 'record' && effect.entry.event === 'training',
     );
-    assert.match(JSON.stringify(start), /1 of them is a hot spare; --shards 5 would use all/);
+    assert.match(JSON.stringify(start), /1 worker is a hot spare; --shards 5 would use all/);
   });
 });

@@ -89,7 +89,7 @@ describe('gradient audits', () => {
     ]);
     assert.match(
       reasonOf(decided, 'worker-wrong'),
-      /two other answers agree against it.*no work again.*Nothing wrong was committed/,
+      /two other answers agree against it.*is banned.*Nothing wrong was committed/,
     );
     assert.deepEqual([...state.workers.keys()], ['b', 'c']);
     step(state, { type: 'committed' }, 15);
@@ -112,7 +112,7 @@ describe('gradient audits', () => {
     ]);
     const [wrong] = entries(decided, 'worker-wrong');
     assert.ok(wrong?.event === 'worker-wrong' && wrong.worker === 'a' && !wrong.quarantined);
-    assert.match(wrong.reason, /gave the right one.*it stays/);
+    assert.match(wrong.reason, /stays in the run, since its second answer was right/);
   });
 
   test('end the run with a checkpoint and a dedicated code if two workers keep disagreeing', () => {

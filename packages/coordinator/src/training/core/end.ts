@@ -32,9 +32,7 @@ export function finish(state: State, end: End): void {
   state.isPaused = state.plan.isOneJob !== true && isToGoOn(end);
   state.task = undefined;
   if (outcome === 'completed') checkpoint(state);
-  const farewell = state.isPaused
-    ? `The coordinator ends, and the run is to go on: ${reason}`
-    : `The run is over: ${reason}`;
+  const farewell = describeEnd(end, state.isPaused);
   for (const peer of state.workers.keys()) dismiss(state, peer, farewell, !state.isPaused);
   state.effects.push({
     do: 'finish',
@@ -43,6 +41,13 @@ export function finish(state: State, end: End): void {
     ...(parts && { parts }),
     ...(code && { code }),
   });
+}
+
+/** What the workers log when the run ends. */
+function describeEnd({ outcome, reason }: End, isPaused: boolean): string {
+  if (isPaused) return `The coordinator exits, and the run can be resumed: ${reason}`;
+  if (outcome === 'completed') return `${reason} The coordinator saves the model.`;
+  return `The run has ${outcome === 'failed' ? 'failed' : 'ended'}: ${reason}`;
 }
 
 type Hello = Pick<Extract<Event, { type: 'hello' }>, 'name' | 'backend'>;

@@ -97,7 +97,7 @@ function describeStart({ plan }: State, ready: number): UserMessage | string {
   const start = `Training with ${plural(ready, 'worker')} and ${plural(shardCount, 'shard')}.`;
   return spares <= 0
     ? start
-    : msg`${start} ${spares} of them ${spares === 1 ? 'is a hot spare' : 'are hot spares'}; ${option({ shards: ready })} would use all.`;
+    : msg`${start} ${spares === 1 ? '1 worker is a hot spare' : `${spares} workers are hot spares`}; ${option({ shards: ready })} would use all.`;
 }
 
 function plural(count: number, noun: string): string {

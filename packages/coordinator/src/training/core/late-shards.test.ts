@@ -297,7 +297,7 @@ describe('stragglers', () => {
     const { state, nowMs } = trained(['a', 'b']);
     const first = lateUntilQuarantined(state, nowMs);
     assert.deepEqual([first.entry.worker, first.entry.seconds], ['b', 10]);
-    assert.match(first.entry.reason, /late again and again.*10 s/);
+    assert.match(first.entry.reason, /repeatedly late.*10 s/);
     assert.deepEqual(assignedIn(round(state, first.nowMs)), { a: [0, 1, 2, 3] });
     const backMs = first.nowMs + 10_000;
     assert.deepEqual(Object.keys(assignedIn(round(state, backMs))), ['a', 'b'], 'on probation');

@@ -64,7 +64,7 @@ export function proceedWithLoan(state: State, loan: Loan): void {
     return assign(state);
   }
   if (!present.some(({ replica }) => replica?.isTraining))
-    writeOff(state, loan, 'lost', 'No worker is left that has the model.');
+    writeOff(state, loan, 'lost', 'All workers with a replica of the model are gone.');
 }
 
 /**
@@ -221,7 +221,7 @@ function writeOff(
  */
 function pause(
   state: State,
-  { sinceMs, trouble = 'Replicas are lost again and again.' }: Loan,
+  { sinceMs, trouble = "The workers' replicas were lost repeatedly." }: Loan,
 ): void {
   const { cursor, nowMs } = state;
   state.fruitlessLoans += 1;

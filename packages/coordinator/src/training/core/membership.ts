@@ -224,15 +224,15 @@ export function admit(
   }
   if (manifestKey !== state.manifestKey) {
     const reason =
-      'Its networks have different parameters from those of the run. Install the same Lockstep version and recipe everywhere.';
+      "The worker's networks have different parameters from those of the run. Install the same Lockstep version and recipe everywhere.";
     return refuse(state, peer, 'recipe-mismatch', reason);
   }
   if (fingerprint !== state.fingerprint && !state.plan.allowMixedNumerics) {
-    const reason = msg`Its results differ in their last bits from those of the run (backend ${backend}, ${card ?? device}; fingerprint ${fingerprint.slice(0, 12)}, the run has ${state.fingerprint.slice(0, 12)}). Use the same backend and kind of device everywhere, or give the coordinator ${option('allowMixedNumerics')} and give up equal bits.`;
+    const reason = msg`The worker's results differ in their last bits from those of the run (backend ${backend}, ${card ?? device}; fingerprint ${fingerprint.slice(0, 12)}, the run has ${state.fingerprint.slice(0, 12)}). Use the same backend and kind of device everywhere, or give the coordinator ${option('allowMixedNumerics')} and give up reproducible results.`;
     return refuse(state, peer, 'numerics-mismatch', reason);
   }
   if (dataSha256 !== undefined && dataSha256 !== state.plan.dataSha256) {
-    const reason = `Its --data is not the data of the run (SHA-256 ${dataSha256.slice(0, 12)}, the run has ${state.plan.dataSha256?.slice(0, 12)}). Give it a copy of the coordinator's, and for text the run's --tokenizer, or leave --data out.`;
+    const reason = `The worker's --data is not the data of the run (SHA-256 ${dataSha256.slice(0, 12)}, the run has ${state.plan.dataSha256?.slice(0, 12)}). Give the worker a copy of the coordinator's data, and for text the run's --tokenizer, or leave --data out.`;
     return refuse(state, peer, 'data-invalid', reason);
   }
   worker.isReady = true;

@@ -28,9 +28,9 @@ export function takeNeed(state: State, event: Extract<Event, { type: 'need' }>):
         state,
         event.from,
         'compute-failed',
-        'It asked for the same weights too many times.',
+        `The worker asked for the same weights ${worker.needRequests} times in a row. Check its log, and restart it.`,
       );
-    const reason = `Tensors arrived damaged ${worker.needRequests} times in a row. Check the network between it and the coordinator, and the memory of both machines.`;
+    const reason = `Tensors arrived damaged ${worker.needRequests} times in a row. Check the network between the worker and the coordinator, and the memory of both machines.`;
     return refuse(state, event.from, 'refused', reason);
   }
   takeBack(state, worker, networks);

@@ -23,7 +23,7 @@ export function repeatOrSkip(
       do: 'record',
       entry: {
         event: 'round-repeated',
-        reason: `${reason} The round is computed once more.`,
+        reason: `${reason} The batch is computed once more.`,
         round,
       },
     });
@@ -37,7 +37,7 @@ export function repeatOrSkip(
   }
   state.skippedRounds += 1;
   effects.push({ do: 'skip', stats });
-  const sentence = `${reason} The round is left out (--on-nonfinite skip).`;
+  const sentence = `${reason} The batch is skipped (--on-nonfinite skip).`;
   effects.push({ do: 'record', entry: { event: 'round-skipped', reason: sentence, round } });
   endRound(state);
 }

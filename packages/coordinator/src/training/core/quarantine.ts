@@ -48,7 +48,7 @@ export function noteLate(
   reliability.streak = 1 - latesBeforeQuarantine;
   reliability.lateSinceMs = undefined;
   const seconds = durationMs / 1000;
-  const reason = `It was late again and again: ${how}. It gets work again after ${seconds} s, or when nobody else can.`;
+  const reason = `The worker was repeatedly late: ${how}. It gets work again after ${seconds} s, or when no other worker is available.`;
   effects.push({
     do: 'record',
     entry: { event: 'worker-quarantined', worker: name, reason, seconds, round: cursor.round },

@@ -56,12 +56,12 @@ function noteDifference({ cursor: { round }, effects }: State, { answers, shards
     workers.length === 1
       ? `Two answers of worker ${workers[0]}`
       : `The answers of workers ${workers.join(' and ')}`;
-  const reason = `${whose} to shards ${shards.join(', ')} of round ${round} differ. None counts until two workers agree.`;
+  const reason = `${whose} to shards ${shards.join(', ')} of round ${round} differ. The shards are computed again until two workers agree.`;
   effects.push({ do: 'record', entry: { event: 'audit-differs', workers, shards, round, reason } });
 }
 
 const leaves =
-  'It gets no work again under this name: check its machine (memory, overclocking, heat) before you start it under another.';
+  'The worker is banned under this name. Check its machine (memory, overclocking, heat) before you start it with another --name.';
 
 function judge(
   state: State,
@@ -70,9 +70,9 @@ function judge(
   hasCorrected: boolean,
 ): BannedWorker[] {
   const { round } = state.cursor;
-  const what = `Its answer to shards ${shards.join(', ')} of round ${round} was wrong: two other answers agree against it.`;
+  const what = `The worker's answer to shards ${shards.join(', ')} of round ${round} was wrong: two other answers agree against it.`;
   const stays =
-    'Asked again, it gave the right one, and nobody else was there to decide: it stays.';
+    'The worker stays in the run, since its second answer was right and no other worker could decide.';
   const reason = `${what} ${hasCorrected ? stays : leaves} ${doubtAbout(state, name)}`;
   state.effects.push({
     do: 'record',
@@ -84,7 +84,7 @@ function judge(
 
 /** Records that a worker's replica was wrong. Returns those that are to be refused for it. */
 export function judgeReplica(state: State, { name }: Worker): BannedWorker[] {
-  const reason = `Its replica of the model differed from others that should be equal. ${leaves}`;
+  const reason = `The worker's replica of the model differed from the other replicas. ${leaves}`;
   const { round } = state.cursor;
   state.effects.push({
     do: 'record',
@@ -116,7 +116,7 @@ function doubtAbout(state: State, ...names: readonly string[]): string {
     state.startStep === 0
       ? ''
       : ', or to an older one if the worker took part before this coordinator started (events.jsonl)';
-  return `Not all of its answers were checked, so the run is in doubt since ${since}${earlier}.`;
+  return `Not all of the worker's answers were checked, so the run is in doubt since ${since}${earlier}.`;
 }
 
 export function describeDisagreement(state: State, { answers, shards }: Audit): string {

@@ -207,7 +207,7 @@ export async function openFields(
   dataset?.close();
   const { source = 'data that is no longer there', count = 0, fields = [] } = dataset ?? {};
   const batches = (): never => {
-    throw new Error('nobody reads the data of a trained run');
+    throw new Error('The data of a trained run is not open for reading');
   };
   return {
     source,

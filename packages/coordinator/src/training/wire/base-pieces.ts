@@ -41,7 +41,7 @@ export function createBasePieces(
     const { start } = read;
     const file = files.get(read.file);
     if (file === undefined || start >= file.bytes)
-      return encode({ ...piece, problem: 'it is no part of this run' });
+      return encode({ ...piece, problem: 'the file is not part of this run' });
     const end = Math.min(start + pieceBytes, file.bytes);
     const bytes = await withFile(file.path, 'r', (handle) => readAt(handle, start, end)).catch(
       () => undefined,
@@ -50,7 +50,7 @@ export function createBasePieces(
       return encode({ ...piece, checksum: sha256(bytes) }, [bytes]);
     return encode({
       ...piece,
-      problem: `${file.path.slice(-1000)} is gone or has changed there. Restore it`,
+      problem: `${file.path.slice(-1000)} is missing or has changed on the coordinator's machine. Restore the file`,
     });
   }
 

@@ -70,7 +70,7 @@ export function* eventOf(
 }
 
 function malformed(peer: PeerId, what: string, code: RefusalCode = 'refused'): Event {
-  return { type: 'malformed', peer, code, reason: `It sent ${what}` };
+  return { type: 'malformed', peer, code, reason: `The worker sent ${what}` };
 }
 
 function* eventOfMessage(
@@ -120,7 +120,7 @@ function readyEvent(from: PeerId, message: Ready, { plan, workers }: State): Eve
       type: 'malformed',
       peer: from,
       code: 'recipe-mismatch',
-      reason: `Its networks are not the recipe's: ${fault}.`,
+      reason: `The worker's networks do not match the recipe: ${fault}.`,
     };
   const backend = workers.get(from)?.backend;
   if (

@@ -80,7 +80,7 @@ export function createLoan(order: Loan, clock: Clock) {
       const whole = [...order.updates.keys()].filter((phase) => group?.hasBuckets(phase) === false);
       const report = await trainRound(next, { ...tools, replica, group, order, timeout, idleMs });
       for (const phase of whole.filter((each) => group!.hasBuckets(each)))
-        tools.log.info(
+        tools.log.debug(
           `The gradients of ${order.updates[phase]!.join(' and ')} are now sent in buckets, during the backward pass.`,
         );
       round += 1;
