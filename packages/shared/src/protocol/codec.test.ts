@@ -238,7 +238,7 @@ describe('codec', () => {
   test('does not send a header that the other side would refuse', () => {
     assert.throws(
       () => encode({ ...examples.bye, reason: 'x'.repeat(maximumHeaderBytes) }),
-      /at most 65536/,
+      /limit is 65536/,
     );
     const text = 'x'.repeat(maximumManifestsBytes);
     assert.throws(
