@@ -38,11 +38,14 @@ export function joinClasses(
   const image: Field = { name: 'image', shape, dtype, ...(isBoolean && { isBoolean }) };
   const fields: Field[] = [image, { name: 'label', shape: [], dtype: 'int32', names }];
   const unknown = columns.filter(({ field }) => parts.every((part) => part.field !== field));
-  const summary = `Each of the ${counted(parts.length, 'array')} holds the images of a class. To read only one of them, give image=NAME`;
+  const summary = `Each of the ${counted(parts.length, 'array')} holds the images of a class.`;
+  // `--fields` reaches only arrays of the greatest length.
+  const isEven = new Set(parts.map(({ dataset }) => dataset.count)).size === 1;
+  const choice = isEven ? ' --fields image=NAME reads only one of them.' : '';
   return {
     ...distinguished(fileDataset({ source, count, files, columns: [] }), `as the classes ${names}`),
     fields,
-    decisions: [{ topic: 'arrays', summary, option: '--fields' }],
+    decisions: [{ topic: 'arrays', summary: summary + choice }],
     notes: unknown.map(({ field }) => `${field.path} is left out, since it is no trained class.`),
     read(name, ids, out) {
       const bytes = fieldBytes(checkedField({ fields, count }, name, ids, out));

@@ -5,6 +5,9 @@ import { type DataFile, residentFile } from '../common/data-file.ts';
 /** The largest array that is put into the order of its samples, which takes as much memory. */
 export const maximumFortranBytes = 2 ** 30;
 
+/** So many neighbours in a row are written together, which spares the processor's cache. */
+const columnsAtATime = 32;
+
 /** The file as it would be in C order. Its elements are rearranged when the first is read. */
 export function inRowOrder(file: DataFile, shape: readonly number[], offset: number): DataFile {
   let rows: DataFile | undefined;
@@ -23,12 +26,20 @@ function rearrange(file: DataFile, [count = 0, ...shape]: readonly number[], off
   const Words = bytes < 4 ? Uint8Array : Uint32Array;
   const words = bytes / Words.BYTES_PER_ELEMENT;
   const rows = new Words(count * width * words);
-  const column = new Words(count * words);
-  for (let element = 0; element < width; element += 1) {
-    file.read(offset + fortranIndex(element, shape) * count * bytes, new Uint8Array(column.buffer));
-    for (let row = 0; row < count; row += 1)
-      for (let word = 0; word < words; word += 1)
-        rows[(row * width + element) * words + word] = column[row * words + word]!;
+  const columns = Array.from(
+    { length: Math.min(width, columnsAtATime) },
+    () => new Words(count * words),
+  );
+  for (let first = 0; first < width; first += columnsAtATime) {
+    const block = columns.slice(0, width - first);
+    block.forEach(({ buffer }, at) =>
+      file.read(offset + fortranIndex(first + at, shape) * count * bytes, new Uint8Array(buffer)),
+    );
+    for (let row = 0; row < count; row += 1) {
+      let to = (row * width + first) * words;
+      for (const column of block)
+        for (let word = 0; word < words; word += 1) rows[to++] = column[row * words + word]!;
+    }
   }
   return new Uint8Array(rows.buffer);
 }

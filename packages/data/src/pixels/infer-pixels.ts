@@ -211,6 +211,8 @@ function chooseRange(
       : asStored;
   }
   const subject = `${field.path ?? dataset.source}: the recipe reads '${field.name}' as pixels`;
+  if (Number.isNaN(least))
+    refuseData(`${subject}, but it holds NaN. Replace these values: numpy.nan_to_num(x).`);
   const advice =
     "Scale images to 0 to 255, and save x.round().astype('uint8'). For other numbers, give --recipe points or numbers.";
   if (range === undefined)

@@ -232,6 +232,11 @@ describe('images in arrays', () => {
     await assert.rejects(open(t, files), refused(/values go from -0\.5 to 2\.5/));
   });
 
+  test('pixels with a NaN are refused before training', async (t) => {
+    const files = { 'x.npy': floats([8, 8], grey.with(-1, NaN)) };
+    await assert.rejects(open(t, files), refused(/holds NaN/));
+  });
+
   test('a test pixel beyond the range of the training split is refused', async (t) => {
     const files = { 'x_train.npy': floats([8, 8], digits), 'x_test.npy': floats([8, 8], grey) };
     const dataset = await open(t, files, { split: 'test' });
