@@ -116,6 +116,7 @@ export {
   composeEmbedding,
   composeGelu,
   composeLayerNormalization,
+  composeSwish,
 } from './inference/composed-layers.ts';
 export { createGrowingTexts } from './inference/growing-texts.ts';
 export { watchPositions } from './inference/kv-cache.ts';

@@ -72,6 +72,11 @@ const firstVersions = {
    * graph to fit the GPU's free memory. Before, a model's gradients could differ from call to call.
    */
   ordersSumsOnGpu: 10,
+  /**
+   * In a phase's graph on a CPU, transposed convolutions are forward ones, biases and activations
+   * are fused, and swish and layer normalization have closed gradients.
+   */
+  rewritesCpuGraphs: 10,
 } as const;
 
 export type ArithmeticSwitch = keyof typeof firstVersions;

@@ -29,6 +29,7 @@ import {
   composeEmbedding,
   composeGelu,
   composeLayerNormalization,
+  composeSwish,
   findBackwardLayers,
   type Layer,
   watchPositions,
@@ -228,6 +229,7 @@ function composeLayer(tf: Tf, layer: Layer, arithmetic: number, isPrivate: boole
   if (!arithmeticHas(arithmetic, 'gathersEmbeddings')) composeEmbedding(tf, layer);
   if (arithmeticHas(arithmetic, 'composesLayerNorm')) composeLayerNormalization(tf, layer);
   if (arithmeticHas(arithmetic, 'composesGelu')) composeGelu(tf, layer);
+  if (arithmeticHas(arithmetic, 'rewritesCpuGraphs')) composeSwish(tf, layer);
 }
 
 /**

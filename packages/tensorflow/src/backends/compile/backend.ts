@@ -16,7 +16,9 @@ import type { Backend, PhaseFunction, Replayed, TensorFunction } from '../backen
 import { widenedLate } from '../frozen.ts';
 import { compileFunction, compileRecorded, type Recorder } from '../recording/compile.ts';
 import { openStages } from '../stages/open-stages.ts';
+import { withPhaseKernels } from '../tensorflow-kernels/phase-kernels.ts';
 import { arithmeticOf } from '../use-arithmetic.ts';
+import { withFusableActivations } from './fusable-activations.ts';
 import { type MixedPrecision, withMixedPrecision } from './mixed-precision.ts';
 import { openSession } from './session.ts';
 import { nodeBackendOf } from './tfjs-node.ts';
@@ -129,11 +131,15 @@ export function compilePhase(
   options: CompileOptions = {},
 ): PhaseFunction {
   const backend = nodeBackendOf(tf);
-  return compileRecorded(tf, eager, {
+  const recorded: PhaseFunction = (inputs) =>
+    rewritesForCpu(tf, options) ? withPhaseKernels(tf, () => eager(inputs)) : eager(inputs);
+  return compileRecorded(tf, recorded, {
     ...recordableOps(backend),
     stowing: stowing(tf),
     open(recording) {
-      const graph = rewritten(graphOf(recording), options);
+      const plain = rewritten(graphOf(recording), options);
+      const isRewritten = rewritesForCpu(tf, options);
+      const graph = isRewritten ? withFusableActivations(plain) : plain;
       // Grappler's new nodes would lack XLA's attribute, and cut the graph into many pieces, each
       // compiled and launched on its own.
       const isOptimized =
@@ -146,7 +152,7 @@ export function compilePhase(
         options.accelerator?.openPhase(graph, isOptimized, options.xla === true) ??
         (threads === undefined
           ? openSession(backend, graph, !isTooLarge)
-          : openThreadedPhase(tf, graph, threads, !isTooLarge));
+          : openThreadedPhase(tf, graph, threads, !isTooLarge && (isRewritten ? 'once' : true)));
       let optimized: Graph | undefined;
       return {
         ...session,
@@ -167,6 +173,12 @@ const mostOptimizedNodes = 10_000;
 function ordersSums(tf: Tf, { xla, accelerator }: CompileOptions = {}): boolean {
   const isPlain = xla !== true && accelerator === undefined && isBoundToCpu(tf);
   return isPlain && arithmeticHas(arithmeticOf(tf), 'ordersSums');
+}
+
+/** Whether a phase gets the forms that oneDNN computes fastest in float32. */
+function rewritesForCpu(tf: Tf, options: CompileOptions): boolean {
+  const isPlain = ordersSums(tf, options) && options.mixed === undefined;
+  return isPlain && arithmeticHas(arithmeticOf(tf), 'rewritesCpuGraphs');
 }
 
 /** Whether `tf` computes on the CPU through Lockstep's own binding. */

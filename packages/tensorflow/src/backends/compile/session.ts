@@ -37,11 +37,25 @@ export interface GraphSession extends Session {
 const optimizedForCpu = Buffer.from('5210520e0802200148025002b00102800201', 'hex');
 
 /**
+ * The same with one iteration of the passes instead of two. In a second one, the remapper fuses a
+ * leaky ReLU into a fused convolution even if that has other readers, fails, and prints an error.
+ * graph_options { rewrite_options { meta_optimizer_iterations: ONE } }
+ */
+const optimizedOnceForCpu = Buffer.concat([optimizedForCpu, Buffer.from('520452026001', 'hex')]);
+
+/** Whether Grappler optimizes a graph, or that it does so in one iteration. */
+export type Optimization = boolean | 'once';
+
+/**
  * Loads a graph to be run on the CPU. Throws LockstepError 'recipe-invalid' if TensorFlow rejects
  * the graph.
  */
-export function openSession(backend: NodeBackend, graph: Graph, isOptimized = true): GraphSession {
-  const loaded = loadGraph(backend, graph.nodes, isOptimized);
+export function openSession(
+  backend: NodeBackend,
+  graph: Graph,
+  optimization: Optimization = true,
+): GraphSession {
+  const loaded = loadGraph(backend, graph.nodes, optimization);
   const used = usedInputs(graph);
   const names = used.map(({ name }) => name);
   const idsOf = (inputs: readonly Tensor[]): number[] =>
@@ -80,7 +94,7 @@ export interface LoadedGraph {
 function loadGraph(
   backend: NodeBackend,
   nodes: readonly GraphNode[],
-  isOptimized = true,
+  optimization: Optimization,
 ): LoadedGraph {
   const { binding } = backend;
   const bytes = encodeSavedModel(nodes);
@@ -88,10 +102,11 @@ function loadGraph(
   const directory = `ram://lockstep/${hash}`;
   if (!written.has(hash)) writeFile(backend, `${directory}/saved_model.pb`, bytes);
   written.add(hash);
-  const optimized = binding.isUsingGpuDevice() ? undefined : optimizedForCpu;
+  const forCpu = optimization === 'once' ? optimizedOnceForCpu : optimizedForCpu;
+  const optimized = binding.isUsingGpuDevice() ? undefined : forCpu;
   let model: number;
   try {
-    model = binding.loadSavedModel(directory, graphTag, isOptimized ? optimized : unoptimized);
+    model = binding.loadSavedModel(directory, graphTag, optimization ? optimized : unoptimized);
   } catch (cause) {
     throw rejectedGraph(cause);
   }

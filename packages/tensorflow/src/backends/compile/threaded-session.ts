@@ -11,6 +11,7 @@ import { withOrderedSums } from './ordered-sums.ts';
 import {
   type GraphSession,
   openSession,
+  type Optimization,
   rejectedGraph,
   unoptimized,
   usedInputs,
@@ -59,11 +60,12 @@ export function openThreadedPhase(
   tf: Tf,
   graph: Graph,
   threads: number,
-  isOptimized: boolean,
+  optimization: Optimization,
 ): GraphSession {
-  let final = isOptimized ? undefined : graph;
+  let final = optimization ? undefined : graph;
   let session: OpenFunction | undefined;
-  const optimized = (inputs: readonly Tensor[]): Graph => (final ??= optimize(tf, graph, inputs));
+  const optimized = (inputs: readonly Tensor[]): Graph =>
+    (final ??= optimize(tf, graph, optimization, inputs));
   return {
     optimized,
     run: (inputs) => (session ??= openThreaded(tf, optimized(inputs), threads)).run(inputs),
@@ -71,8 +73,13 @@ export function openThreadedPhase(
   };
 }
 
-function optimize(tf: Tf, graph: Graph, inputs: readonly Tensor[]): Graph {
-  const session = openSession(nodeBackendOf(tf), graph);
+function optimize(
+  tf: Tf,
+  graph: Graph,
+  optimization: Optimization,
+  inputs: readonly Tensor[],
+): Graph {
+  const session = openSession(nodeBackendOf(tf), graph, optimization);
   try {
     return session.optimized(inputs);
   } finally {
