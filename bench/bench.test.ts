@@ -109,6 +109,7 @@ describe('bench command', () => {
       ],
       [['--backends', 'cuda'], /--backends takes wasm, tensorflow, tensorflow-eager/],
       [['--carriers', 'pigeon'], /--carriers takes shm, inline-ipc, inline-tcp/],
+      [['--processor-time'], /--processor-time needs the name main-job/],
       [['--fast'], /--fast/],
     ] as const) {
       assert.throws(() => parseOptions(args, []), { exitCode: 2, message: sentence });

@@ -81,6 +81,7 @@ ${Object.entries(benchmarks)
   --carriers NAMES   ways for tensors to travel [shm,inline-ipc,inline-tcp]
   --python PATH      an interpreter that has PyTorch [python3]
   --no-torch-compile leave out PyTorch's own compiler
+  --processor-time   main-job and training count processor time, and do not wait for an idle machine
   --json FILE        write every sample
   --markdown FILE    put the tables between the markers of this file
 
@@ -104,7 +105,7 @@ async function main(): Promise<number> {
       void process.stderr.write(
         `[${name}, ${Math.round((performance.now() - startMs) / 1000)} s] ${line}\n`,
       );
-    if (!options.quick) await untilQuiet(logLine);
+    if (!options.quick && !options.processorTime) await untilQuiet(logLine);
     const report = await benchmarks[name]!.run(options, logLine);
     reports.push({ ...report, seconds: Math.round((performance.now() - startMs) / 1000) });
     process.stdout.write(`\n== ${name} ==\n${textOf(report)}\n`);

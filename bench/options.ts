@@ -3,7 +3,7 @@
  * reported before anything is measured.
  */
 import { parseArgs } from 'node:util';
-import { LockstepError } from '@lockstep/shared';
+import { LockstepError, system } from '@lockstep/shared';
 import { type CarrierEntry, carriers } from './carriers.ts';
 import { type SubjectName, subjects } from './subjects.ts';
 
@@ -40,6 +40,8 @@ export interface Options {
   readonly python: string;
   /** Whether PyTorch is measured with torch.compile as well, which takes minutes to compile. */
   readonly torchCompile: boolean;
+  /** Whether `main-job` and `training` count processor time instead of elapsed time. */
+  readonly processorTime: boolean;
   /** File for the results as JSON. */
   readonly json: string | undefined;
   /** File for the constants that `kernels` measured, as `coordinator plan` reads them. */
@@ -78,6 +80,12 @@ export function parseOptions(args: readonly string[], known: readonly string[]):
     throw usage(
       '--constants says where to write what --threads measures: add --threads 1,2,4,8 to kernels.',
     );
+  const processorTime = values['processor-time'] ?? false;
+  const countsProcessorTime = (name: string): boolean =>
+    name === 'main-job' || (name === 'training' && values.recipe !== 'llama');
+  if (processorTime && !(positionals.length > 0 && positionals.every(countsProcessorTime)))
+    throw usage('--processor-time needs the name main-job, or training without --recipe llama.');
+  if (processorTime && !system.isLinux) throw usage('--processor-time needs Linux.');
   const quick = values.quick ?? false;
   return {
     names: positionals.length === 0 ? known : known.filter((name) => positionals.includes(name)),
@@ -97,6 +105,7 @@ export function parseOptions(args: readonly string[], known: readonly string[]):
     carriers: values.carriers?.split(',').map(carrier) ?? carriers,
     python: values.python ?? 'python3',
     torchCompile: values['no-torch-compile'] !== true,
+    processorTime,
     json: values.json,
     constants: values.constants,
     markdown: values.markdown,
@@ -121,6 +130,7 @@ function parse(args: readonly string[]) {
     carriers: text,
     python: text,
     'no-torch-compile': flag,
+    'processor-time': flag,
     json: text,
     constants: text,
     markdown: text,

@@ -38,7 +38,13 @@ export async function memoryBytes(pid: number): Promise<{ now: number; peak: num
   return text === undefined ? undefined : { now: field('VmRSS'), peak: field('VmHWM') };
 }
 
+/** The processes that the main thread of a process has started. */
+export async function childrenOf(pid: number): Promise<number[]> {
+  const text = await readFile(`/proc/${pid}/task/${pid}/children`, 'utf8');
+  return text.split(' ').filter(Boolean).map(Number);
+}
+
 /** The only child of a process. */
 export async function childOf(pid: number): Promise<number> {
-  return Number(await readFile(`/proc/${pid}/task/${pid}/children`, 'utf8'));
+  return (await childrenOf(pid))[0]!;
 }

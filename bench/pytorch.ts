@@ -64,6 +64,8 @@ export interface DdpRun {
   readonly batchPerWorker: number;
   readonly steps: number;
   readonly compile: boolean;
+  /** Whether seconds are the processor time of all workers together. Default: elapsed time. */
+  readonly processorTime?: boolean;
   /** Where PyTorch computes; `cuda`: a GPU for each worker. */
   readonly device?: 'cpu' | 'cuda';
   readonly timeoutMs?: number;
@@ -108,10 +110,11 @@ export async function trainWithDdp(options: DdpRun): Promise<number> {
     [peer('pytorch_ddp.py'), ...args, ...(compile ? ['--compile'] : [])],
     { timeoutMs },
   );
-  const { imagesPerSecond } = JSON.parse(output.trim().split('\n').at(-1)!) as {
+  const rates = JSON.parse(output.trim().split('\n').at(-1)!) as {
     imagesPerSecond: number;
+    imagesPerProcessorSecond: number;
   };
-  return imagesPerSecond;
+  return options.processorTime === true ? rates.imagesPerProcessorSecond : rates.imagesPerSecond;
 }
 
 export interface AllReduce {

@@ -15,6 +15,7 @@ import { lora } from './lora.ts';
 import { backendArgs, type BackendChoice, type Options } from './options.ts';
 import { findPyTorch, type PyTorch, trainWithDdp } from './pytorch.ts';
 import { flagsOf } from './processes.ts';
+import { stepProcessorSeconds } from './processor-time.ts';
 import type { Report, Table } from './report.ts';
 import { median, percent, spreadOf, withRange } from './statistics.ts';
 import { flagsFor, type Subject, subjects } from './subjects.ts';
@@ -32,6 +33,14 @@ interface Setting {
   readonly shards: number;
 }
 
+const unitOf = ({ processorTime }: Options): { words: string; symbol: string } =>
+  processorTime
+    ? { words: 'Images per processor second', symbol: 'images/CPU s' }
+    : { words: 'Images per second', symbol: 'images/s' };
+
+const threadsOf = ({ processorTime }: Options): string =>
+  `one thread a worker${processorTime ? '' : ' unless it has all cores'}`;
+
 export async function training(options: Options, logLine: (line: string) => void): Promise<Report> {
   if (options.recipe === 'llama') return lora(options, logLine);
   const { batchPerWorker = usualBatchPerWorker }: Subject = subjects[options.recipe];
@@ -40,7 +49,7 @@ export async function training(options: Options, logLine: (line: string) => void
     batchSize: batchPerWorker * workers,
     shards: workers,
   }));
-  const title = `Images per second of training ${subjects[options.recipe].about} with ${batchPerWorker} images a worker and step, one thread a worker unless it has all cores; ${options.steps} steps after a burn-in of ten.`;
+  const title = `${unitOf(options).words} of training ${subjects[options.recipe].about} with ${batchPerWorker} images a worker and step, ${threadsOf(options)}; ${options.steps} steps after a burn-in of ten.`;
   return compare('training', title, settings, options, logLine);
 }
 
@@ -52,7 +61,7 @@ export async function mainJob(options: Options, logLine: (line: string) => void)
     batchSize,
     shards: Math.max(4, workers),
   }));
-  const title = `Images per second of training ${subjects[recipe].about} with its own batch of ${batchSize} images, which the workers share, one thread a worker unless it has all cores; ${options.steps} steps after a burn-in of ten.`;
+  const title = `${unitOf(options).words} of training ${subjects[recipe].about} with its own batch of ${batchSize} images, which the workers share, ${threadsOf(options)}; ${options.steps} steps after a burn-in of ten.`;
   return compare('main-job', title, settings, { ...options, recipe }, logLine);
 }
 
@@ -65,7 +74,10 @@ async function compare(
 ): Promise<Report> {
   await build();
   const pyTorch = await findPyTorch(options.python);
-  const all = withAllCores(settings);
+  // Threads that wait by spinning would count as work.
+  const all = withAllCores(settings).filter(
+    ({ threads }) => threads === 1 || !options.processorTime,
+  );
   const lockstep = await Promise.all(
     options.backends.map(async (choice) =>
       lockstepContestants(all, choice, await backendFault(backendArgs[choice][1]), options),
@@ -91,16 +103,22 @@ async function compare(
     measured.length === 0
       ? []
       : [
-          rateTable(measured, workers),
+          rateTable(measured, workers, options),
           ratioTable(measured, workers, peerNames),
           efficiencyTable(
-            measured.filter((each) => peerNames.get(each.name) === peerName),
+            measured.filter(
+              (each) => peerNames.get(each.name) === peerName && !options.processorTime,
+            ),
             workers,
           ),
         ];
   return {
     // Each recipe's tables have a place of their own in the document.
-    name: options.recipe === 'conv-gan' ? name : `${name}-${options.recipe}`,
+    name: [
+      name,
+      ...(options.recipe === 'conv-gan' ? [] : [options.recipe]),
+      ...(options.processorTime ? ['processor-time'] : []),
+    ].join('-'),
     title,
     tables: tables.filter(({ rows }) => rows.length > 0),
     notes: [
@@ -108,7 +126,11 @@ async function compare(
       ...skipNotes(skipped),
     ],
     results: [
-      ...measured.map((each) => ({ ...each, unit: 'images/s', ...spreadOf(each.samples) })),
+      ...measured.map((each) => ({
+        ...each,
+        unit: unitOf(options).symbol,
+        ...spreadOf(each.samples),
+      })),
       ...skipped,
     ],
   };
@@ -119,13 +141,13 @@ function lockstepContestants(
   settings: readonly (Setting & Processes)[],
   choice: BackendChoice,
   fault: string | undefined,
-  { recipe, steps }: Options,
+  { recipe, steps, processorTime }: Options,
 ): (Contestant<number> | undefined)[] {
   const given = flagsFor(recipe);
-  const rate = async (
+  const argsOf = async (
     { workers, threads, batchSize, shards }: Setting & Processes,
     count: number,
-  ): Promise<number> => {
+  ): Promise<string[]> => {
     const flags = flagsOf({
       ...(await given),
       workers,
@@ -133,9 +155,14 @@ function lockstepContestants(
       shards,
       'batch-size': batchSize,
       steps: count,
-      'log-level': 'warn',
     });
-    const summary = await train(['--spawn', ...backendArgs[choice], ...flags]);
+    return ['--spawn', ...backendArgs[choice], ...flags];
+  };
+  const processorRate = async (setting: Setting & Processes): Promise<number> =>
+    setting.batchSize / (await stepProcessorSeconds(await argsOf(setting, 2 * steps + 100), steps));
+  const rate = async (setting: Setting & Processes, count: number): Promise<number> => {
+    const { workers } = setting;
+    const summary = await train([...(await argsOf(setting, count)), '--log-level', 'warn']);
     const backend = backendArgs[choice][1];
     if (summary.backend !== backend || summary.workers !== workers) {
       throw new Error(
@@ -149,7 +176,7 @@ function lockstepContestants(
     workers: setting.workers,
     burnIn: async () => fault ?? (await rate(setting, burnInSteps), undefined),
     // The summary leaves out the first ten steps, as the peer does.
-    measure: () => rate(setting, steps + 10),
+    measure: () => (processorTime ? processorRate(setting) : rate(setting, steps + 10)),
   });
   return settings.map((setting) => (canRun(choice, setting) ? contestantFor(setting) : undefined));
 }
@@ -158,7 +185,7 @@ function pyTorchContestants(
   settings: readonly (Setting & Processes)[],
   compiled: boolean,
   found: PyTorch | string,
-  { python, recipe, steps }: Options,
+  { python, recipe, steps, processorTime }: Options,
 ): Contestant<number>[] {
   return settings.map(({ workers, threads, batchSize }) => {
     const rate = (count: number): Promise<number> =>
@@ -170,6 +197,7 @@ function pyTorchContestants(
         batchPerWorker: Math.floor(batchSize / workers),
         steps: count,
         compile: compiled,
+        processorTime,
       });
     return {
       name: rowName(compiled ? `${peerName}, torch.compile` : peerName, { threads }),
@@ -209,13 +237,14 @@ function grid(
   };
 }
 
-function rateTable(rates: Rates, workers: readonly number[]): Table {
+function rateTable(rates: Rates, workers: readonly number[], options: Options): Table {
+  const { words, symbol } = unitOf(options);
   return grid(
-    'Images per second: median (range)',
+    `${words}: median (range)`,
     rates,
     workers,
     ({ samples }) => withRange(spreadOf(samples)),
-    'images/s',
+    symbol,
   );
 }
 

@@ -123,6 +123,7 @@ class Trainer:
         self.replicas = [DDP(each, gradient_as_bucket_view=True, forward_sync_buffers=False) for each in networks]
         fused = options.adam == "fused"
         self.adams = [torch.optim.Adam(each.parameters(), **recipe["adam"], eps=1e-7, fused=fused) for each in networks]
+        self.uncompiled = self.replicas
         if options.compile:
             self.plain, self.replicas = ([torch.compile(each) for each in all] for all in (self.plain, self.replicas))
         self.images = self.read(options).to(device)
@@ -195,7 +196,8 @@ class ConvGan(Gan):
         return generator(self.noise(), label), label
 
     def discriminator_loss(self, discriminator, real, fake):
-        real_logits = discriminator(real.requires_grad_(), self.labels())
+        # torch.compile has no double backward pass, so the real images go through the eager network.
+        real_logits = self.uncompiled[1](real.requires_grad_(), self.labels())
         (slope,) = torch.autograd.grad(real_logits.sum(), real, create_graph=True)
         # The last backward pass need not reach the images.
         real.requires_grad_(False)
@@ -290,11 +292,13 @@ def work(rank, options, rendezvous):
     for _ in range(options.burn_in):
         trainer.step()
     everyone_is_done()
-    start = time.perf_counter()
+    start, processor_start = time.perf_counter(), time.process_time()
     for _ in range(options.steps):
         losses = trainer.step()
     everyone_is_done()
     seconds = time.perf_counter() - start
+    processor_seconds = torch.tensor([time.process_time() - processor_start], device=device)
+    dist.all_reduce(processor_seconds)
     finite = all(torch.isfinite(loss) for loss in losses)
     # Replicas that have drifted apart did not train together: then nothing was measured.
     check = torch.stack([parameter.detach().sum() for parameter in trainer.plain[-1].parameters()]).sum().reshape(1)
@@ -305,6 +309,7 @@ def work(rank, options, rendezvous):
     if rank == 0:
         images = options.steps * options.batch_per_worker * options.workers
         result = {"imagesPerSecond": images / seconds, "seconds": seconds, "steps": options.steps, "torch": torch.__version__}
+        result["imagesPerProcessorSecond"] = images / processor_seconds.item()
         print(json.dumps({**result, "losses": [loss.item() for loss in losses]}), flush=True)
     dist.barrier()
     # Not destroy_process_group: a run was seen to end there with "terminate called without an active exception", its figure already out.
