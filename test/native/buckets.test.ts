@@ -53,7 +53,7 @@ describe('gradient buckets', () => {
   for (const [fault, reason, change] of [
     [
       'have other bits',
-      'that would change the last bits',
+      'that would change the last bits of the results',
       (options: StageOptions) =>
         ({ ...options, rounded: { format: 'bf16', count: 9000 } }) as const,
     ],

@@ -16,6 +16,7 @@ import type { Backend, PhaseFunction, Replayed, TensorFunction } from '../backen
 import { widenedLate } from '../frozen.ts';
 import { compileFunction, compileRecorded, type Recorder } from '../recording/compile.ts';
 import { openStages } from '../stages/open-stages.ts';
+import { hasGpuKernels } from '../tensorflow-kernels/index.ts';
 import { withPhaseKernels } from '../tensorflow-kernels/phase-kernels.ts';
 import { arithmeticOf } from '../use-arithmetic.ts';
 import { withFusableActivations } from './fusable-activations.ts';
@@ -177,7 +178,7 @@ function ordersSums(tf: Tf, { xla, accelerator }: CompileOptions = {}): boolean 
 
 /** Whether a phase gets the forms that oneDNN computes fastest in float32. */
 function rewritesForCpu(tf: Tf, options: CompileOptions): boolean {
-  const isPlain = ordersSums(tf, options) && options.mixed === undefined;
+  const isPlain = ordersSums(tf, options) && options.mixed === undefined && !hasGpuKernels(tf);
   return isPlain && arithmeticHas(arithmeticOf(tf), 'rewritesCpuGraphs');
 }
 

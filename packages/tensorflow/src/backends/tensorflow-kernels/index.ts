@@ -44,6 +44,9 @@ export function tuneKernels(tf: Tf, kind: NativeKind): void {
   if (usesOneDnn) avoidStridedPoints(tf);
 }
 
+/** Whether TF.js was tuned for the backend `cuda`, wherever it computes. */
+export const hasGpuKernels = (tf: Tf): boolean => onGpu.has(tf);
+
 /** Gives a GPU the kernels of a run's arithmetic. Does nothing on other devices. */
 export function setGpuArithmetic(tf: Tf, arithmetic: number): void {
   const remove = onGpu.get(tf);
