@@ -82,7 +82,7 @@ export function modelColumns(
       role: 'input',
     };
     if (elementCount(spec.shape) !== (schema.type === 'date' ? dateFeatures.length : 1))
-      refuse('is an array. Load it with loadModel instead');
+      refuse('is an array. Load the model with loadModel instead');
     const names =
       schema.type === 'category'
         ? (spec.names ?? refuse('has no category names in the recipe'))

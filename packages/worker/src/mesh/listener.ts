@@ -130,7 +130,7 @@ async function listenAtFirstFree(
   }
   throw new LockstepError(
     'address-in-use',
-    msg`No port of ${option({ meshPort: ports })} is free at ${host}. Give a range FIRST-LAST with a port for each worker of this host, or two with ${option({ encrypt: 'control' })}.`,
+    msg`No port of ${option({ meshPort: ports })} is free at ${host}. Give a range FIRST-LAST with a port for each worker of this host, or two ports for each with ${option({ encrypt: 'control' })}.`,
   );
 }
 

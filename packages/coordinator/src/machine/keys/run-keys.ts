@@ -44,7 +44,7 @@ export async function openRunKeys(directory: string, log: Logger) {
     } catch (error) {
       // It may be in the middle of being replaced. To revoke all keys, leave an empty list.
       return log.error(
-        `${(error as Error).message} Until then, the keys that were on the list before stay valid.`,
+        `${(error as Error).message} Until the list of authorized workers can be read, its previous keys stay valid.`,
       );
     }
     const gone = [...before].filter(([key]) => !authorized.has(key)).map(([, name]) => name);
