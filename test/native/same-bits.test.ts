@@ -1,6 +1,6 @@
 /**
  * Equal weights on native TensorFlow, with compiled phases and the real GAN: workers, carriers and
- * compilation change no bit.
+ * threads change no bit.
  */
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
@@ -31,13 +31,13 @@ const common = [
  */
 const variants: Record<string, readonly string[]> = {
   '3 workers through shared memory': ['--workers', '3'],
-  '2 workers in messages, phases op by op': [
+  '2 workers in messages, with 2 threads each': [
     '--workers',
     '2',
     '--carrier',
     'inline',
-    '--execution',
-    'eager',
+    '--worker-threads',
+    '2',
   ],
 };
 
@@ -46,7 +46,7 @@ describe('determinism on TensorFlow', () => {
     if (!requireBuild(t)) return;
     const hashes = async (args: readonly string[]): Promise<object> =>
       (await (await startRun(t, { args: [...common, ...args] })).completed()).weightsSha256;
-    const alone = await hashes(['--workers', '1', '--carrier', 'inline']);
+    const alone = await hashes(['--workers', '1', '--carrier', 'inline', '--worker-threads', '1']);
     for (const [name, args] of Object.entries(variants))
       await t.test(name, async () => assert.deepEqual(await hashes(args), alone));
   });

@@ -54,11 +54,14 @@ function checkConclusion(page: string, text: string, holds: boolean): void {
 
 describe('figures in the docs', () => {
   test("the README's images per second match the benchmark", () => {
-    const [rates] = readResults('main-job');
-    const readRow = (row: RegExp): string[] =>
-      ['1 worker', '2 workers', '4 workers'].flatMap((column) => readFigures(rates, row, column));
-    checkQuote('README.md', '`tensorflow` | # | # | # |', readRow(/^Lockstep tensorflow$/));
-    checkQuote('README.md', 'over Gloo | # | # | # |', readRow(/^PyTorch DDP$/));
+    const [rates] = readResults('main-job-processor-time');
+    const readRow = (name: string): string[] => {
+      const [, cell] = rates!.rows.find(([first]) => first === name)!;
+      const [median, slowest, fastest] = cell!.match(/[\d,]+/g)!;
+      return [slowest!, median, fastest!];
+    };
+    checkQuote('README.md', '`tensorflow` | # | # | # |', readRow('Lockstep tensorflow'));
+    checkQuote('README.md', 'over Gloo | # | # | # |', readRow('PyTorch DDP'));
   });
 
   test('the ratios to PyTorch match the benchmarks', () => {
