@@ -2,22 +2,10 @@
  * Makes the recipe. A trial recipe says which batch and bases it has. These may change its
  * arguments: so that it fits into memory, and trains the tokens that its base has never seen.
  */
-import {
-  checkBaseConfig,
-  type LoadedRecipe,
-  type RecipeDefinition,
-  defaultRecipes,
-} from '@lockstep/models';
-import {
-  type PretrainedBase,
-  LockstepError,
-  type MemoryNeed,
-  type Needs,
-  type RecipeArguments,
-} from '@lockstep/shared';
+import { type LoadedRecipe, defaultRecipes } from '@lockstep/models';
+import { LockstepError, type MemoryNeed, type Needs, type RecipeArguments } from '@lockstep/shared';
 import type { Options } from '../../options/option-table.ts';
 import { type BatchFlags, chooseBatch } from '../batch.ts';
-import type { InitSource } from '../initial-weights/source.ts';
 import { fitToMemory, type MemoryFlags } from '../memory.ts';
 import type {
   ConfiguredModel,
@@ -28,6 +16,7 @@ import type {
   SelectedRecipe,
 } from '../plan.ts';
 import { planTokenRows } from '../token-rows.ts';
+import { makeTrial } from '../trial-recipe.ts';
 
 type Flags = BatchFlags & MemoryFlags & Pick<Options, 'epsilon'>;
 
@@ -50,27 +39,6 @@ export async function configureModel(
   const args = rows.given ?? fitted;
   const loaded = args === trial.given ? trial : definition.make(args);
   return { ...loaded, needs, description, fittingRows: fit?.rows, bases: rows.bases };
-}
-
-/**
- * Makes a recipe with the base that `--init-from` names among its arguments. Only a recipe with
- * `bases` keeps that argument, in its hash too.
- */
-export function makeTrial(
-  definition: RecipeDefinition,
-  args: RecipeArguments | undefined,
-  base: PretrainedBase | undefined,
-  source: InitSource | undefined,
-): LoadedRecipe {
-  if (args === undefined || base === undefined || source === undefined)
-    return definition.make(args);
-  const loaded = definition.make({ ...args, base });
-  const { name, text } = source;
-  const { bases } = loaded.recipe;
-  if (bases === undefined || (name !== undefined && !Object.hasOwn(bases, name)))
-    return definition.make(args);
-  checkBaseConfig(text, base);
-  return loaded;
 }
 
 function checkFlagsApply(

@@ -44,7 +44,7 @@ import { findTokenizer } from '../resources.ts';
 import { inheritSettings } from '../fine-tuning/earlier-run.ts';
 import { inherit } from '../fine-tuning/inherit.ts';
 import type { TrainingSplit } from '../training-split.ts';
-import { makeTrial } from './configure-model.ts';
+import { makeTrial } from '../trial-recipe.ts';
 
 type Flags = DataFlags & Pick<Options, 'recipe' | 'delta'>;
 
