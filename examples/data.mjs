@@ -25,6 +25,8 @@ const sets = {
   emoji: { path: 'emoji', make: emojiByGroup, about: "Google's Noto Emoji (Apache-2.0), in a folder for each group" },
   moving: { path: 'moving', make: movingDigits, about: 'GIFs of bouncing digits from MNIST (CC BY-SA 3.0)' },
   captioned: { path: 'captioned', make: emojiWithCaptions, about: 'the Noto Emoji, with their names as captions' },
+  restore: { path: 'restore', make: damagedEmoji, about: 'the Noto Emoji in pairs: blocky and noisy, beside the original' },
+  ink: { path: 'ink', make: inkedEmoji, about: 'half of the Noto Emoji in colour, and the others as ink drawings' },
   book: { path: 'book.txt', make: book, about: "Herman Melville's Moby Dick (public domain)" },
   drums: { path: 'drums', make: drums, about: "drum hits of Sonic Pi's samples (CC0), in a folder for each kind" },
   chorales: {
@@ -164,6 +166,55 @@ function emojiWithCaptions(folder) {
     const rows = own.map(({ image, caption }) => `${image},"${caption}"`);
     writeFileSync(join(folder, split, 'metadata.csv'), ['file_name,text', ...rows, ''].join('\n'));
   }
+}
+
+/** Calls `use` with each emoji's file name, a function for its colours on white, whether it is held out, and its index. */
+function forEachEmoji(use) {
+  emoji().forEach(({ image, path }, index) => {
+    const { data } = PNG.sync.read(readFileSync(path));
+    const colourAt = (x, y) => {
+      const at = 4 * (64 * Math.min(63, y) + Math.min(63, x));
+      return [0, 1, 2].map((channel) => 255 - ((255 - data[at + channel]) * data[at + 3]) / 255);
+    };
+    use(image, colourAt, index % 19 === 0, index);
+  });
+}
+
+function writePng(path, width, colourAt) {
+  const png = new PNG({ width, height: 64 });
+  const pixels = new Uint8ClampedArray(4 * 64 * width).fill(255);
+  for (let at = 0; at < 64 * width; at += 1) pixels.set(colourAt(at % width, Math.floor(at / width)), 4 * at);
+  png.data.set(pixels);
+  writeFileSync(inFolder(path), PNG.sync.write(png, { filterType: 4 }));
+}
+
+/** The layout of pix2pix: each file has the input on the left, and the target on the right. */
+function damagedEmoji(folder) {
+  const random = seeded();
+  forEachEmoji((name, colourAt, isHeldOut) => {
+    const damagedAt = (x, y) => {
+      const block = [0, 1, 2, 3].map((corner) => colourAt(x - (x % 2) + (corner % 2), y - (y % 2) + (corner >> 1)));
+      return [0, 1, 2].map((channel) => block.reduce((sum, colour) => sum + colour[channel] / 4, 60 * (random() - random())));
+    };
+    writePng(join(folder, isHeldOut ? 'test' : 'train', name), 128, (x, y) => (x < 64 ? damagedAt(x, y) : colourAt(x - 64, y)));
+  });
+}
+
+/** The layout of CycleGAN. Only the test split has an emoji on both sides, so that translations can be scored. */
+function inkedEmoji(folder) {
+  const ink = [40, 30, 70];
+  const paper = [245, 235, 210];
+  forEachEmoji((name, colourAt, isHeldOut, index) => {
+    const brightnessAt = (x, y) => colourAt(Math.max(0, x), Math.max(0, y)).reduce((sum, level) => sum + level / 765, 0);
+    const inkedAt = (x, y) => {
+      const edge = Math.hypot(brightnessAt(x + 1, y) - brightnessAt(x - 1, y), brightnessAt(x, y + 1) - brightnessAt(x, y - 1));
+      const share = Math.min(1, 2 * edge + 0.5 * (1 - brightnessAt(x, y)));
+      return paper.map((level, channel) => level + share * (ink[channel] - level));
+    };
+    const split = isHeldOut ? 'test' : 'train';
+    if (isHeldOut || index % 2 === 0) writePng(join(folder, `${split}A`, name), 64, colourAt);
+    if (isHeldOut || index % 2 === 1) writePng(join(folder, `${split}B`, name), 64, inkedAt);
+  });
 }
 
 function book(file) {

@@ -27,6 +27,13 @@ import {
   startBrowser,
   violations,
 } from '../support/browser.ts';
+import {
+  levelsApart,
+  predictImages,
+  readPng,
+  tinyTranslation,
+  writeImagePairs,
+} from '../support/image-pairs.ts';
 import { isLong, longOnly } from '../support/form.ts';
 import { fewDigits } from '../support/few-digits.ts';
 
@@ -481,6 +488,31 @@ describe(
         .getByLabel('Image', { exact: true })
         .setInputFiles(join(folder, 'resnet/config.json'));
       await state(page, 'This browser cannot read config.json as an image.');
+      assert.deepEqual(errors, []);
+    });
+
+    test("translates the visitor's image both ways, as coordinator predict does", async (t) => {
+      const folder = await writeImagePairs(t);
+      const args = ['--recipe', 'cyclegan', '--data', join(folder, 'domains'), ...tinyTranslation];
+      const { url, runDirectory } = await trainAndExport(t, args);
+      const { page, errors } = await openPage(t, browser, url);
+      await state(page, 'Choose an image.');
+      const path = join(folder, 'new/odd.png');
+      const assertSaves = async (...flags: string[]): Promise<void> => {
+        const saving = page.waitForEvent('download', timeLimit);
+        await page.getByRole('link', { name: 'Save the result' }).click();
+        const wanted = await readPng(
+          await predictImages(t, runDirectory, path, ...flags),
+          'odd.png',
+        );
+        assert.ok(levelsApart(await readPng(await (await saving).path()), wanted) <= 1);
+      };
+      await page.locator('#source-file').setInputFiles(path);
+      await assertSaves();
+      await page.locator('#direction').selectOption('B to A');
+      await assertSaves('--reverse');
+      assert.match((await page.locator('#about').textContent())!, /on wasm/);
+      assert.deepEqual(await violations(page), []);
       assert.deepEqual(errors, []);
     });
 

@@ -3,10 +3,11 @@ import assert from 'node:assert/strict';
 import { readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { describe, test, type TestContext } from 'node:test';
+import { findTask } from '@lockstep/outputs/predict';
 import { silentLogger } from '@lockstep/shared';
 import {
   loadPredictor,
-  readTask,
+  readPredictingRun,
 } from '../../packages/coordinator/src/commands/predicting/load-predictor.ts';
 import { isLong, longOnly } from '../support/form.ts';
 import { wasm } from '../support/numerics.ts';
@@ -261,9 +262,11 @@ describe('generated and predicted tables', () => {
       answers,
     );
 
-    const { source } = await readTask(
-      { runDir: directory, step: undefined, recipe: undefined },
-      silentLogger,
+    const { source } = findTask(
+      await readPredictingRun(
+        { runDir: directory, step: undefined, recipe: undefined },
+        silentLogger,
+      ),
     );
     const { values: expected } = await source.of({ sold: '2021-11-02', age: 1 }, 'a row');
     const forms: [dates: string[], isGuessed: boolean][] = [

@@ -142,8 +142,8 @@ describe('ONNX tracing', () => {
       const directory = await temporaryDirectory(t);
       const cases = Object.entries(exportable);
       const inputs = [
-        { batch: 1, length: 2 },
-        { batch: 7, length: 9 },
+        { batch: 1, length: 2, height: 1, width: 1 },
+        { batch: 7, length: 9, height: 1, width: 1 },
       ].map((sizes) => () => inputsFor(sizes));
       for (const [name, [, sampler]] of cases)
         await writeModel(tf, join(directory, name), modelOf(sampler), runOf(sampler), inputs);

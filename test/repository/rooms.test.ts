@@ -29,6 +29,7 @@ const rooms: Readonly<Record<string, readonly string[]>> = {
   outputs: [
     'export',
     'predict',
+    'translation',
     'image',
     'text',
     'table',
@@ -46,6 +47,7 @@ const rooms: Readonly<Record<string, readonly string[]>> = {
     'legacy',
     'loading',
     'archives',
+    'pairs',
     'chats',
     'text',
     'media',

@@ -48,6 +48,11 @@ const files = {
     ]),
   ),
   ...Object.fromEntries(
+    ['trainA', 'trainB', 'testA', 'testB'].flatMap((folder) =>
+      [20, 21].map((side) => [`pairs/${folder}/${side}.png`, png(side)]),
+    ),
+  ),
+  ...Object.fromEntries(
     [200, 300, 400, 2000, 2500, 3000].map((hertz) => [
       `tones/${hertz < 1000 ? 'low' : 'high'}/${hertz}.wav`,
       encodeWav(tone(hertz, 0.1, 8000), 8000),
@@ -61,6 +66,8 @@ const flagsOf: Readonly<Record<string, string>> = {
   'small-classifier': '--data one-hot.npz',
   'resnet-classifier': '--data photos --init-from resnet --set largestSide=16',
   stylegan: '--data photos --init-from resnet --set largestSide=16 width=4',
+  pix2pix: '--data pairs --set width=4 blocks=1',
+  cyclegan: '--data pairs --set width=4 blocks=1',
   numbers: '--data homes.csv --set predict=area',
   table: '--data homes.csv',
   video: '--data clips --set frames=4 side=8 width=16 code=4 drawingSteps=3 follow=true',

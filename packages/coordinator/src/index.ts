@@ -45,6 +45,7 @@ export {
   defineRecipe,
   elementCount,
   gridColumns,
+  imageScores,
   iterate,
   LockstepError,
   portableLog,

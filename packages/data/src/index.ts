@@ -4,7 +4,7 @@
  */
 export { isCaption } from './images/caption-field.ts';
 export { maximumResidentBytes, residentFile } from './common/data-file.ts';
-export type { Dataset, DatasetInfo, Field, Split } from './common/dataset.ts';
+export type { Dataset, DatasetInfo, Field, PixelImage, Split } from './common/dataset.ts';
 export { fieldBytes, sha256ToCompare } from './common/dataset.ts';
 export { type DataDescription, describeData } from './loading/infer-kind.ts';
 export { classesOfRows, givenData } from './loading/field-specs.ts';
@@ -16,8 +16,14 @@ export { fileDataset } from './common/file-dataset.ts';
 export { openIdx } from './arrays/idx-dataset.ts';
 export type { DataRequest, TableChoices } from './common/data-request.ts';
 export { hasTestSplit, openDataset } from './loading/open-dataset.ts';
+export { copyWindow, toPixels, toRaster } from './images/pixels.ts';
 export { scaleInto } from './images/resize.ts';
-export { type PictureSpec, readPicture, readImageSize } from './images/read-image.ts';
+export {
+  type PictureSpec,
+  readImageFile,
+  readPicture,
+  readImageSize,
+} from './images/read-image.ts';
 export { isBlackAndWhite, numbersIn, readAs, readColumns } from './common/reading.ts';
 export {
   batchBytes,
@@ -36,7 +42,10 @@ export { fromStored, type StoredData, toStored, wasIndependent } from './legacy/
 export { type Decision, sentenceOf, type DataDecisions } from './common/understanding.ts';
 /** The released name of `DataDecisions`. */
 export type { DataDecisions as Understanding } from './common/understanding.ts';
+export type { RasterImage } from './images/formats/format.ts';
+export { encodeJpeg } from './images/formats/jpeg.ts';
 export {
+  listImages,
   type NewSample,
   type NewSamples,
   type SampleSource,

@@ -20,6 +20,7 @@ import { withReplacedAnnotations } from './loading/infer-survey.ts';
 import { withTestFiles } from './loading/infer-test-files.ts';
 import { openDataset } from './loading/open-dataset.ts';
 import type { DatasetSpec } from './loading/spec.ts';
+import { suggestPairRecipes } from './pairs/infer-pairs.ts';
 import type { OpenOptions } from './text/token-file.ts';
 
 export interface PlanRequest extends DataRequest {
@@ -47,7 +48,16 @@ export async function planData(
     found === undefined
       ? await relocate(spec, request, listings)
       : planOf(spec, found, request, listings);
-  return { ...request, ...(await withTestFiles(plan, request, tableRulesOf(stored))) };
+  const advised = stored === undefined ? withSuggestions(plan) : plan;
+  return { ...request, ...(await withTestFiles(advised, request, tableRulesOf(stored))) };
+}
+
+/** Tells a new run of images that another recipe would read them as pairs. */
+function withSuggestions(plan: DataPlan): DataPlan {
+  const { found } = plan;
+  if (!('trainingHeaders' in found)) return plan;
+  const decisions = [...found.decisions, ...suggestPairRecipes(found)];
+  return { ...plan, found: { ...found, decisions } };
 }
 
 /**

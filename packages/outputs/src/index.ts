@@ -15,14 +15,16 @@ export type {
 } from './common/output-kind.ts';
 export type { GenerateRequest } from '@lockstep/shared';
 export type { StoredRun } from './common/stored-run.ts';
-export { findOutputKind, outputKinds } from './kinds.ts';
+export { createPreviewer, findOutputKind, outputKinds } from './kinds.ts';
 export { playableTypes } from './common/playable-types.ts';
 export { refuseCommand } from './common/refuse-command.ts';
 export { renderReport } from './common/report.ts';
 export { type ThroughputUnit, throughputUnit } from './common/throughput-unit.ts';
 
 // The formats of samples, in which `inspect` shows data too.
-export { encodeGrid, imageShape, toPixelByte } from './common/grid.ts';
+export { encodeGrid, imageShape } from './common/grid.ts';
+export { toPixelByte } from './common/pixel-byte.ts';
+export { encodeRows } from './translation/comparison.ts';
 export { classNames } from './image/class-names.ts';
 export { type ImageLayout, imageLayout } from './image/layout.ts';
 export { withOutput } from './media-outputs.ts';

@@ -392,6 +392,14 @@ export {
   updatedNetworks,
 } from './recipe/recipe.ts';
 export { defineRecipe, type RecipeFunction } from './recipe/define-recipe.ts';
+export { imageScores } from './recipe/image-scores.ts';
+export {
+  findScale,
+  isImageSpec,
+  translatedShapes,
+  type Translation,
+  translationsOf,
+} from './recipe/image-translation.ts';
 export {
   augment,
   augmentationDice,

@@ -84,7 +84,7 @@ async function exercise(t: TestContext, recipes: readonly string[]) {
  * Between them they have dense layers, convolutions, batch normalization, augmentation and the
  * sampling of images. The test of LoRA has attention and the sampling of text.
  */
-const representatives = ['conv-gan', 'dcgan', 'classifier'];
+const representatives = ['conv-gan', 'dcgan', 'classifier', 'cyclegan'];
 
 test(
   'phases, evaluations and sampling run on the GPU with one download each',

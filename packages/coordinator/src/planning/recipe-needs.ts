@@ -1,5 +1,6 @@
+import type { DataRequest } from '@lockstep/data';
 import { impliedNeeds, type RecipeDefinition } from '@lockstep/models';
-import type { PretrainedBase, Needs, Settings } from '@lockstep/shared';
+import { LockstepError, type Needs, type PretrainedBase, type Settings } from '@lockstep/shared';
 
 /** Returns the needs that a recipe declares, or else those that its settings imply. */
 export function recipeNeeds(
@@ -14,4 +15,26 @@ export function needsClasses({ classes, optionalClasses }: Needs, settings: Sett
   const optional =
     typeof optionalClasses === 'string' ? settings[optionalClasses] : optionalClasses;
   return classes === true || optional === true;
+}
+
+/** Returns a need that is a side in pixels, or names the setting with one. Throws `usage`. */
+export function readSide(
+  need: number | string | undefined,
+  settings: Settings,
+): number | undefined {
+  if (typeof need !== 'string') return need;
+  const side = settings[need] as number;
+  if (Number.isInteger(side) && side >= 8) return side;
+  throw new LockstepError(
+    'usage',
+    `--set ${need}=${side}: this setting takes a whole number of pixels, at least 8.`,
+  );
+}
+
+/** How a recipe with these settings reads two images in each sample, if it needs them. */
+export function neededPairs(
+  { imagePairs, cropSize }: Needs,
+  settings: Settings,
+): DataRequest['pairs'] {
+  return imagePairs && { matching: imagePairs, cropSize: readSide(cropSize, settings) };
 }

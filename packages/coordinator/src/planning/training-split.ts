@@ -27,7 +27,7 @@ import type { Options } from '../options/option-table.ts';
 import { namesSet } from '../options/settings.ts';
 import { type DataFlags, requestOf, tableChoicesOf } from '../training/data/open-data.ts';
 import { describeInherited, type EarlierRun } from './fine-tuning/earlier-run.ts';
-import { needsClasses } from './recipe-needs.ts';
+import { neededPairs, needsClasses, readSide } from './recipe-needs.ts';
 
 /**
  * The longest side, in pixels, of images whose size is chosen. Twice the side takes a network four
@@ -76,13 +76,18 @@ export function createTrainingSplit(
     needs: Pick<Needs, 'target' | 'columns'>,
     reading: Pick<
       DataRequest,
-      'largestImage' | 'earlierImages' | 'medium' | 'findsClasses' | 'draftInputs'
+      'largestImage' | 'earlierImages' | 'medium' | 'pairs' | 'findsClasses' | 'draftInputs'
     > = {},
   ): Promise<Dataset> => {
     if (reading.medium !== undefined && options.data === undefined)
       throw new LockstepError(
         'usage',
         `The recipe learns ${reading.medium.kind}: give --data a folder of ${mediumNamed(reading.medium.kind!).nouns.source}s.`,
+      );
+    if (reading.pairs !== undefined && options.data === undefined)
+      throw new LockstepError(
+        'usage',
+        'The recipe translates one image into another: give --data a folder with both, such as trainA and trainB (docs/guides/images.md).',
       );
     const largestImage = reading.largestImage ?? defaultLargestSide[devices];
     const request = {
@@ -117,9 +122,10 @@ export function createTrainingSplit(
       const before = isResized ? undefined : earlier;
       const sized = { ...flags, pictureSize: flags.pictureSize ?? before?.options.pictureSize };
       const reading = {
-        largestImage: readLargestSide(needs, settings),
+        largestImage: readSide(needs.largestSide, settings),
         earlierImages: before?.about.given?.data.image,
         medium: chooseMedium(needs, settings, earlier),
+        pairs: neededPairs(needs, settings),
         findsClasses: needsClasses(needs, settings),
         draftInputs,
       };
@@ -180,14 +186,4 @@ function chooseMedium(
       (name) => settings[name] === before!.settings[name],
     );
   return { kind, settings, format: isKept ? format : undefined };
-}
-
-function readLargestSide({ largestSide }: Needs, settings: Settings): number | undefined {
-  if (typeof largestSide !== 'string') return largestSide;
-  const side = settings[largestSide] as number;
-  if (Number.isInteger(side) && side >= 8) return side;
-  throw new LockstepError(
-    'usage',
-    `--set ${largestSide}=${side}: this setting takes a whole number of pixels, at least 8.`,
-  );
 }

@@ -1,6 +1,6 @@
 /** A training as the job of a session: its data, its files, and what the state machine is to do. */
 import { join } from 'node:path';
-import { findOutputKind, type Previewer } from '@lockstep/outputs';
+import { createPreviewer, type Previewer } from '@lockstep/outputs';
 import { durationMs, evaluationName, exists, qualityIndex, version } from '@lockstep/shared';
 import { defaultPreviews } from '../options/option-table.ts';
 import { announce, announceChanges } from '../reporting/announce.ts';
@@ -35,10 +35,7 @@ export function createTrainJob(
   return {
     recipe,
     async open(endpoint) {
-      const previewer = await findOutputKind(recipe)?.createPreviewer(
-        describeRun(planned, directory.path),
-        log,
-      );
+      const previewer = await createPreviewer(describeRun(planned, directory.path), log);
       const step = checkpoint?.cursor.step ?? 0;
       // No worker may see the new term before it is on disk.
       const term = await directory.recordStart({ version, pid: process.pid, step, runId });
@@ -102,7 +99,7 @@ function planCore(
     ...(typeof checkpointEvery === 'number' ? [] : [durationMs(checkpointEvery)]),
     ...(checkpointWithin === 0 ? [] : [1000 * checkpointWithin]),
   ];
-  const { count = 0, writing } = previewer?.request ?? {};
+  const { count = 0, writing, input, imageSize } = previewer?.request ?? {};
   const evaluations = heldOut?.counts.map((samples, index) => ({
     name: evaluationName(recipe, index),
     samples,
@@ -120,6 +117,7 @@ function planCore(
     ...(options.gridEvery === undefined ? defaultPreviews : { gridEverySteps: options.gridEvery }),
     gridSamples: count,
     ...(writing && { writing }),
+    ...(input && { previewImages: { input, imageSize } }),
     ...(evaluations === undefined ? {} : { evaluate: { everySteps: evaluateEvery, evaluations } }),
     guessedDevices: expected.isGuess && plan.dependsOnDevices ? expected.kind : undefined,
   };

@@ -85,6 +85,16 @@ export interface MediumChoices {
   readonly format?: MediumFormat | undefined;
 }
 
+/** What a recipe wants of two images in each sample. */
+export interface PairRequest {
+  /** Its two fields: the input, and the target. */
+  readonly names: readonly [string, string];
+  /** Undefined: the images are paired if their file names match. */
+  readonly matching?: 'paired' | 'unpaired' | undefined;
+  /** The side of random crops, in pixels. Undefined: whole images are scaled. */
+  readonly cropSize?: number | undefined;
+}
+
 export interface DataRequest extends DataChoices {
   /** `--data`: the path of the data; undefined for the bundled MNIST. */
   readonly path: string | undefined;
@@ -121,6 +131,8 @@ export interface DataRequest extends DataChoices {
   readonly tokenizer?: string | undefined;
   readonly table?: TableChoices | undefined;
   readonly medium?: MediumChoices | undefined;
+  /** The needs `imagePairs` and `cropSize` of a recipe function. */
+  readonly pairs?: Omit<PairRequest, 'names'> | undefined;
   /**
    * For a pretrained language model whose recipe is not known yet: pack text and chats into rows of
    * `length` tokens, or of a chosen one.

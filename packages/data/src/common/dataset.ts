@@ -94,12 +94,20 @@ export interface StringArray extends Pick<Field, 'name' | 'storedName'> {
   readonly read: () => string[];
 }
 
+/** An image as bytes, [height, width, channels]. */
+export interface PixelImage {
+  readonly width: number;
+  readonly height: number;
+  readonly channels: number;
+  readonly pixels: Uint8Array;
+}
+
 /** One split of a data set, whose samples are read by their ids. */
 export interface Dataset extends Omit<DatasetInfo, 'sha256'> {
   /** The decisions about the data. The run stores them. */
   readonly decisions?: readonly Decision[];
   readonly chats?: ChatFacts;
-  /** For media: whether samples are held out, on which a run is evaluated at its end. */
+  /** For media and pairs of images: whether there is a test split that runs evaluate by default. */
   readonly hasTestSplit?: boolean;
   /** The files that hold the samples. */
   readonly paths?: readonly string[] | undefined;
@@ -135,9 +143,13 @@ export interface Dataset extends Omit<DatasetInfo, 'sha256'> {
   /**
    * Copies a field of the samples `ids` to `out`: [ids.length, ...shape], little-endian. Throws
    * `data-invalid` if the data cannot be read. `random`, a number for each id, chooses among
-   * several values of a sample, such as its captions. Without it, the first is read.
+   * several values of a sample, such as its captions or crops. Without it, the first is read.
    */
   read(field: string, ids: Uint32Array, out: Uint8Array, random?: Uint32Array): void;
+  /** Returns the whole image of which a field is a crop. Absent if fields are no crops. */
+  readonly readWhole?: (field: string, id: number) => PixelImage;
+  /** Whether the two images of a sample have nothing to do with each other. */
+  readonly isUnpaired?: true;
   /** The file of a sample, if each has its own. */
   readonly nameOf?: (id: number) => string;
   /** The key of each sample's group, if groups are held out whole, and the class of each. */

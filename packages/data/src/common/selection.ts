@@ -5,10 +5,12 @@
 import { permutation, sha256, streams } from '@lockstep/shared';
 import { type Dataset, distinguished, type Field, fieldBytes, type Split } from './dataset.ts';
 import { checkedField } from './file-dataset.ts';
+import { grouped } from './file-list.ts';
 import { decisionOnGroups, groupsTopic, heldOutGroups } from './groups.ts';
 import { expectedTrainingCount, hashOfContent, heldOutByContent } from './private-reading.ts';
 import { refuseData } from './refuse-data.ts';
 import { named } from './samples.ts';
+import type { Decision } from './understanding.ts';
 
 /**
  * Renames fields: `image=x` reads the field x as `image`. They come first, since recipes read the
@@ -49,11 +51,28 @@ export function withNames(dataset: Dataset, renames: string): Dataset {
   return {
     ...distinguished(dataset, `with ${renames}`),
     fields: [...renamed, ...others],
+    decisions: [...(dataset.decisions ?? []), ...warnOfEqualImages(renamed, stored)],
     // `--fields` says which array holds the images, so it is none of the damaged ones.
     unusable: renameStrings(unusable).map((each) => ({ ...each, mayBeImages: false })),
     stringArrays: renameStrings(stringArrays),
     read: (name, ids, out, random) => dataset.read(stored.get(name) ?? name, ids, out, random),
   };
+}
+
+/** Warns if `--fields` makes two fields of images equal. `stored`: the source of each field. */
+function warnOfEqualImages(
+  fields: readonly Field[],
+  stored: ReadonlyMap<string, string>,
+): Decision[] {
+  const images = fields.filter(({ dtype, shape }) => dtype === 'uint8' && shape.length > 1);
+  return [...grouped(images, ({ name }) => stored.get(name))]
+    .filter(([, equal]) => equal.length > 1)
+    .slice(0, 1)
+    .map(([from, equal]) => ({
+      topic: 'equal fields',
+      isWarning: true,
+      summary: `--fields reads '${from}' as ${equal.map(({ name }) => name).join(' and ')}, so these are the same image in every sample. For an input and its target, name two folders or arrays. For two views of one image, set augment.isIndependent in the recipe.`,
+    }));
 }
 
 /**

@@ -28,7 +28,7 @@ export interface ImageFile extends FileHeader {
 
 /** Reads the headers of a split, and adds the files that have none to `problems`. */
 export function readHeaders(
-  { files }: SampleSet,
+  { files }: Pick<SampleSet, 'files'>,
   problems: Map<string, string>,
   listings?: Listings,
 ): ImageFile[] {

@@ -3,10 +3,10 @@ import { readWhole } from '../common/data-file.ts';
 import type { DataRequest } from '../common/data-request.ts';
 import { inferUnusable } from '../common/infer-unusable.ts';
 import type { Listings } from '../common/listings.ts';
-import { collecting } from '../common/unusable-files.ts';
+import { type CheckedSplit, collecting, type UnusableFiles } from '../common/unusable-files.ts';
 import type { SampleSets } from '../layouts/sample-set.ts';
 import type { Extent } from './formats/format.ts';
-import { readHeaders } from './headers.ts';
+import { type ImageFile, readHeaders } from './headers.ts';
 import { sizeGiven } from './image-size.ts';
 import { createDecoder } from './images.ts';
 import type { ImageSize, ImagesSpec } from './spec.ts';
@@ -18,6 +18,19 @@ export async function inferImages(
   listings: Listings,
 ): Promise<ImagesSpec> {
   const splits = test === undefined ? [train] : [train, test];
+  const { unusable, usable } = await findUsable(splits, request, listings);
+  return { kind: 'images', ...inferSize(usable, request), adjustsPixels: true, unusable };
+}
+
+/**
+ * Returns the images that are left out of `splits`, and the headers of the first split's others.
+ * Throws `data-invalid` if many cannot be used.
+ */
+export async function findUsable(
+  splits: readonly CheckedSplit[],
+  request: DataRequest,
+  listings: Listings,
+): Promise<{ readonly unusable: UnusableFiles; readonly usable: readonly ImageFile[] }> {
   const problems = new Map<string, string>();
   const headers = splits.map((split) => readHeaders(split, problems, listings));
   // Decoding all images would take as long as an epoch.
@@ -27,9 +40,10 @@ export async function inferImages(
     collecting(problems, () =>
       listings.once(['decodes', path], () => void decode(path, readWhole(path))),
     );
-  const unusable = inferUnusable(problems, splits, 'image', request);
-  const usable = headers[0]!.filter(({ path }) => !problems.has(path));
-  return { kind: 'images', ...inferSize(usable, request), adjustsPixels: true, unusable };
+  return {
+    unusable: inferUnusable(problems, splits, 'image', request),
+    usable: headers[0]!.filter(({ path }) => !problems.has(path)),
+  };
 }
 
 function inferSize(

@@ -4,7 +4,7 @@
  */
 import { elementCount, LockstepError, realRows } from '@lockstep/shared';
 import { readWhole } from '../common/data-file.ts';
-import type { ImageFormat } from './formats/format.ts';
+import type { ImageFormat, RasterImage } from './formats/format.ts';
 import { createDecoder, type DecodeImage, wholeHeader } from './images.ts';
 import { scaleInto } from './resize.ts';
 
@@ -51,13 +51,17 @@ export async function readPicture(path: string, spec: PictureSpec): Promise<Floa
       'usage',
       `An image's shape is [height, width, channels], with 1 or 3 channels, not [${shape.join(', ')}].`,
     );
+  const pixels = new Uint8Array(elementCount(shape));
+  scaleInto(await readImageFile(path), shape, isCropped, pixels);
+  return realRows({ range }, pixels);
+}
+
+/** Decodes an image's file, upright and on white. Throws `data-invalid`. */
+export async function readImageFile(path: string): Promise<RasterImage> {
   const bytes = readWhole(path, 'readPicture');
   const { format } = wholeHeader(path, bytes);
   if (!decoders.has(format)) decoders.set(format, createDecoder([format]));
-  const decode = await decoders.get(format)!;
-  const pixels = new Uint8Array(elementCount(shape));
-  scaleInto(decode(path, bytes), shape, isCropped, pixels);
-  return realRows({ range }, pixels);
+  return (await decoders.get(format)!)(path, bytes);
 }
 
 /**

@@ -53,7 +53,7 @@ export function resizeInto(
  * Replaces red, green and blue by their brightness (ITU-R BT.601), in place and in whole numbers.
  * Grey pixels do not change.
  */
-function toGrey(rgba: RasterImage['rgba']): void {
+export function toGrey(rgba: RasterImage['rgba']): void {
   for (let at = 0; at < rgba.length; at += 4)
     rgba[at] =
       rgba[at + 1] =

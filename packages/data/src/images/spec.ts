@@ -2,7 +2,7 @@
 import { z } from 'zod';
 import { unusableSchema } from '../common/unusable-files.ts';
 
-const imageSize = z.object({
+export const imageSizeSchema = z.object({
   width: z.int(),
   height: z.int(),
   /** Whether images are cropped to the proportions of this size; otherwise they are stretched. */
@@ -10,12 +10,12 @@ const imageSize = z.object({
   /** 1 for grey, 3 for colours. Undefined: 1 if all images are grey, otherwise 3. */
   channels: z.literal([1, 3]).optional(),
 });
-export type ImageSize = z.infer<typeof imageSize>;
+export type ImageSize = z.infer<typeof imageSizeSchema>;
 
 export const imagesSpecSchema = z.object({
   kind: z.literal('images'),
   /** The size to which images are scaled. Without it, all images must have the same. */
-  size: imageSize.optional(),
+  size: imageSizeSchema.optional(),
   /** Whether neither a flag nor the recipe gave that size. */
   isSizeChosen: z.boolean().optional(),
   /** Whether images are turned upright by EXIF's orientation, and laid over white. */

@@ -55,6 +55,7 @@ async function upgradeReader(
     const tables = await tableFilesOf(found, testsBeside, listings);
     return upgradeTable(run, tables, searchFor(request, request.path!, listings));
   }
+  if (found.kind === 'pairs') throw new Error('No former release has read pairs of images');
   const unusable = storedValue(run, 'unusable', unusableSchema) ?? {};
   if (files.kind === 'samples' && files.candidates.format === 'media') {
     const format = await inferFormat(mediumNamed(files.candidates.medium), found.train, request);

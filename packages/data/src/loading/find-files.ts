@@ -10,6 +10,7 @@ import { describeLayout, usedAnnotations } from '../layouts/describe-layout.ts';
 import { readLayout } from '../layouts/layout.ts';
 import type { SampleSet, SampleSets } from '../layouts/sample-set.ts';
 import { describeFiles } from './describe-files.ts';
+import { findPairs, type FoundPairs } from './find-pairs.ts';
 import { findBeside, findNamed, type FoundSplits } from './find-splits.ts';
 import { isPlainFile, surveyBySpec } from './list-data.ts';
 import type { DatasetSpec, ListedSplit, SampleFiles } from './spec.ts';
@@ -20,7 +21,7 @@ export interface FoundSamples extends SampleSets {
   readonly decisions: readonly Decision[];
 }
 
-export type Found = FoundSplits | FoundSamples | (FoundSamples & ImageSets);
+export type Found = FoundSplits | FoundPairs | FoundSamples | (FoundSamples & ImageSets);
 
 /** The place of a data set, and what its reader needs to know of the run. */
 export type DataUse = Pick<DataRequest, 'path' | 'split' | 'recipe' | 'tokenizer' | 'packing'>;
@@ -53,6 +54,8 @@ export async function findFiles(
       return findNamed(files, path, listings);
     case 'samples':
       return findSamples(files, path, holdOut, readsCaptions(use), listings);
+    case 'pairs':
+      return findPairs(files, path, holdOut, listings);
     case 'listed':
       return findListed(files.train, files.test, path);
   }

@@ -17,6 +17,7 @@ import {
 import {
   baseOf,
   bytesOf,
+  checkReadable,
   type FileList,
   folderOf,
   listedFile,
@@ -34,6 +35,7 @@ import type { LayoutSpec } from '../layouts/spec.ts';
 import type { FileInventory } from '../layouts/file-inventory.ts';
 import { checkNoMedia, guessMedium } from '../media/infer-medium.ts';
 import { mediumNamed } from '../media/recipe-medium.ts';
+import { findPairRequest, inferPairLayout } from '../pairs/infer-pairs.ts';
 import { holdClasses } from '../pixels/infer-class-arrays.ts';
 import { findTexts, isArrays } from './infer-format.ts';
 import { type Search, seeing } from './infer-search.ts';
@@ -52,6 +54,8 @@ import type { Candidates, Selection } from './spec.ts';
  * folder. Throws `data-invalid` or `disk`.
  */
 export async function inferFiles(search: Search): Promise<GuessedFiles> {
+  const pairs = findPairRequest(search) && (await inferPairFiles(search));
+  if (pairs !== undefined) return pairs;
   const { path, folders, include, exclude, splits, labels, captions, groupBy, holdOut } = search;
   const flags = [path, folders, include, exclude, splits, labels, captions, groupBy, holdOut];
   // Once images or media have been described to a recipe, they stay its data.
@@ -67,6 +71,19 @@ export async function inferFiles(search: Search): Promise<GuessedFiles> {
   // Images without captions are the same for a recipe that reads none.
   if (areImages && files.layout.captions === 'none') known.set(false, guessed);
   return guessed;
+}
+
+/** Undefined if there are no images, or arrays, which have a field for each image of a sample. */
+async function inferPairFiles(search: Search): Promise<GuessedFiles | undefined> {
+  const { path, listings } = search;
+  const selection = await inferSelection({ ...search, wanted: 'pictures' });
+  const list = await listData(path, selection, listings);
+  const images = list.files.filter(({ name }) => isAnyImage(name));
+  const arrays = list.files.filter(({ name }) => isArrays(baseOf(name)));
+  if (bytesOf(images) <= bytesOf(arrays)) return undefined;
+  checkReadable(list);
+  const layout = await inferPairLayout(images, search, listings);
+  return { files: { kind: 'pairs', selection, layout } };
 }
 
 /**

@@ -11,6 +11,7 @@ import { refuseData } from '../common/refuse-data.ts';
 import { inferImages } from '../images/infer-images.ts';
 import { inferMedia } from '../media/infer-media.ts';
 import { mediumNamed } from '../media/recipe-medium.ts';
+import { inferPairs } from '../pairs/infer-pairs.ts';
 import { inferTable } from '../tables/infer-table.ts';
 import { inferText } from '../text/infer-text.ts';
 import { findFiles, type Found } from './find-files.ts';
@@ -19,7 +20,7 @@ import { withArrayImages } from './infer-array-images.ts';
 import { inferFiles } from './infer-files.ts';
 import { isPacked, searchFor } from './infer-search.ts';
 import type { GuessedFiles } from './infer-splits.ts';
-import type { DatasetSpec, FilesSpec, ReaderSpec } from './spec.ts';
+import type { DatasetSpec, FilesSpec, PairFiles, ReaderSpec } from './spec.ts';
 
 /** Throws `data-invalid` if the training split cannot be read, or `disk`. */
 export async function inferSpec(request: DataRequest, listings: Listings): Promise<DatasetSpec> {
@@ -28,7 +29,7 @@ export async function inferSpec(request: DataRequest, listings: Listings): Promi
   const reader = await inferReader(guessed, found, request, listings);
   const asStored = { files: guessed.files, reader, ...specOfFlags(request) };
   const spec = await withArrayImages(asStored, found, request, listings);
-  if (found.kind === 'samples' || request.path === undefined) return spec;
+  if (found.kind !== 'splits' || request.path === undefined) return spec;
   if (spec.labels === undefined && request.labels !== undefined)
     refuseData(
       `--labels applies only to data with a file for each sample, or to image arrays if the recipe takes its classes from the data and there is no --epsilon. Drop --labels, and use --fields label=NAME to name the labels in ${request.path}.`,
@@ -66,6 +67,7 @@ export function specOfFlags(request: DataRequest): Omit<DatasetSpec, 'files' | '
 export function readerKindOf(files: FilesSpec, request: DataRequest): ReaderSpec['kind'] {
   if (files.kind === 'mnist') return 'arrays';
   if (files.kind === 'listed') return 'images';
+  if (files.kind === 'pairs') return 'image-pairs';
   if (files.kind === 'samples') return files.candidates.format;
   const { format } = files.kind === 'file' ? files : files.train;
   if (format === 'text') return isPacked(request) ? 'chats' : 'text';
@@ -79,6 +81,8 @@ export async function inferReader(
   listings: Listings,
 ): Promise<ReaderSpec> {
   const kind = readerKindOf(files, request);
+  if (found.kind === 'pairs')
+    return inferPairs(found, (files as PairFiles).layout, request, listings);
   if (found.kind === 'samples') {
     if (files.kind === 'samples' && files.candidates.format === 'media')
       return inferMedia(mediumNamed(files.candidates.medium), found, request, listings);

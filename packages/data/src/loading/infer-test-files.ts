@@ -21,7 +21,7 @@ export async function withTestFiles(
   rules: TableRules,
 ): Promise<DataPlan> {
   const { spec, found } = plan;
-  if (found.kind === 'samples' || spec.holdOut !== undefined) return plan;
+  if (found.kind !== 'splits' || spec.holdOut !== undefined) return plan;
   try {
     const reader = await withTestFormats(spec, found, request, rules);
     return { ...plan, spec: { ...spec, reader } };

@@ -2,7 +2,6 @@
  * Reads what a trained model is asked about: the rows of a table, images, or the values of a
  * program.
  */
-import { stat } from 'node:fs/promises';
 import { basename } from 'node:path';
 import {
   type DataInput,
@@ -189,13 +188,7 @@ function imageSource(spec: RealSpec, { pictureSize, known }: TrainingRequest): S
   return {
     async open(path, sheet) {
       if (await isTableFile(path)) return openPixels(path, sheet, spec, known);
-      const files = (await stat(path)).isDirectory()
-        ? await imagesBelow(path)
-        : [listedFile(basename(path), path)];
-      if (files.length === 0)
-        refuseData(
-          `${path} holds no images, but the model predicts from images. Give --data a folder of images.`,
-        );
+      const files = await listImages(path);
       return {
         names: ['file'],
         isFromSpreadsheet: false,
@@ -245,8 +238,15 @@ async function openPixels(
   };
 }
 
-async function imagesBelow(path: string): Promise<ListedFile[]> {
+/** Lists the image at `path`, or all below that folder. Throws `data-invalid` if there is none. */
+export async function listImages(path: string): Promise<ListedFile[]> {
+  if (!(await checkPath(path)).isDirectory()) return [listedFile(basename(path), path)];
   const list = await listFiles(path);
   checkReadable(list);
-  return list.files.filter(({ name }) => isAnyImage(name));
+  const files = list.files.filter(({ name }) => isAnyImage(name));
+  if (files.length === 0)
+    refuseData(
+      `${path} holds no images, but the model predicts from images. Give --data a folder of images.`,
+    );
+  return files;
 }

@@ -12,14 +12,18 @@ import { type ImageSets, openImages } from '../images/image-dataset.ts';
 import { openSampleArrays } from '../images/sample-arrays.ts';
 import { withClassLabels } from '../labels/class-labels.ts';
 import { openMedia } from '../media/media-dataset.ts';
+import { describePairs } from '../pairs/describe-pairs.ts';
+import { openPairs } from '../pairs/pair-dataset.ts';
+import type { PairsSpec } from '../pairs/spec.ts';
 import { withPixels } from '../pixels/read-pixels.ts';
 import { hasOwnTestRows, openTable } from '../tables/table-dataset.ts';
 import { openText } from '../text/text-dataset.ts';
 import type { OpenOptions } from '../text/token-file.ts';
 import type { DataPlan, DataUse, FoundSamples } from './find-files.ts';
+import type { FoundPairs } from './find-pairs.ts';
 import { filesOfSplit, type FoundSplits, textsOfSplit } from './find-splits.ts';
 import { openArrays } from './readers.ts';
-import type { DatasetSpec } from './spec.ts';
+import type { DatasetSpec, PairFiles } from './spec.ts';
 
 /**
  * Opens the split `plan.split`. Throws `data-invalid`, or `disk` if text has too many tokens for
@@ -29,7 +33,9 @@ export async function openDataset(plan: DataPlan, opening: OpenOptions = {}): Pr
   const { spec, found } = plan;
   const dataset = await (found.kind === 'samples'
     ? openSampleFiles(plan, found, opening)
-    : openSplitFiles(plan, found, opening));
+    : found.kind === 'pairs'
+      ? openPairFiles(plan, found)
+      : openSplitFiles(plan, found, opening));
   const decisions = [
     ...found.decisions,
     ...(dataset.decisions ?? []),
@@ -78,6 +84,22 @@ async function openSampleFiles(
   return {
     ...selected({ ...dataset, groups }, plan),
     paths: found.train.files.map(({ path }) => path),
+  };
+}
+
+async function openPairFiles({ spec, split, path }: DataPlan, found: FoundPairs): Promise<Dataset> {
+  const [{ layout, selection }, reader] = [spec.files as PairFiles, spec.reader as PairsSpec];
+  const set =
+    found[split] ??
+    refuseData(
+      `${path} has no test split. Hold out a share of the samples: --hold-out 0.1; or add folders whose names begin with 'test'.`,
+    );
+  const { sides } = layout;
+  const source = { path: path!, set, sides, formats: found.formats, excluded: selection.exclude };
+  return {
+    ...(await openPairs(reader, source)),
+    decisions: describePairs(found, layout, reader),
+    hasTestSplit: found.test?.isPaired === true,
   };
 }
 
@@ -134,7 +156,7 @@ export async function hasTestSplit(plan: DataPlan): Promise<boolean> {
   // Of text and media without a test split, a share is held out.
   if (spec.holdOut !== undefined || ['text', 'chats', 'media'].includes(spec.reader.kind))
     return true;
-  if (found.kind === 'samples') return found.test !== undefined;
+  if (found.kind !== 'splits') return found.test !== undefined;
   if (spec.files.kind === 'mnist') return true;
   if (found.train.format === 'module') return false;
   // Only its content tells whether an .npz file has the split, or a table the column that is

@@ -9,6 +9,7 @@ import { imagesSpecSchema } from '../images/spec.ts';
 import { labelsSpecSchema } from '../labels/spec.ts';
 import { conventionsSchema, dialectsSchema, layoutSpecSchema } from '../layouts/spec.ts';
 import { mediaSpecSchema } from '../media/spec.ts';
+import { pairLayoutSchema, pairsSpecSchema } from '../pairs/spec.ts';
 import { pixelsSpecSchema } from '../pixels/spec.ts';
 import { tableSpecSchema } from '../tables/spec.ts';
 import { textSpecSchema } from '../text/spec.ts';
@@ -46,6 +47,14 @@ const sampleFilesSchema = z.object({
   layout: layoutSpecSchema,
 });
 export type SampleFiles = z.infer<typeof sampleFilesSchema>;
+
+/** Images of which each sample has two. */
+const pairFilesSchema = z.object({
+  kind: z.literal('pairs'),
+  selection: selectionSchema,
+  layout: pairLayoutSchema,
+});
+export type PairFiles = z.infer<typeof pairFilesSchema>;
 
 const formatSchema = z.enum(['text', 'table', ...arrayFormats]);
 /** The formats whose files hold many samples each. */
@@ -104,11 +113,13 @@ const filesSchema = z.discriminatedUnion('kind', [
   splitFilesSchema,
   sampleFilesSchema,
   listedFilesSchema,
+  pairFilesSchema,
 ]);
 export type FilesSpec = z.infer<typeof filesSchema>;
 
 const readerSchema = z.discriminatedUnion('kind', [
   imagesSpecSchema,
+  pairsSpecSchema,
   z.object({ kind: z.literal('sample-arrays') }),
   mediaSpecSchema,
   arraysSpecSchema,

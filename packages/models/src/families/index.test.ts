@@ -43,6 +43,6 @@ describe('built-in recipes', () => {
     assert.equal(builtInRecipe('GAN').name, 'gan');
     assert.match(sentence('gan_seed'), /Did you mean 'gan-seed'/);
     assert.doesNotMatch(sentence('wavenet'), /Did you mean/);
-    assert.ok(sentence('x'.repeat(100_000)).length < 500);
+    assert.ok(sentence('x'.repeat(100_000)).length < 600);
   });
 });

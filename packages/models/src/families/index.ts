@@ -21,12 +21,14 @@ import { resnets } from './resnet/index.ts';
 import { sounds } from './sound/index.ts';
 import { stylegans } from './stylegan/index.ts';
 import { tabular } from './tabular/index.ts';
+import { translators } from './translation/index.ts';
 import { videos } from './video/index.ts';
 
 export const families: readonly Family[] = [
   autoencoders,
   gans,
   stylegans,
+  translators,
   classifiers,
   resnets,
   diffusions,

@@ -7,6 +7,7 @@ export {
   elementCount,
   gridColumns,
   gridPictures,
+  imageScores,
   iterate,
   pictureGenerator,
   portableLog,

@@ -10,7 +10,9 @@ export interface ModelDescription {
 }
 
 /** Returns the fields of evaluation.json that say which model and data were compared. */
-export async function describeModel(model: TrainedModel): Promise<ModelDescription> {
+export async function describeModel(
+  model: Omit<TrainedModel, 'generate'>,
+): Promise<ModelDescription> {
   const { runId, recipe, step, dataset } = model;
   return {
     runId,

@@ -6,6 +6,7 @@ import { once } from 'node:events';
 import { setImmediate } from 'node:timers/promises';
 import { elementCount } from '@lockstep/shared';
 import { PNG } from 'pngjs';
+import { toPixelByte } from './pixel-byte.ts';
 
 /** Shape of an image: height, width, and 3 for colours. */
 export type ImageShape = readonly [number, number] | readonly [number, number, 3];
@@ -130,10 +131,4 @@ function draw(
       }
     }
   }
-}
-
-/** Converts a brightness from 0 (black) to 1 (white) to a byte. */
-export function toPixelByte(fraction: number): number {
-  if (!(fraction > 0)) return 0;
-  return fraction < 1 ? Math.round(fraction * 255) : 255;
 }

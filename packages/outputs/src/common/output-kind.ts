@@ -101,7 +101,7 @@ export interface Previewer {
   readonly title: string;
   /** The format of a preview. The live page and TensorBoard show both. */
   readonly format: 'png' | 'txt';
-  readonly request: Pick<GenerateRequest, 'count' | 'writing'>;
+  readonly request: Pick<GenerateRequest, 'count' | 'writing' | 'input' | 'imageSize'>;
   render(values: Float32Array): Promise<Preview>;
   /** Logs a warning if samples copy the training data. It never rejects. */
   checkCopies?(step: number, values: Float32Array): Promise<void>;

@@ -10,6 +10,7 @@ import {
 } from '@lockstep/shared';
 import type { ExportedRun } from './exported-run.ts';
 import { classNames } from '../image/class-names.ts';
+import { isCroppedIn } from '../predict/translator.ts';
 import type { StoredRun } from '../common/stored-run.ts';
 
 type Classifies = NonNullable<ExportedRun['classifies']>;
@@ -55,7 +56,7 @@ export async function exportClassifier(
       shapes: Object.fromEntries(weights.map(([weight, { shape }]) => [weight, shape])),
     };
   }
-  const isCropped = run.dataFlags.pictureSize?.includes('x') !== true;
+  const isCropped = isCroppedIn(run);
   return {
     classifies: {
       shape: spec.shape,

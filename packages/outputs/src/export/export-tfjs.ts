@@ -17,12 +17,15 @@ import {
   system,
   textGenerator,
   tokenizerName,
+  translationsOf,
   writeDirectoryAtomically,
   writeFileAtomically,
 } from '@lockstep/shared';
+import { loadTensorFlow } from '@lockstep/tensorflow';
 import type { ExportedRun } from './exported-run.ts';
 import type { StoredRun } from '../common/stored-run.ts';
 import { imageLayout } from '../image/layout.ts';
+import { isCroppedIn, loadTranslator } from '../predict/translator.ts';
 import { exportBases } from './export-bases.ts';
 import { exportClassifier } from './export-classifier.ts';
 import { fillDirectory } from './export-directory.ts';
@@ -71,6 +74,7 @@ async function writeExport(
     ...(await describe(run)),
     ...bases,
     ...classifier,
+    ...(!needsBases && (await translationOf(run))),
     ...(await textsOf(directory, run)),
     table: exportedSchemaOf(knownTableOf(run.dataDecisions), run.recipe),
   };
@@ -97,6 +101,18 @@ async function textsOf(
   if (!(await exists(source))) return { texts: {} };
   await copy(source, join(directory, tokenizerName));
   return { texts: { tokenizer: tokenizerName } };
+}
+
+/** Returns the entry for export.json of a run that translates images. */
+async function translationOf(run: StoredRun): Promise<Pick<ExportedRun, 'translates'>> {
+  const sizeSteps: (number | null)[] = [];
+  for (const translation of translationsOf(run.recipe)) {
+    const tf = await loadTensorFlow({ backend: 'wasm' });
+    const { sizeStep = null, dispose } = await loadTranslator(tf, run, translation);
+    dispose();
+    sizeSteps.push(sizeStep);
+  }
+  return sizeSteps.length === 0 ? {} : { translates: { sizeSteps, isCropped: isCroppedIn(run) } };
 }
 
 function copy(source: string, target: string): Promise<void> {

@@ -45,6 +45,16 @@ export interface ExportedRun {
       >
     >;
   };
+  /** The settings with which the page translates images, if the recipe's `predict` returns one. */
+  readonly translates?: {
+    /**
+     * For each direction, the number whose multiples the networks take as height and width. Null if
+     * they take only the size of training.
+     */
+    readonly sizeSteps: readonly (number | null)[];
+    /** Whether images are cropped to such a fixed size, or else stretched. */
+    readonly isCropped: boolean;
+  };
   /** How text becomes tokens, for a recipe of text. */
   readonly texts?: {
     /** Name of the tokenizer's file beside this one; without one, tokens are bytes. */

@@ -1,7 +1,9 @@
 /** `@lockstep/outputs/predict`: runs a trained model in this process, without workers. */
+export { evaluateTranslation } from './evaluate-translation.ts';
 export { loadModel } from './load-model.ts';
 export { predictAsCsv } from './predict-as-csv.ts';
 export {
+  createImagePredictor,
   createPredictor,
   findTask,
   loadBatchPredictor,
@@ -9,3 +11,5 @@ export {
   type Predictor,
   type Task,
 } from './predictor.ts';
+export { planImageFiles, translateFiles } from './translate-files.ts';
+export { findTranslation, loadTranslator } from './translator.ts';

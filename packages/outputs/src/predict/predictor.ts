@@ -12,19 +12,33 @@ import {
   type Recipe,
   type Tensor,
   type Tf,
+  type Translation,
 } from '@lockstep/shared';
-import { knownTableOf, type ModelSample, type SampleSource, sampleSourceFor } from '@lockstep/data';
+import {
+  knownTableOf,
+  type ModelSample,
+  type PixelImage,
+  readImageFile,
+  type SampleSource,
+  sampleSourceFor,
+} from '@lockstep/data';
 import { useArithmetic } from '@lockstep/tensorflow';
 import type { StoredRun } from '../common/stored-run.ts';
 import { type Networks, openNetworks } from './load-networks.ts';
+import { loadTranslator } from './translator.ts';
 
 export interface Prediction {
-  /** The name of the likeliest class, or the predicted number in the units of its column. */
+  /**
+   * The name of the likeliest class, or the predicted number in the units of its column. For an
+   * image, the name of the target's field.
+   */
   readonly prediction: string | number;
   /** The probability of that class. Absent for numbers. */
   readonly probability?: number;
   /** The probability of each class, by its name. Absent for numbers. */
   readonly probabilities?: Readonly<Record<string, number>>;
+  /** The result of a model that translates images: bytes, [height, width, channels]. */
+  readonly image?: PixelImage;
   /**
    * The cells that were read as missing, since they hold no number, no date, or a category that the
    * model has not learned.
@@ -59,6 +73,31 @@ export async function createPredictor(tf: Tf, task: Task): Promise<Predictor> {
       return predictions;
     },
     dispose: model.dispose,
+  };
+}
+
+/** Loads a run's networks, to translate the images whose paths a program gives. */
+export async function createImagePredictor(
+  tf: Tf,
+  run: StoredRun,
+  translation: Translation,
+): Promise<Predictor> {
+  const { prepare, translate, dispose } = await loadTranslator(tf, run, translation);
+  return {
+    async predict(paths) {
+      const predictions: Prediction[] = [];
+      for (const [index, path] of paths.entries()) {
+        if (typeof path !== 'string')
+          throw new LockstepError(
+            'data-invalid',
+            `The sample at index ${index} is no path: the model translates files of images.`,
+          );
+        const image = await translate(prepare(await readImageFile(path)));
+        predictions.push({ prediction: translation.target.name, image, unread: [] });
+      }
+      return predictions;
+    },
+    dispose,
   };
 }
 

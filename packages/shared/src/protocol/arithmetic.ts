@@ -77,6 +77,8 @@ const firstVersions = {
    * are fused, and swish and layer normalization have closed gradients.
    */
   rewritesCpuGraphs: 10,
+  /** The images of one sample are augmented alike. Before, each field had its own random numbers. */
+  augmentsPairsAlike: 10,
 } as const;
 
 export type ArithmeticSwitch = keyof typeof firstVersions;

@@ -58,6 +58,8 @@ const options = z.object({
   styling: styling.exactOptional(),
   /** The prompt and the sampling settings, for a recipe that generates tokens. */
   writing: writing.exactOptional(),
+  /** The height and width of the images that `predict` gets, in pixels. */
+  imageSize: z.tuple([whole, whole]).readonly().exactOptional(),
 });
 type Options = Draft<z.infer<typeof options>>;
 
@@ -67,15 +69,15 @@ export interface GenerateRequest extends Options {
   readonly count: number;
   /** The seed of the random inputs. 0, the default, gives the samples of the run's previews. */
   readonly sampleSeed?: number | undefined;
-  readonly input?: DescribeInput | EditInput | undefined;
+  readonly input?: ImagesInput | EditInput | undefined;
   /** Callback for each token of the first text as soon as it is chosen, with `writing.streams`. */
   readonly onToken?: ((token: number, index: number) => void) | undefined;
 }
 
-/** The input of the recipe's `describe`. */
-interface DescribeInput {
-  readonly call: 'describe';
-  /** The bytes of images [count, ...shape]. */
+/** The input of the recipe's `describe`, or of a `predict` that returns images. */
+interface ImagesInput {
+  readonly call: 'describe' | 'predict';
+  /** The bytes of images [count, ...shape]. For `predict`, those of `reverse` follow. */
   readonly samples: Uint8Array;
 }
 
@@ -96,7 +98,7 @@ export const generateFields = z.object({
   pictures: count.max(maximumImages),
   pictureSet: count.exactOptional(),
   ...options.shape,
-  call: z.enum(['describe', 'edit']).exactOptional(),
+  call: z.enum(['describe', 'edit', 'predict']).exactOptional(),
   strength: z.number().min(0).max(1).exactOptional(),
 });
 export type GenerateFields = Draft<z.infer<typeof generateFields>>;
@@ -117,7 +119,7 @@ export function toGenerateFields(request: GenerateRequest): GenerateFields {
 export function fromGenerateFields(fields: GenerateFields, samples: Uint8Array): GenerateRequest {
   const { pictures, pictureSet, call, strength } = fields;
   const request = { count: pictures, sampleSeed: pictureSet, ...pickOptions(fields) };
-  if (call === 'describe') return { ...request, input: { call, samples } };
+  if (call === 'describe' || call === 'predict') return { ...request, input: { call, samples } };
   if (call === 'edit' && strength !== undefined)
     return { ...request, input: { call, samples, strength } };
   return request;

@@ -94,40 +94,43 @@ function resampling(tf: Tf, size: number, scale: Tensor, shift: Tensor): Tensor 
   );
 }
 
+type AugmentedField = readonly [name: string, spec: RealSpec & { augment: Augmentation }];
+
 /**
- * Carries out the `augment` of the recipe's fields: each gets a random input, and the losses that
- * read the field get changed images.
+ * Carries out the `augment` of the recipe's fields: it adds random inputs, and the losses that read
+ * a field get changed images. `sharesNoise`: whether the fields of a sample have one such input.
  */
-export function withAugmentation(recipe: Recipe): Recipe {
+export function withAugmentation(recipe: Recipe, sharesNoise = false): Recipe {
   const specs = [
     ...Object.entries(recipe.data ?? {}),
     ...(recipe.real === undefined ? [] : [['real', recipe.real] as const]),
   ];
-  const fields = specs.filter(
-    (entry): entry is [string, RealSpec & { augment: Augmentation }] => 'augment' in entry[1],
-  );
+  const fields = specs.filter(([, spec]) => 'augment' in spec) as AugmentedField[];
   if (fields.length === 0) return recipe;
-  const diceOf = (field: string): string => `augment ${field}`;
+  const sharing = fields.filter(([, spec]) => sharesNoise && spec.augment.isIndependent !== true);
+  const diceOf = (field: AugmentedField): string =>
+    `augment ${(sharing.includes(field) ? sharing[0]! : field)[0]}`;
   const dice = fields.map(
-    ([name]) =>
-      [diceOf(name), { shape: [augmentationNoiseSize], distribution: 'uniform' }] as const,
+    (field) =>
+      [diceOf(field), { shape: [augmentationNoiseSize], distribution: 'uniform' }] as const,
   );
+  const [smallest] = sharing.toSorted(([, one], [, other]) => one.shape[0]! - other.shape[0]!);
   const phaseOf = (phase: Phase): Phase => {
     const read = fields.filter(([name]) => phase.inputs.includes(name));
     if (read.length === 0) return phase;
     return {
       ...phase,
-      inputs: [...phase.inputs, ...read.map(([name]) => diceOf(name))],
+      inputs: [...phase.inputs, ...new Set(read.map(diceOf))],
       loss(context) {
+        const { tf } = context;
         const inputs: Record<string, unknown> = { ...context };
-        for (const [name, { augment: change, range }] of read)
-          inputs[name] = augment(
-            context.tf,
-            inputs[name] as Tensor,
-            inputs[diceOf(name)] as Tensor,
-            change,
-            range,
-          );
+        for (const field of read) {
+          const [name, { augment: change, range, shape }] = field;
+          const own = inputs[diceOf(field)] as Tensor;
+          const isLarger = sharing.includes(field) && shape[0]! > smallest![1].shape[0]!;
+          const noise = isLarger ? roundShifts(tf, own, change, smallest![1].shape) : own;
+          inputs[name] = augment(tf, inputs[name] as Tensor, noise, change, range);
+        }
         return phase.loss(inputs as PhaseContext<string, string, string>);
       },
     };
@@ -137,4 +140,24 @@ export function withAugmentation(recipe: Recipe): Recipe {
     inputs: { ...recipe.inputs, ...Object.fromEntries(dice) },
     phases: recipe.phases.map(phaseOf),
   };
+}
+
+/**
+ * Changes `dice` so that the shifts are whole pixels of a smaller image of shape `shape`. The large
+ * image of a super-resolution pair then moves exactly as far as the small one.
+ */
+function roundShifts(
+  tf: Tf,
+  dice: Tensor,
+  { shift = 0 }: Augmentation,
+  shape: readonly number[],
+): Tensor {
+  if (shift === 0) return dice;
+  const [flip, down, right, others] = tf.split(dice, [1, 1, 1, augmentationNoiseSize - 3], 1);
+  const rounded = (die: Tensor, mostPixels: number): Tensor => {
+    const pixels = tf.floor(tf.add(tf.mul(tf.sub(tf.mul(die, 2), 1), mostPixels), 0.5));
+    return tf.add(tf.div(pixels, 2 * mostPixels), 0.5);
+  };
+  const shifts = [rounded(down!, shift * shape[0]!), rounded(right!, shift * shape[1]!)];
+  return tf.concat([flip!, ...shifts, others!], 1);
 }

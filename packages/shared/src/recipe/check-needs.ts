@@ -35,6 +35,8 @@ export function checkNeeds(
     columns: z.union([z.boolean(), z.literal('counts')]),
     medium: z.string(),
     largestSide: z.union([z.int().min(8), setting('number')]),
+    imagePairs: z.enum(['paired', 'unpaired']),
+    cropSize: z.union([z.int().min(8), setting('number')]),
     packedRows: method,
     untrainedTokens: setting('string'),
     memory: z.strictObject({

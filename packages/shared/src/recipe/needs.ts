@@ -42,6 +42,16 @@ export interface Needs<S extends Settings = Settings> {
    */
   readonly largestSide?: number | (keyof S & string);
   /**
+   * A sample has two images, `data.A` and `data.B`, from two folders or from the halves of a file.
+   * `paired`: B is the target of A. `unpaired`: they are drawn from two domains independently.
+   */
+  readonly imagePairs?: 'paired' | 'unpaired';
+  /**
+   * With `imagePairs`: the side of the random crops that are trained on, in pixels. Images then
+   * keep their resolution, and `predict` must take any height and width.
+   */
+  readonly cropSize?: number | (keyof S & string);
+  /**
    * The recipe fine-tunes the language model of `--init-from`, on chats or texts that are packed
    * into rows. May throw for wrong settings.
    */

@@ -8,6 +8,7 @@ import { LockstepError } from '../program/errors.ts';
 import { maximumBases } from './base.ts';
 import { mostWords } from './captions.ts';
 import { maximumStandardized, imageInput, realName, sampleInput } from './data-inputs.ts';
+import { findScale, isImageSpec } from './image-translation.ts';
 import { optimizer } from './optimizers.ts';
 import { findMostFrequent, groupByBatch, runsInEveryStep } from './phase-steps.ts';
 import { type RecipeArguments, type Recipe, stepName, textGenerator } from './recipe.ts';
@@ -82,6 +83,7 @@ const predict = z.strictObject({
   target: z.string(),
   inputs: z.array(z.string()).min(1).max(maximumFields),
   output: method,
+  reverse: method.optional(),
 });
 const decode = z
   .strictObject({ isChat: z.boolean(), cacheShapes: method, step: method })
@@ -98,7 +100,13 @@ const range = z
   .refine(([low, high]) => low !== high, 'must be two different numbers');
 const share = z.number().min(0).max(1).optional();
 const augment = z
-  .strictObject({ flip: z.boolean().optional(), shift: share, zoom: share, colour: share })
+  .strictObject({
+    flip: z.boolean().optional(),
+    shift: share,
+    zoom: share,
+    colour: share,
+    isIndependent: z.boolean().optional(),
+  })
   .optional();
 /** The mean or the deviation of a field: one number, or one for each element of a sample. */
 const stats = z.union([z.number(), z.array(z.number()).max(maximumStandardized)]);
@@ -174,6 +182,7 @@ export const argumentsSchema = z
     statistics: z
       .object({ meanPixel: z.number(), classCounts: z.array(z.int().min(0)).exactOptional() })
       .exactOptional(),
+    hasTestPairs: z.boolean().exactOptional(),
     epsilon: z.number().positive().exactOptional(),
     columns: z
       .array(
@@ -438,7 +447,7 @@ function checkOptimizers(recipe: Fields, fail: Fail): void {
 
 /** Throws unless phases, evaluations and `predict` name networks and inputs that exist. */
 function checkReadInputs(recipe: Fields, fail: Fail): void {
-  const { data = {}, phases, evaluations = [] } = recipe;
+  const { phases, evaluations = [] } = recipe;
   const networks = Object.keys(recipe.networks);
   const inputs = Object.keys(recipe.inputs);
   const samples = sampleNames(recipe);
@@ -460,14 +469,36 @@ function checkReadInputs(recipe: Fields, fail: Fail): void {
     checkList(`evaluations[${index}].inputs`, read, 'input', [...samples, ...inputs], fail);
   });
   if (recipe.predict !== undefined) {
-    const { target, inputs: read } = recipe.predict;
-    checkList('predict.inputs', read, 'input', samples, fail);
-    if (data[target]?.dtype === undefined || data[target].shape.length > 0)
+    checkList('predict.inputs', recipe.predict.inputs, 'input', samples, fail);
+    checkPredicted(recipe as unknown as Recipe, fail);
+  }
+}
+
+/** Throws unless `predict` has a number, a class or an image as its target, and fitting inputs. */
+function checkPredicted({ predict, data = {}, real }: Recipe, fail: Fail): void {
+  const { target, inputs, reverse } = predict!;
+  const spec = Object.hasOwn(data, target) ? data[target] : undefined;
+  if (!isImageSpec(spec)) {
+    if (spec === undefined || 'range' in spec || spec.shape.length > 0)
       fail(
         'predict.target',
-        `must name a field with a number or a class: '${target}' must be a field of data with shape [] and a dtype`,
+        `must name a field with a number, a class or an image: '${target}' must be a field of data with shape [] and a dtype, or with a range and the shape [height, width, 1 or 3]`,
       );
+    if (reverse !== undefined) fail('predict.reverse', 'is for a target that is an image');
+    return;
   }
+  const input = inputs[0] === realName ? real : data[inputs[0]!];
+  if (inputs.length > 1 || !isImageSpec(input))
+    return fail(
+      'predict.inputs',
+      'must name one field of images, of shape [height, width, 1 or 3], since the target is an image',
+    );
+  const scale = findScale(input.shape, spec.shape);
+  if (scale === undefined || (reverse !== undefined && scale > 1))
+    fail(
+      'predict.target',
+      `must have the height and width of the input${reverse === undefined ? ', or a whole multiple of them' : ''}: it has ${spec.shape.join(' x ')}, and the input ${input.shape.join(' x ')}`,
+    );
 }
 
 /** Throws unless every step has a phase, and each `sameBatch` has a batch to share. */

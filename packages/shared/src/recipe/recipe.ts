@@ -127,6 +127,7 @@ export interface CaptionSpec extends NumberSpec {
   readonly names: readonly string[];
 }
 
+/** All images of one sample get the same random numbers, so that a pair stays aligned. */
 export interface Augmentation {
   /** Mirrors half of the images, left to right. */
   readonly flip?: boolean;
@@ -139,6 +140,8 @@ export interface Augmentation {
   readonly zoom?: number;
   /** How much brightness, saturation and contrast change: 0.2 is little, 1 much. */
   readonly colour?: number;
+  /** Gives this field random numbers of its own, as for the two views of contrastive learning. */
+  readonly isIndependent?: boolean;
 }
 
 export type DataSpec = RealSpec | NumberSpec;
@@ -265,21 +268,26 @@ export interface EvaluationSpec<
   ) => Readonly<Record<string, number>>;
 }
 
-/** How a model answers for new samples (`coordinator predict`). */
+/** How a model predicts for new samples (`coordinator predict`). */
 export interface PredictSpec<
   N extends string = string,
   D extends string = string,
   B extends string = never,
 > {
-  /** The field of `data` that is predicted: a class, or a number. */
+  /** The field of `data` that is predicted: a class, a number, or an image. */
   readonly target: D;
   /** The fields that `output` reads: columns of a table, or one field of images. */
   readonly inputs: readonly (D | 'real')[];
   /**
    * Computes the logits of the target's classes, [n, classes], or its number as losses get it, [n]
-   * or [n, 1].
+   * or [n, 1], or its images in their range, [n, height, width, channels].
    */
   readonly output: (context: DescribeContext<N, D, B>) => Tensor;
+  /**
+   * For a model that translates images both ways: gets the target's images, and computes those of
+   * the input (`coordinator predict --reverse`).
+   */
+  readonly reverse?: (context: DescribeContext<N, D, B>) => Tensor;
 }
 
 /** How a language model generates text, token by token. */
@@ -630,6 +638,8 @@ export interface RecipeArguments<S extends Settings = Settings> {
   };
   /** Absent in a private run, where they would reveal the data. */
   readonly statistics?: ImageStatistics;
+  /** For a recipe that needs `imagePairs`: whether the test split has a target for each input. */
+  readonly hasTestPairs?: boolean;
   /** The budget of a private run on a table. */
   readonly epsilon?: number;
   /** The columns of a table, in a private run and for a recipe that needs `columns`. */

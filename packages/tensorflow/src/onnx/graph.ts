@@ -52,8 +52,8 @@ const arraysOf = {
 /** The state that a graph shares with the bodies of its loops. */
 interface SharedGraphState {
   readonly initializers: Map<string, Initializer>;
-  /** For each free axis, a tensor that has it, and where. */
-  readonly axes: Map<Axis, readonly [Value, number]>;
+  /** For each free axis, a tensor that has it, where, and how many times. */
+  readonly axes: Map<Axis, readonly [x: Value, position: number, factor: number]>;
   names: number;
 }
 
@@ -160,9 +160,9 @@ export class Graph {
     return this.op('Shape', [x], { start: axis, end: axis + 1 });
   }
 
-  /** Says where the size of a free axis is to be found. */
-  bindAxis(axis: Axis, x: Value, position: number): void {
-    if (!this.#shared.axes.has(axis)) this.#shared.axes.set(axis, [x, position]);
+  /** Says where the size of a free axis is to be found, multiplied by `factor`. */
+  bindAxis(axis: Axis, x: Value, position: number, factor = 1): void {
+    if (!this.#shared.axes.has(axis)) this.#shared.axes.set(axis, [x, position, factor]);
   }
 
   /** In the body of a loop: the current step's row of a table. */
@@ -230,7 +230,11 @@ export class Graph {
   }
 
   #freeSize({ axes, factor, offset }: FreeSize): Value {
-    const sizes = axes.map((axis) => this.sizeOf(...this.#shared.axes.get(axis)!));
+    const sizes = axes.map((axis) => {
+      const [x, position, times] = this.#shared.axes.get(axis)!;
+      const size = this.sizeOf(x, position);
+      return times === 1 ? size : this.op('Div', [size, times]);
+    });
     const product = [...sizes, ...(factor === 1 ? [] : [this.integers([factor])])].reduce(
       (left, right) => this.op('Mul', [left, right]),
     );

@@ -5,18 +5,21 @@
 import { isDeepStrictEqual } from 'node:util';
 import { refuse } from './refuse.ts';
 
-/** The size of each free axis: the number of samples, and of the tokens of a text. */
+/**
+ * The size of each free axis: the number of samples, of the tokens of a text, and the height and
+ * width of images, which an input may have any multiple of.
+ */
 export type AxisSizes = Readonly<Record<Axis, number>>;
-export type Axis = 'batch' | 'length';
+export type Axis = 'batch' | 'length' | 'height' | 'width';
 
 /**
  * The sizes at which a function is traced. Two give a formula, and the third checks it. None is 1,
  * which would broadcast.
  */
 export const tracedSizes: readonly AxisSizes[] = [
-  { batch: 2, length: 3 },
-  { batch: 3, length: 5 },
-  { batch: 5, length: 6 },
+  { batch: 2, length: 3, height: 2, width: 3 },
+  { batch: 3, length: 5, height: 3, width: 4 },
+  { batch: 5, length: 6, height: 4, width: 2 },
 ];
 
 /**
@@ -29,6 +32,12 @@ const products: readonly (readonly Axis[])[] = [
   ['batch', 'length'],
   ['length', 'length'],
   ['batch', 'length', 'length'],
+  ['height'],
+  ['width'],
+  ['height', 'width'],
+  ['batch', 'height'],
+  ['batch', 'width'],
+  ['batch', 'height', 'width'],
 ];
 
 abstract class Unknown {
@@ -70,9 +79,19 @@ export class StepNumber extends Unknown {
 
 export type Size = number | FreeSize | StepNumber;
 
-/** Finds the formula that gives these numbers at the traced sizes. */
-export function freeSizeOf(numbers: readonly number[]): FreeSize | undefined {
+/** Returns the number that a size is when the free axes have these sizes. */
+export const sizeAt = (size: Size, sizes: AxisSizes): number =>
+  size instanceof FreeSize
+    ? size.axes.reduce((product, axis) => product * sizes[axis], size.factor) + size.offset
+    : Number(size);
+
+/** Finds the formula that gives these numbers at the traced sizes, of the axes `free` if given. */
+export function freeSizeOf(
+  numbers: readonly number[],
+  free?: ReadonlySet<Axis>,
+): FreeSize | undefined {
   for (const axes of products) {
+    if (free !== undefined && !axes.every((axis) => free.has(axis))) continue;
     const sizes = tracedSizes.map((each) =>
       axes.reduce((product, axis) => product * each[axis], 1),
     );

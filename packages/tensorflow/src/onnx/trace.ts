@@ -13,7 +13,15 @@ import {
   type Values,
 } from '../backends/recording/recording.ts';
 import { refuse } from './refuse.ts';
-import { type AxisSizes, freeSizeOf, merge, type Size, tracedSizes } from './sizes.ts';
+import {
+  type Axis,
+  type AxisSizes,
+  FreeSize,
+  freeSizeOf,
+  merge,
+  type Size,
+  tracedSizes,
+} from './sizes.ts';
 
 export type Tensors = Readonly<Record<string, Tensor>>;
 
@@ -73,29 +81,42 @@ export function trace(
     tf.tidy(() => void (found = pruned(traceOnce(tf, inputsFor(sizes), run))));
     return found;
   });
-  const merged = <T>(what: string, of: (each: Trace) => T): T =>
-    merge(traces.map(of), freeSizeOf, () =>
-      refuse(
-        `${what} with the batch size or the sequence length in a way that a static graph cannot express`,
-        'Run the same operations for every batch size and length',
-      ),
+  const merged = <T>(what: string, of: (each: Trace) => T, axes?: ReadonlySet<Axis>): T =>
+    merge(
+      traces.map(of),
+      (numbers) => freeSizeOf(numbers, axes),
+      () =>
+        refuse(
+          `${what} with the batch size or the sequence length in a way that a static graph cannot express`,
+          'Run the same operations for every batch size and length',
+        ),
     );
   merged('the operations change', ({ operations }) => operations.map(({ kernel }) => kernel));
+  const inputs = merged('the inputs change', (each) => each.inputs);
+  // A model can only compute with the axes that its inputs have.
+  const axes = new Set(
+    Object.values(inputs).flatMap(({ shape }) =>
+      shape.flatMap((size) => (size instanceof FreeSize ? size.axes : [])),
+    ),
+  );
   const operations = traces[0]!.operations.map(({ kernel }, index) =>
-    merged(`its ${kernel} changes`, (each) => each.operations[index]!),
+    merged(`its ${kernel} changes`, (each) => each.operations[index]!, axes),
   );
   const constants = [...traces[0]!.constants.keys()].map((id) =>
-    mergedConstant(traces.map((each) => each.constants.get(id)!)),
+    mergedConstant(
+      traces.map((each) => each.constants.get(id)!),
+      axes,
+    ),
   );
   return {
-    inputs: merged('the inputs change', ({ inputs }) => inputs),
+    inputs,
     constants: new Map(constants.map((constant) => [constant.id, constant])),
     operations,
-    outputs: merged('the outputs change', ({ outputs }) => outputs),
+    outputs: merged('the outputs change', ({ outputs }) => outputs, axes),
   };
 }
 
-function mergedConstant(versions: readonly Constant[]): Constant {
+function mergedConstant(versions: readonly Constant[], axes: ReadonlySet<Axis>): Constant {
   if (versions.every((each) => isDeepStrictEqual(each, versions[0]))) return versions[0]!;
   const fail = (): never =>
     refuse(
@@ -111,7 +132,7 @@ function mergedConstant(versions: readonly Constant[]): Constant {
       fill: values.every((value) => value === values[0]) ? (values[0] ?? 0) : fail(),
     };
   });
-  return merge(fills, freeSizeOf, fail);
+  return merge(fills, (numbers) => freeSizeOf(numbers, axes), fail);
 }
 
 /** The attributes of a call that a recording keeps, beside its inputs. */

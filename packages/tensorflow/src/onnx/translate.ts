@@ -45,7 +45,8 @@ export function translate(
     define(scope, input, inputs[name]!);
     input.shape.forEach(
       (size, position) =>
-        size instanceof FreeSize && graph.bindAxis(size.axes[0]!, inputs[name]!, position),
+        size instanceof FreeSize &&
+        graph.bindAxis(size.axes[0]!, inputs[name]!, position, size.factor),
     );
   }
   for (const each of rollLoops(trace)) {

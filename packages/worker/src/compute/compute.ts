@@ -40,6 +40,7 @@ import { createDataRows, cutSamples, drawInputs } from './inputs/rows.ts';
 import { ascending } from './round/read-job.ts';
 import { createRounds } from './round/round.ts';
 import { styledImages } from './generation/styled-images.ts';
+import { translateImages } from './generation/translate-images.ts';
 import type { ComputeOptions, ComputeContext } from './compute-context.ts';
 import type { Compute, EvaluatedShard, LocalCompute } from './compute-interface.ts';
 
@@ -64,8 +65,8 @@ export function createCompute(options: ComputeOptions): Promise<LocalCompute> {
 
 async function buildCompute(options: ComputeOptions): Promise<LocalCompute> {
   const { backend, run } = options;
-  const recipe = withAugmentation(options.recipe);
   const { batchSize, shardCount, arithmetic = 1 } = run;
+  const recipe = withAugmentation(options.recipe, arithmeticHas(arithmetic, 'augmentsPairsAlike'));
   if (batchSize < shardCount)
     throw new Error(`a batch of ${batchSize} samples cannot be split into ${shardCount} shards`);
   Error.stackTraceLimit = Math.max(Error.stackTraceLimit, stackDepth);
@@ -130,6 +131,11 @@ async function buildCompute(options: ComputeOptions): Promise<LocalCompute> {
 }
 
 function generatorOf(context: ComputeContext): Compute['generate'] {
+  const generate = samplerOf(context);
+  return (job) => (job.input?.call === 'predict' ? translateImages(context, job) : generate(job));
+}
+
+function samplerOf(context: ComputeContext): Compute['generate'] {
   const text = textGenerator(context.recipe);
   if (text !== undefined)
     return text.decode === undefined ? createWrite(context) : createDecode(context);

@@ -3,9 +3,18 @@
  * report.html. The same seed gives the same digits.
  */
 import { join } from 'node:path';
-import { refuseCommand, renderReport } from '@lockstep/outputs';
-import { makeDirectory, type OptionTable, whole, writeFileAtomically } from '@lockstep/shared';
+import { refuseCommand, renderReport, type StoredRun } from '@lockstep/outputs';
+import {
+  type BackendChoice,
+  type Logger,
+  makeDirectory,
+  type OptionTable,
+  translationsOf,
+  whole,
+  writeFileAtomically,
+} from '@lockstep/shared';
 import { optionTable } from '../../options/option-table.ts';
+import { createShareLog } from '../trained/progress-log.ts';
 import { readCommandFlags, samplingTable, withTrained } from '../trained/with-trained.ts';
 
 const evaluateTable = {
@@ -27,16 +36,19 @@ const usage = {
   synopsis: '[RUN] [OPTIONS]',
   positional: 'runDir',
   purpose:
-    'Scores the images, the table, the music, the sound or the video that a trained model generates: evaluation.json, and report.html with how each score was computed.',
+    'Scores the images, the table, the music, the sound or the video that a trained model generates, or the images that it translates: evaluation.json, and report.html with how each score was computed.',
   examples: [['coordinator evaluate --run-dir runs/mine', 'scores of the newest checkpoint']],
 } as const;
 
 export async function evaluate(argv: readonly string[]): Promise<number> {
   const { options, flags } = await readCommandFlags('evaluate', argv, evaluateTable, usage);
-  return withTrained({ ...options, readsData: true }, async ({ kind, context, directoryIn }) => {
-    const { model, log } = context;
-    if (kind?.evaluate === undefined) refuseCommand(model, kind?.name);
-    const { results, page, summary } = await kind.evaluate(context, flags);
+  return withTrained({ ...options, readsData: true }, async (task) => {
+    const { kind, context, run, directoryIn } = task;
+    const { log } = context;
+    const translates = kind === undefined && translationsOf(run.recipe).length > 0;
+    const { results, page, summary } = await (translates
+      ? evaluateHere(run, flags, options.backend, log)
+      : (kind?.evaluate?.(context, flags) ?? refuseCommand(run, kind?.name)));
     const directory = directoryIn('evaluation');
     await makeDirectory(directory);
     await writeFileAtomically(
@@ -48,4 +60,12 @@ export async function evaluate(argv: readonly string[]): Promise<number> {
     if (page.notice !== undefined) log.warn(page.notice);
     log.info(`Report: ${join(directory, 'report.html')}`);
   });
+}
+
+/** Translates the test images in this process, as `coordinator predict` does. */
+async function evaluateHere(run: StoredRun, flags: object, backend: BackendChoice, log: Logger) {
+  const { evaluateTranslation } = await import('@lockstep/outputs/predict');
+  const { loadTensorFlow } = await import('@lockstep/tensorflow');
+  const tf = await loadTensorFlow({ backend });
+  return evaluateTranslation(tf, run, flags, createShareLog('the test images', log));
 }

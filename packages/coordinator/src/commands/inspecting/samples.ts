@@ -1,6 +1,12 @@
 /** Some samples of a data set as a recipe reads them, in words and as a grid. */
-import { encodeGrid, imageShape } from '@lockstep/outputs';
-import { byteTokenizer, type DataInput, LockstepError, type Tokenizer } from '@lockstep/shared';
+import { encodeGrid, encodeRows, imageShape } from '@lockstep/outputs';
+import {
+  byteTokenizer,
+  type DataInput,
+  isImageSpec,
+  LockstepError,
+  type Tokenizer,
+} from '@lockstep/shared';
 import {
   createSampleReader,
   type Dataset,
@@ -90,13 +96,23 @@ function inWords(
   return shown.join(', ') + (values.length > mostNumbers ? ', ...' : '');
 }
 
-/** The images of the samples as a PNG file. Throws `usage` if there are none. */
+/** The images of the samples as a PNG file, those of one sample side by side. Throws `usage` if there are none. */
 export function gridOf({ ids, columns }: Samples): Promise<Buffer> {
   const images = columns.find(({ input }) => 'range' in input.spec);
   if (images === undefined || ids.length === 0)
     throw new LockstepError(
       'usage',
       '--out writes images, but these samples have none. Drop --out.',
+    );
+  const sides = columns.filter(({ input }) => isImageSpec(input.spec));
+  if (sides.length > 1)
+    return encodeRows(
+      Array.from(ids, (_, row) =>
+        sides.map(({ input, rows }) => {
+          const [height, width, channels] = input.spec.shape as [number, number, number];
+          return { width, height, channels, pixels: Uint8Array.from(rows[row]!) };
+        }),
+      ),
     );
   const shape = imageShape(images.input.spec.shape, images.field.shape);
   return encodeGrid(Float32Array.from(images.rows.flat()), {

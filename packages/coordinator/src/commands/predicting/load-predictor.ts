@@ -1,5 +1,12 @@
 /** Opens a run directory for predictions, which packages/outputs/src/predict computes. */
-import { createPredictor, findTask, type Predictor, type Task } from '@lockstep/outputs/predict';
+import type { StoredRun } from '@lockstep/outputs';
+import {
+  createImagePredictor,
+  createPredictor,
+  findTask,
+  findTranslation,
+  type Predictor,
+} from '@lockstep/outputs/predict';
 import { type Logger, silentLogger, type Tf } from '@lockstep/shared';
 import { toStoredRun } from '../trained/stored-run.ts';
 import { readTrainedRun, type TrainedRunRequest } from '../trained/trained-run.ts';
@@ -7,7 +14,7 @@ import { readTrainedRun, type TrainedRunRequest } from '../trained/trained-run.t
 /**
  * Loads the model of a run, which answers for new rows or images. They are read and scaled as in
  * training. It takes the newest checkpoint, or that of `step`. `recipe` is where the run's recipe
- * file is, if it has moved. Throws `LockstepError`.
+ * file is, if it has moved. `reverse` translates images in the other direction. Throws `LockstepError`.
  *
  * @example
  * import { loadPredictor, loadTensorFlow } from 'lockstep';
@@ -19,13 +26,20 @@ import { readTrainedRun, type TrainedRunRequest } from '../trained/trained-run.t
 export async function loadPredictor(
   tf: Tf,
   runDir: string,
-  options: { step?: number; recipe?: string } = {},
+  options: { step?: number; recipe?: string; reverse?: boolean } = {},
 ): Promise<Predictor> {
-  const { step, recipe } = options;
-  return createPredictor(tf, await readTask({ runDir, step, recipe }, silentLogger));
+  const { step, recipe, reverse = false } = options;
+  const run = await readPredictingRun({ runDir, step, recipe }, silentLogger);
+  const translation = findTranslation(run.recipe, reverse);
+  return translation === undefined
+    ? createPredictor(tf, findTask(run))
+    : createImagePredictor(tf, run, translation);
 }
 
-/** Reads a run, but not its data. Throws `usage` if its model predicts nothing. */
-export async function readTask(request: TrainedRunRequest, log: Logger): Promise<Task> {
-  return findTask(toStoredRun(await readTrainedRun({ ...request, ignoresData: true }, log)));
+/** Reads a run, but not its data. */
+export async function readPredictingRun(
+  request: TrainedRunRequest,
+  log: Logger,
+): Promise<StoredRun> {
+  return toStoredRun(await readTrainedRun({ ...request, ignoresData: true }, log));
 }

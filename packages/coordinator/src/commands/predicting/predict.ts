@@ -1,9 +1,22 @@
-/** `coordinator predict`: the answers of a trained model for new rows or images, as CSV. */
+/** `coordinator predict`: a trained model's predictions for new rows or images, as CSV or as images. */
 import { realpath } from 'node:fs/promises';
 import { dirname, resolve } from 'node:path';
-import { loadBatchPredictor, predictAsCsv } from '@lockstep/outputs/predict';
+import type { StoredRun } from '@lockstep/outputs';
+import {
+  findTask,
+  findTranslation,
+  loadBatchPredictor,
+  loadTranslator,
+  planImageFiles,
+  predictAsCsv,
+  translateFiles,
+} from '@lockstep/outputs/predict';
 import {
   createLogger,
+  type Logger,
+  type Translation,
+  truth,
+  type ValuesOf,
   filePath,
   LockstepError,
   makeDirectory,
@@ -13,21 +26,26 @@ import {
   writeFileAtomically,
 } from '@lockstep/shared';
 import { loadTensorFlow } from '@lockstep/tensorflow';
+import { createShareLog } from '../trained/progress-log.ts';
 import { samplingTable } from '../trained/with-trained.ts';
 import { trainedRunTable } from '../trained/trained-run.ts';
-import { readTask } from './load-predictor.ts';
+import { readPredictingRun } from './load-predictor.ts';
 
 const predictTable = {
   data: {
     describe:
-      'A table (.csv, .parquet, .xlsx), or for a classifier of images, one image or a folder of them',
+      'A table (.csv, .parquet, .xlsx), or for a model of images, one image or a folder of them',
     check: filePath,
   },
   to: {
     defaultDescription: 'standard output',
-    describe: 'CSV file to write',
-    placeholder: 'FILE',
+    describe: 'CSV file to write, or the folder for translated images',
+    placeholder: 'PATH',
     check: filePath,
+  },
+  reverse: {
+    describe: 'Translate images in the other direction, with a model such as cyclegan',
+    check: truth,
   },
   ...trainedRunTable,
   sheet: tableOptions.sheet,
@@ -40,7 +58,7 @@ const usage = {
   synopsis: '[RUN] --data PATH [OPTIONS]',
   positional: 'runDir',
   purpose:
-    'Predicts for new rows or images with a trained model. Writes them as CSV, each with the predicted number, or class and its probability.',
+    'Predicts for new rows or images with a trained model. Writes them as CSV, each with the predicted number, or class and its probability. A model that translates images writes an image for each.',
   examples: [
     [
       'coordinator predict --data new.csv',
@@ -50,11 +68,12 @@ const usage = {
       'coordinator predict --run-dir runs/pets --data photos --to pets.csv',
       'the class of each image in a folder',
     ],
+    ['coordinator predict --data photos --to restored', 'each photo as pix2pix translates it'],
   ],
 } as const;
 
 export async function predict(argv: readonly string[]): Promise<number> {
-  const { data, to, sheet, backend, logLevel, ...request } = await readOptions(
+  const { data, to, reverse, sheet, backend, logLevel, ...request } = await readOptions(
     argv,
     predictTable,
     usage,
@@ -66,7 +85,13 @@ export async function predict(argv: readonly string[]): Promise<number> {
     );
   // Standard output is for the answers alone.
   const log = createLogger({ level: logLevel, destination: process.stderr });
-  const task = await readTask(request, log);
+  const run = await readPredictingRun(request, log);
+  const translation = findTranslation(run.recipe, reverse);
+  if (translation !== undefined) {
+    await translate(run, translation, { data, to, backend }, log);
+    return 0;
+  }
+  const task = findTask(run);
   const table = await task.source.open(data, sheet);
   if (to !== undefined && (await realpath(to).catch(() => undefined)) === (await realpath(data)))
     throw new LockstepError('usage', `--to ${to} would overwrite the data. Give another file.`);
@@ -82,6 +107,25 @@ export async function predict(argv: readonly string[]): Promise<number> {
     log.info(`The predictions are in ${path}.`);
   }
   return 0;
+}
+
+async function translate(
+  run: StoredRun,
+  translation: Translation,
+  { data, to, backend }: Pick<ValuesOf<typeof predictTable>, 'data' | 'to' | 'backend'>,
+  log: Logger,
+): Promise<void> {
+  if (to === undefined)
+    throw new LockstepError(
+      'usage',
+      `The recipe '${run.recipe.name}' predicts images, which are written to files: add --to FOLDER.`,
+    );
+  const jobs = await planImageFiles(data!, to);
+  const translator = await loadTranslator(await loadTensorFlow({ backend }), run, translation);
+  const count = await translateFiles(run, translator, jobs, log, createShareLog('the images', log));
+  log.info(
+    `Translated ${count === 1 ? `1 image to ${jobs[0]!.to}` : `${count} images to ${to}`}, with ${run.recipe.name} after step ${run.step}.`,
+  );
 }
 
 /** Writes to standard output, until its reader has gone, as `head` does. */

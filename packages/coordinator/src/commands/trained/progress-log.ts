@@ -1,14 +1,14 @@
-import type { Clock, Logger } from '@lockstep/shared';
+import { type Clock, type Logger, systemClock } from '@lockstep/shared';
 import { formatDuration } from '../../reporting/progress-line.ts';
 
 const intervalMs = 5000;
 
 /**
- * Returns the function that takes a worker's progress with `count` samples, and logs it every few
+ * Returns the function that takes a worker's progress with `count` samples (or a plural noun), and logs it every few
  * seconds. The time that is left is predicted from the pace since its first report.
  */
 export function createProgressLog(
-  count: number,
+  count: number | string,
   log: Pick<Logger, 'info'>,
   clock: Pick<Clock, 'nowMs'>,
 ): (percent: number) => void {
@@ -21,7 +21,13 @@ export function createProgressLog(
     loggedMs = nowMs;
     const leftMs = ((nowMs - first.atMs) * (100 - percent)) / (percent - first.percent);
     log.info(
-      `${percent}% of ${count} samples are done, about ${formatDuration(leftMs / 1000)} left.`,
+      `${percent}% of ${typeof count === 'number' ? `${count} samples` : count} are done, about ${formatDuration(leftMs / 1000)} left.`,
     );
   };
+}
+
+/** The same for work in this process, which reports the share that is done, from 0 to 1. */
+export function createShareLog(noun: string, log: Pick<Logger, 'info'>): (share: number) => void {
+  const report = createProgressLog(noun, log, systemClock);
+  return (share) => report(Math.floor(100 * share));
 }

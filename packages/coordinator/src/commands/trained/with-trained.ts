@@ -5,6 +5,7 @@ import {
   findOutputKind,
   type OutputKind,
   outputKinds,
+  type StoredRun,
   type TrainedModel,
 } from '@lockstep/outputs';
 import {
@@ -95,6 +96,8 @@ interface CommandTask {
   /** Undefined for a recipe that generates nothing. */
   readonly kind: OutputKind | undefined;
   readonly context: CommandContext;
+  /** The model of `context`, with its weights for use in this process. */
+  readonly run: StoredRun;
   /** Returns the directory for the files: --to, or a new one in this folder of the run. */
   readonly directoryIn: (folder: string, suffix?: string) => string;
 }
@@ -115,7 +118,7 @@ export async function withTrained(
   });
   const signalled = stopSignals(log);
   const inference = createInference({ backend, log, logLevel });
-  const openModel = async (request: TrainedRunRequest): Promise<TrainedModel> =>
+  const openModel = async (request: TrainedRunRequest): Promise<TrainedModel & StoredRun> =>
     asModel(await readTrainedRun(request, log), inference);
   const model = await openModel(options);
   const kind = findOutputKind(model.recipe);
@@ -131,7 +134,7 @@ export async function withTrained(
     const name = `${stepName(model.step)}-seed-${seed}${suffix === undefined ? '' : `-${suffix}`}`;
     return resolve(to ?? join(model.path, folder, name));
   };
-  const working = work({ kind, context, directoryIn });
+  const working = work({ kind, context, run: model, directoryIn });
   try {
     const stop = await Promise.race([working.then(() => undefined), signalled]);
     return stop?.code === undefined ? 0 : errorTable[stop.code].exitCode;
@@ -140,7 +143,7 @@ export async function withTrained(
   }
 }
 
-function asModel(run: TrainedRun, inference: Inference): TrainedModel {
+function asModel(run: TrainedRun, inference: Inference): TrainedModel & StoredRun {
   return {
     ...toStoredRun(run),
     generate: (request) => inference.generate(run, request),

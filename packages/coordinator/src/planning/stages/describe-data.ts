@@ -164,7 +164,11 @@ async function describeSamples(
     const targetSetting = typeof needs.target === 'string' &&
       target !== undefined && { [needs.target]: target };
     return {
-      given: { ...args, settings: { ...withFieldNames(settings, dataset), ...targetSetting } },
+      given: {
+        ...args,
+        ...(needs.imagePairs && { hasTestPairs: dataset.hasTestSplit === true }),
+        settings: { ...withFieldNames(settings, dataset), ...targetSetting },
+      },
       resolvedFlags: pickResolved(flags),
       decisions: [
         // From now on the recipe has the format of media, so no later opening says how it was chosen.

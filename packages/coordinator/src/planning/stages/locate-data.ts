@@ -5,7 +5,7 @@ import { type DataFlags, requestOf, tableChoicesOf } from '../../training/data/o
 import { firstNamedBase } from '../initial-weights/bases.ts';
 import { locateModel } from '../initial-weights/source.ts';
 import type { ConfiguredModel, LocatedData, PlanContext } from '../plan.ts';
-import { needsClasses } from '../recipe-needs.ts';
+import { neededPairs, needsClasses } from '../recipe-needs.ts';
 import { findTokenizer } from '../resources.ts';
 
 export async function locateData(
@@ -28,6 +28,7 @@ export async function locateData(
       ...tableChoicesOf(resolved, given?.target !== undefined),
       isGenerated: given?.columns?.[0]?.counts !== undefined,
     },
+    pairs: given && neededPairs(needs, given.settings),
     classOrder: description.classOrder,
     findsClasses:
       given !== undefined && needsClasses(needs, given.settings) && !hasOwnClasses(recipe, given),

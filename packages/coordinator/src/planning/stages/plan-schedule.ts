@@ -187,7 +187,7 @@ function countQualityImages(flags: Flags, recipe: Recipe, samples: number, suits
 
 /**
  * Returns the steps between evaluations without `--evaluate-every`. Fine-tuning is validated by
- * default, since it overfits quickly. A model of media is validated up to ten times, which shows
+ * default, since it overfits quickly. A model of media or of image pairs is validated up to ten times, which shows
  * its best step, and others never.
  */
 function defaultInterval(

@@ -2,7 +2,14 @@
 import { hasTestSplit, planData } from '@lockstep/data';
 import { adapterOf } from '@lockstep/models';
 import { findOutputKind } from '@lockstep/outputs';
-import { commandFor, type Logger, type Manifest, type Recipe, shellWord } from '@lockstep/shared';
+import {
+  commandFor,
+  type Logger,
+  type Manifest,
+  type Recipe,
+  shellWord,
+  translationsOf,
+} from '@lockstep/shared';
 import { shortPath } from '../../options/short-path.ts';
 import type { Callback } from '../../reporting/callback.ts';
 import type { Watched } from './watched.ts';
@@ -40,7 +47,9 @@ function nextCommands(
     lines.push(
       `To generate samples: ${command('sample', kind.exampleFlags === undefined ? '' : ` ${kind.exampleFlags}`)}`,
     );
-  if (recipe.predict !== undefined)
+  if (translationsOf(recipe).length > 0)
+    lines.push(`To translate images: ${command('predict', ' --data IMAGES --to FOLDER')}`);
+  else if (recipe.predict !== undefined)
     lines.push(`To predict for new rows: ${command('predict', ' --data NEW.csv')}`);
   else if (recipe.describe !== undefined)
     lines.push(`To predict for new images: ${command('predict', ' --data IMAGES')}`);

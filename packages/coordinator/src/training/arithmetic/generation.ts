@@ -1,5 +1,12 @@
 /** The tensors of a `generate` task: what a worker is given, and how long its answer is. */
-import { elementCount, type GenerateRequest, type Recipe, sampleInput } from '@lockstep/shared';
+import {
+  elementCount,
+  type GenerateRequest,
+  type Recipe,
+  sampleInput,
+  translatedShapes,
+  translationsOf,
+} from '@lockstep/shared';
 
 /** The bytes of a request's input, padded to whole float32 values, which messages carry. */
 export function inputSamplesOf({ input }: GenerateRequest): Uint8Array {
@@ -11,9 +18,14 @@ export function inputSamplesOf({ input }: GenerateRequest): Uint8Array {
 /** The number of values with which a worker answers a request. */
 export function generatedLength(
   recipe: Recipe,
-  { count, input, writing }: GenerateRequest,
+  { count, input, writing, imageSize }: GenerateRequest,
 ): number {
   if (input?.call === 'describe')
     return count * (recipe.describe!.features + recipe.describe!.classes);
+  if (input?.call === 'predict')
+    return translationsOf(recipe).reduce(
+      (sum, each) => sum + count * elementCount(translatedShapes(each, imageSize!).output),
+      0,
+    );
   return count * (writing?.length ?? elementCount(sampleInput(recipe)!.spec.shape));
 }

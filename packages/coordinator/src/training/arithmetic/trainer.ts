@@ -67,7 +67,11 @@ export function createTrainer(options: TrainerOptions) {
   const segments: { lend?: ModelSegment[]; return?: ModelSegment[] } = {};
   /** The buffer in which the samples of each WORK are gathered in turn. */
   const sampleMemory = new Uint8Array(Math.max(batches.bytes, heldOut?.bytes ?? 0));
-  const preview: GenerateRequest = { count: plan.gridSamples, writing: plan.writing };
+  const preview: GenerateRequest = {
+    count: plan.gridSamples,
+    writing: plan.writing,
+    ...plan.previewImages,
+  };
   /** What the task under way generates, if it is a `generate`. */
   let request = preview;
   const commit = createCommit(clock);

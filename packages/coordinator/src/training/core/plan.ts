@@ -2,6 +2,7 @@
 import {
   type DeviceKind,
   type Draft,
+  type GenerateRequest,
   type PhaseBatches,
   type RunSettings,
   runsInEveryStep,
@@ -84,6 +85,8 @@ export interface Plan {
   readonly gridSamples: number;
   /** How the texts of a preview are written, for a recipe that generates tokens. */
   readonly writing?: Draft<Work>['writing'];
+  /** The images that previews translate, for a recipe whose `predict` returns images. */
+  readonly previewImages?: Pick<GenerateRequest, 'input' | 'imageSize'>;
   /**
    * The evaluations, in the recipe's order, with the sizes of their splits, and after how many
    * steps they are done (0: only at the end).

@@ -1,10 +1,11 @@
-/** JPEG, decoded by MozJPEG. */
+/** JPEG, decoded and encoded by MozJPEG. */
 import {
   type ImageData,
   loadCodec,
   type ImageFormat,
   type ImageHeader,
   imageOf,
+  type RasterImage,
 } from './format.ts';
 import { exifOrientation, uprightSize } from './orientation.ts';
 
@@ -41,6 +42,36 @@ export const jpeg: ImageFormat = {
     };
   },
 };
+
+interface Encoder {
+  encode(rgba: RasterImage['rgba'], width: number, height: number, options: object): Uint8Array;
+}
+let encoder: Promise<Encoder> | undefined;
+
+/** Quality 95 with colours at full resolution. The codec needs every one of these options. */
+const encoding = {
+  quality: 95,
+  chroma_quality: 95,
+  separate_chroma_quality: false,
+  auto_subsample: false,
+  chroma_subsample: 1,
+  color_space: 3,
+  quant_table: 3,
+  baseline: true,
+  arithmetic: false,
+  progressive: false,
+  optimize_coding: true,
+  smoothing: 0,
+  trellis_multipass: false,
+  trellis_opt_zero: false,
+  trellis_opt_table: false,
+  trellis_loops: 1,
+};
+
+export async function encodeJpeg({ rgba, width, height }: RasterImage): Promise<Uint8Array> {
+  encoder ??= loadCodec<Encoder>('@jsquash/jpeg/codec/enc/mozjpeg_enc');
+  return (await encoder).encode(rgba, width, height, encoding);
+}
 
 /**
  * Whether a file has the marker of the image's end. Markers before the frame belong to previews.

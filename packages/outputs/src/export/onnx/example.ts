@@ -8,7 +8,7 @@ import type { ExportedFunction } from './functions.ts';
 import { type Elements, tensorsOf } from './inputs.ts';
 
 /** Not among the sizes that are traced, so the example shows that the axes are free. */
-const sizes: AxisSizes = { batch: 4, length: 4 };
+const sizes: AxisSizes = { batch: 4, length: 4, height: 5, width: 5 };
 /**
  * How far a runtime's float32 may be from Lockstep's, as a share of the largest: it adds in another
  * order.
@@ -52,7 +52,9 @@ export function exampleOf(tf: Tf, exported: ExportedFunction, model: OnnxModel):
     const dims =
       write === undefined
         ? results[port.name]!.shape
-        : port.shape.map((size) => sizes[size as keyof AxisSizes] ?? size);
+        : port.shape.map((size, axis) =>
+            typeof size === 'string' ? results['result']!.shape[axis]! : size,
+          );
     const entry = entryOf(port, dims, elements as Elements);
     return [port.name, { tolerance: toleranceOf(port, entry.data), ...entry }] as const;
   });

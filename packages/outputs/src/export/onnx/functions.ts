@@ -17,15 +17,26 @@ import {
   textGenerator,
   type TextSpec,
   type Tf,
+  type Translation,
+  translationsOf,
 } from '@lockstep/shared';
 import { tracedSizes } from '@lockstep/tensorflow';
 import { imageLayout } from '../../image/layout.ts';
 import { predictionOf } from '../../predict/predictor.ts';
+import { findSizeStep, isCroppedIn } from '../../predict/translator.ts';
 import type { Networks } from '../../predict/load-networks.ts';
 import type { StoredNetwork, StoredRun } from '../../common/stored-run.ts';
 import { describeClasses, type ExportedClasses } from '../exported-classes.ts';
-import { conditionInput, dataInput, type Input, noiseInput, plainInput } from './inputs.ts';
 import {
+  anySizeImageInput,
+  conditionInput,
+  dataInput,
+  type Input,
+  noiseInput,
+  plainInput,
+} from './inputs.ts';
+import {
+  anySizeImageOutput,
   classOutputs,
   columnOutputs,
   imageOutput,
@@ -43,8 +54,8 @@ export interface ExportedFunction {
   readonly run: (inputs: Tensors) => Tensors;
   /** Undefined: the results of `run` as they are. */
   readonly outputs?: readonly Output[];
-  /** The kind of file that a model which predicts can be asked about. */
-  readonly reads?: 'table' | 'images' | undefined;
+  /** The program that applies a model which predicts to the user's files. */
+  readonly reads?: 'table' | 'images' | 'translation' | undefined;
   /** The origin in the data of each input of such a model, in their order. */
   readonly origins?: readonly InputOrigin[];
   /** The classes that a model which generates can be asked for. */
@@ -71,8 +82,13 @@ export function functionsOf(
     call: (recipeFunction, inputs) => recipeFunction({ tf, networks, ...inputs } as never),
   };
   const text = textGenerator(recipe);
+  const translators = translationsOf(recipe).map((translation) =>
+    translator(source, translation, findSizeStep({ tf, recipe, networks, translation }, models)),
+  );
+  const predicts = translators.length === 0 && (recipe.predict ?? recipe.describe) !== undefined;
   const declared = [
-    ...(recipe.predict === undefined && recipe.describe === undefined ? [] : [predictor(source)]),
+    ...translators,
+    ...(predicts ? [predictor(source)] : []),
     ...(pictureGenerator(recipe) === undefined ? [] : [sampler(source)]),
     ...(text === undefined ? [] : [languageModel(source, text)]),
   ];
@@ -113,6 +129,31 @@ function predictor({ tf, run, call }: Source): ExportedFunction {
       : origins.every((origin) => 'column' in origin)
         ? 'table'
         : undefined,
+  };
+}
+
+/** `sizeStep`: as `findSizeStep` returns it. */
+function translator(
+  { run, call }: Source,
+  translation: Translation,
+  sizeStep: number | undefined,
+): ExportedFunction {
+  const { name, input, target, output } = translation;
+  const shape = input.spec.shape as [number, number, number];
+  const image =
+    sizeStep === undefined
+      ? dataInput('image', input.spec, { kind: 'image', shape, isCropped: isCroppedIn(run) })
+      : anySizeImageInput(input.spec, sizeStep);
+  return {
+    name,
+    inputs: { [input.name]: image },
+    run: (inputs) => ({ result: call(output, inputs) }),
+    outputs: [
+      sizeStep === undefined
+        ? imageOutput('output', target.spec)
+        : anySizeImageOutput(translation, image.port),
+    ],
+    reads: 'translation',
   };
 }
 

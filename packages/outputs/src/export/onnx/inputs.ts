@@ -160,6 +160,32 @@ export function dataInput(field: string, spec: DataSpec, origin: InputOrigin): I
   return origin.kind === 'date' ? dateInput(name, spec) : numberInput(name, spec);
 }
 
+/** Images of any size, padded as `translateImage` does it to multiples of `step`. */
+export function anySizeImageInput(spec: RealSpec, step: number): Input {
+  const [black, white] = spec.range;
+  const shape = ['batch', 'height', 'width', spec.shape[2]!];
+  const example = madeUp('image', shape, (random) => Math.floor(random * 256));
+  return {
+    port: { name: 'image', type: 'uint8', shape, description: 'pixels of any size' },
+    convert(graph, input) {
+      const size = graph.op('Shape', [input], { start: 1, end: 3 });
+      const steps = graph.op('Div', [graph.op('Add', [size, step - 1]), step]);
+      const padded = graph.op('Mul', [graph.op('Max', [steps, 2]), step]);
+      const after = graph.op('Sub', [padded, size]);
+      const pads = graph.op(
+        'Concat',
+        [graph.integers([0, 0, 0, 0, 0]), after, graph.integers([0])],
+        { axis: 0 },
+      );
+      const bytes = graph.op('Pad', [graph.cast(input, 'float32'), pads], { mode: 'edge' });
+      return graph.op('Add', [graph.op('Mul', [bytes, (white - black) / 255]), black]);
+    },
+    example: (sizes) =>
+      example({ ...sizes, height: step * sizes.height, width: step * sizes.width }),
+    read: (elements: ArrayLike<number>) => realRows(spec, Uint8Array.from(elements)),
+  };
+}
+
 function bytesInput(
   name: string,
   spec: RealSpec,

@@ -2,9 +2,9 @@
  * The outputs of an exported model, in the user's own names and units. Each is made of the
  * function's one result twice: by `convert` in the graph, and by `write` as Lockstep does it.
  */
-import type { NumberSpec, Recipe } from '@lockstep/shared';
+import type { NumberSpec, Recipe, Translation } from '@lockstep/shared';
 import type { Graph, ModelOutput, Port, Value } from '@lockstep/tensorflow';
-import { toPixelByte } from '../../common/grid.ts';
+import { toPixelByte } from '../../common/pixel-byte.ts';
 import type { ImageLayout } from '../../image/layout.ts';
 import { dateFormats } from '../../table/csv.ts';
 import { answerOf } from '../../predict/predictor.ts';
@@ -82,18 +82,43 @@ export function classOutputs(name: string, target: NumberSpec): Output[] {
   return [likeliest, { ...plainOutput('probabilities', [classes!], description), names }];
 }
 
-export function imageOutput(name: string, { shape, range: [black, white] }: ImageLayout): Output {
-  const height = shape[0];
-  const width = shape[1];
-  const channels = shape[2] ?? 1;
+/** Rounds numbers from `black` to `white` to bytes. */
+function bytesIn(graph: Graph, images: Value, [black, white]: ImageLayout['range']): Value {
+  const levels = graph.op('Mul', [graph.op('Sub', [images, black]), 255 / (white - black)]);
+  const bytes = graph.op('Floor', [graph.op('Add', [graph.op('Clip', [levels, 0, 255]), 0.5])]);
+  return graph.cast(bytes, 'uint8');
+}
+
+const writeBytes =
+  ([black, white]: ImageLayout['range']): Output['write'] =>
+  (result) =>
+    result.map((value) => toPixelByte((value - black) / (white - black)));
+
+/** The images of a translation, at the size of its `input`: the input's padding is cut off. */
+export function anySizeImageOutput({ target, scale }: Translation, input: Port): Output {
+  const { shape, range } = target.spec;
+  const sides = ['height', 'width'].map((side) => (scale === 1 ? side : `${scale}*${side}`));
+  return outputOf(
+    { name: 'output', type: 'uint8', shape: ['batch', ...sides, shape[2]!], description: 'pixels' },
+    (graph, result) => {
+      const size = graph.op('Shape', [input], { start: 1, end: 3 });
+      const [starts, axes] = [graph.integers([0, 0]), graph.integers([1, 2])];
+      const cut = graph.op('Slice', [result, starts, graph.op('Mul', [size, scale]), axes]);
+      return bytesIn(graph, cut, range);
+    },
+    writeBytes(range),
+  );
+}
+
+export function imageOutput(
+  name: string,
+  { shape, range }: { readonly shape: readonly number[]; readonly range: ImageLayout['range'] },
+): Output {
+  const [height, width, channels = 1] = shape as [number, number, number?];
   return outputOf(
     { name, type: 'uint8', shape: ['batch', height, width, channels], description: 'pixels' },
-    (graph, result) => {
-      const levels = graph.op('Mul', [graph.op('Sub', [result, black]), 255 / (white - black)]);
-      const bytes = graph.op('Floor', [graph.op('Add', [graph.op('Clip', [levels, 0, 255]), 0.5])]);
-      return graph.reshape(graph.cast(bytes, 'uint8'), [-1, height, width, channels]);
-    },
-    (result) => result.map((value) => toPixelByte((value - black) / (white - black))),
+    (graph, result) => graph.reshape(bytesIn(graph, result, range), [-1, height, width, channels]),
+    writeBytes(range),
   );
 }
 

@@ -90,6 +90,36 @@ sys.stdout.reconfigure(encoding="utf-8")
 csv.writer(sys.stdout, lineterminator="\\n").writerows([names, *(answer(outputs, row) for row in range(len(outputs[0])))])
 `;
 
+/** Reads an image's file as training does, for the model's input `given`. */
+const readPixels = `def pixels(path):
+    image = ImageOps.exif_transpose(Image.open(path))
+    if image.mode.startswith("I;16"):
+        image = Image.fromarray((numpy.asarray(image) / 257).round().astype("uint8"))
+    # What is transparent is white.
+    image = Image.alpha_composite(Image.new("RGBA", image.size, "white"), image.convert("RGBA"))
+    return numpy.atleast_3d(image.convert("L" if given.shape[3] == 1 else "RGB"))`;
+
+const translation = `# Translates images, as 'coordinator predict' does, but each in one piece. Writes FOLDER/NAME.png.
+#   pip install onnxruntime pillow && python predict.py FOLDER photos/*.jpg
+import pathlib, sys
+import numpy, onnxruntime
+from PIL import Image, ImageOps
+
+session = onnxruntime.InferenceSession(pathlib.Path(__file__).parent / "model.onnx")
+(given,) = session.get_inputs()
+
+${readPixels}
+
+folder = pathlib.Path(sys.argv[1])
+folder.mkdir(parents=True, exist_ok=True)
+for path in map(pathlib.Path, sys.argv[2:]):
+    to = folder / f"{path.stem}.png"
+    if to.exists() and to.samefile(path):
+        sys.exit(f"{to} would be overwritten: give another folder.")
+    output = session.run(None, {given.name: pixels(path)[None]})[0][0]
+    Image.fromarray(output[..., 0] if output.shape[2] == 1 else output).save(to)
+`;
+
 const images = `# Predicts for images, as 'coordinator predict' does. The model crops and scales them itself.
 #   pip install onnxruntime pillow && python predict.py photos/*.jpg
 import csv, pathlib, sys
@@ -100,13 +130,7 @@ session = onnxruntime.InferenceSession(pathlib.Path(__file__).parent / "model.on
 ${answer}
 (given,) = session.get_inputs()
 
-def pixels(path):
-    image = ImageOps.exif_transpose(Image.open(path))
-    if image.mode.startswith("I;16"):
-        image = Image.fromarray((numpy.asarray(image) / 257).round().astype("uint8"))
-    # What is transparent is white.
-    image = Image.alpha_composite(Image.new("RGBA", image.size, "white"), image.convert("RGBA"))
-    return numpy.atleast_3d(image.convert("L" if given.shape[3] == 1 else "RGB"))
+${readPixels}
 
 out = csv.writer(sys.stdout, lineterminator="\\n")
 out.writerow(["file", *names])
@@ -129,7 +153,7 @@ export function programsFor(reads: ExportedFunction['reads']): Record<string, st
     'run.py': python,
     'run.mjs': node,
     'index.html': browser,
-    ...(reads && { 'predict.py': { table, images }[reads] }),
+    ...(reads && { 'predict.py': { table, images, translation }[reads] }),
     ...(reads === 'table' && { 'read_table.py': readTableProgram() }),
   };
 }

@@ -6,6 +6,7 @@ import { plainBase } from '@lockstep/models';
 import { type BaseWeight, type BaseWeights, elementCount, type Recipe } from '@lockstep/shared';
 import * as tf from '@tensorflow/tfjs';
 import type { ExportedRun } from '../exported-run.ts';
+import { showFile } from './image.ts';
 import { withNetworks } from './model.ts';
 
 type Classifies = NonNullable<ExportedRun['classifies']>;
@@ -99,23 +100,7 @@ async function fetchWeights({ file, shapes }: Classifies['bases'][string]): Prom
  * Shows an image, and returns its pixels as training would read them: on white, cropped and scaled.
  */
 async function pixelsOf(file: File, { shape, isCropped }: Classifies): Promise<Uint8Array> {
-  const bitmap = await createImageBitmap(file, { colorSpaceConversion: 'none' });
-  const { width, height } = bitmap;
-  const canvas = Object.assign(byId('chosen') as HTMLCanvasElement, {
-    width,
-    height,
-    hidden: false,
-  });
-  const context = canvas.getContext('2d', { willReadFrequently: true })!;
-  context.fillStyle = 'white';
-  context.fillRect(0, 0, width, height);
-  context.drawImage(bitmap, 0, 0);
   const pixels = new Uint8Array(elementCount(shape));
-  scaleInto(
-    { width, height, rgba: context.getImageData(0, 0, width, height).data },
-    shape,
-    isCropped,
-    pixels,
-  );
+  scaleInto(await showFile(byId('chosen') as HTMLCanvasElement, file), shape, isCropped, pixels);
   return pixels;
 }

@@ -1,3 +1,4 @@
+import type { RasterImage } from '@lockstep/data';
 import type { ExportedRun } from '../exported-run.ts';
 
 /**
@@ -23,4 +24,16 @@ export function showImage(
   canvas.width = width;
   canvas.height = height;
   canvas.getContext('2d')!.putImageData(image, 0, 0);
+}
+
+/** Shows the file of an image, and returns its pixels as training would read them: on white. */
+export async function showFile(canvas: HTMLCanvasElement, file: File): Promise<RasterImage> {
+  const bitmap = await createImageBitmap(file, { colorSpaceConversion: 'none' });
+  const { width, height } = bitmap;
+  Object.assign(canvas, { width, height, hidden: false });
+  const context = canvas.getContext('2d', { willReadFrequently: true })!;
+  context.fillStyle = 'white';
+  context.fillRect(0, 0, width, height);
+  context.drawImage(bitmap, 0, 0);
+  return { width, height, rgba: context.getImageData(0, 0, width, height).data };
 }

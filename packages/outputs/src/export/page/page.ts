@@ -1,6 +1,6 @@
 /**
  * The page beside an exported model: it draws images, with sliders that move through latent
- * space, writes texts (`writing.ts`), or plays (`playing.ts`).
+ * space, writes texts (`writing.ts`), translates images (`translating.ts`), or plays (`playing.ts`).
  */
 import { generatedMedium } from '@lockstep/data';
 import { withOutput } from '@lockstep/outputs';
@@ -26,6 +26,7 @@ import { classesOf, loadModel, type Model } from './model.ts';
 import { showImage } from './image.ts';
 import { showPlaying } from './playing.ts';
 import { showStyleControls } from './styles.ts';
+import { showTranslating } from './translating.ts';
 import { showWriting } from './writing.ts';
 
 const sliders = 6;
@@ -57,6 +58,11 @@ async function start(): Promise<void> {
   if (run.classifies !== undefined) {
     byId('about').textContent =
       `Classified here, by TensorFlow.js on ${await showClassifying(recipe, run, run.classifies)}.`;
+    return showModels(run);
+  }
+  if (pictures === undefined && run.translates !== undefined) {
+    byId('about').textContent =
+      `Translated here, by TensorFlow.js on ${await showTranslating(recipe, run, run.translates)}.`;
     return showModels(run);
   }
   if (pictures === undefined) {

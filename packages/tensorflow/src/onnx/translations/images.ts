@@ -4,7 +4,7 @@
  */
 import { isDeepStrictEqual } from 'node:util';
 import type { Value } from '../graph.ts';
-import type { Size } from '../sizes.ts';
+import { FreeSize, type Size, sizeAt, tracedSizes } from '../sizes.ts';
 import { asFloats, type Call, type Translations } from './call.ts';
 import { fused } from './products.ts';
 
@@ -34,13 +34,29 @@ function channelsFirst(
 
 /**
  * The attributes of a window of this size that slides over images of one shape, and gives those of
- * another.
+ * another. They must not depend on a free height or width.
  */
 function windowOf(
-  { tf, attributes, unsupported }: WindowCall,
+  call: WindowCall,
   size: readonly Size[],
   from: readonly Size[],
   to: readonly Size[],
+) {
+  const [first, ...others] = tracedSizes.map((sizes) => {
+    const numbersOf = (shape: readonly Size[]): number[] =>
+      shape.map((each, axis) => (axis === 0 ? 1 : sizeAt(each, sizes)));
+    return fixedWindowOf(call, size, numbersOf(from), numbersOf(to));
+  });
+  return others.every((each) => isDeepStrictEqual(each, first))
+    ? first!
+    : call.unsupported('a padding that depends on the size of the image');
+}
+
+function fixedWindowOf(
+  { tf, attributes, unsupported }: WindowCall,
+  size: readonly Size[],
+  from: readonly number[],
+  to: readonly number[],
 ) {
   const { strides, pad, dimRoundingMode, dataFormat = 'NHWC' } = attributes;
   if (dataFormat !== 'NHWC') unsupported('channels first');
@@ -59,8 +75,8 @@ function windowOf(
   const { top, left } = info.padInfo;
   /** How far the last window reaches beyond the image. Negative if it leaves pixels out. */
   const beyond = [
-    (Number(to[1]) - 1) * info.strideHeight + info.effectiveFilterHeight - top - info.inHeight,
-    (Number(to[2]) - 1) * info.strideWidth + info.effectiveFilterWidth - left - info.inWidth,
+    (to[1]! - 1) * info.strideHeight + info.effectiveFilterHeight - top - info.inHeight,
+    (to[2]! - 1) * info.strideWidth + info.effectiveFilterWidth - left - info.inWidth,
   ];
   return {
     window: {
@@ -117,8 +133,18 @@ function resizeToNearest({
   x,
   shape,
   attributes: { alignCorners, halfPixelCenters },
+  unsupported,
 }: Resizing): Value {
   return [1, 2].reduce<Value>((images, axis) => {
+    if (shape[axis] instanceof FreeSize) {
+      const [factor, ...others] = tracedSizes.map(
+        (sizes) => sizeAt(shape[axis]!, sizes) / sizeAt(x.shape[axis]!, sizes),
+      );
+      if (alignCorners || !Number.isInteger(factor) || others.some((each) => each !== factor))
+        unsupported('a free size that is no whole multiple of the old one');
+      const positions = graph.op('Range', [0, graph.scalar(shape[axis], 'int64'), 1]);
+      return graph.op('Gather', [images, graph.op('Div', [positions, factor])], { axis });
+    }
     const from = Number(x.shape[axis]);
     const to = Number(shape[axis]);
     const ratio = Math.fround(alignCorners && to > 1 ? (from - 1) / (to - 1) : from / to);

@@ -1,0 +1,42 @@
+/** Finds the files of a spec with two images in each sample. */
+import { isAnyImage } from '../common/file-kinds.ts';
+import type { Listings } from '../common/listings.ts';
+import type { Decision } from '../common/understanding.ts';
+import { checkStillUsable, describeUnusable, namesOfUnusable } from '../common/unusable-files.ts';
+import { readHeaders } from '../images/headers.ts';
+import { isFilled, matchPairs, type PairSets } from '../pairs/match-pairs.ts';
+import { describeFiles } from './describe-files.ts';
+import { listData } from './list-data.ts';
+import type { PairFiles } from './spec.ts';
+
+export interface FoundPairs extends PairSets {
+  readonly kind: 'pairs';
+  /** The usual endings of the formats that occur. */
+  readonly formats: readonly string[];
+  readonly decisions: readonly Decision[];
+}
+
+/** Undefined if a side has no training image. Throws `data-invalid` for newly damaged images. */
+export async function findPairs(
+  { selection, layout }: PairFiles,
+  path: string,
+  holdOut: number | undefined,
+  listings: Listings,
+): Promise<FoundPairs | undefined> {
+  const { files: all } = await listData(path, selection, listings);
+  const leftOut = namesOfUnusable(layout.unusable);
+  const images = all.filter(({ name }) => isAnyImage(name) && !leftOut.has(name));
+  const { train, test } = matchPairs(images, layout, holdOut);
+  if (!isFilled(train)) return undefined;
+  const files = [...new Set([...train.files, ...(test?.files ?? [])].flat())];
+  const problems = new Map<string, string>();
+  const headers = readHeaders({ files }, problems, listings);
+  checkStillUsable(problems, { files, prefix: '' }, layout.unusable, 'image');
+  return {
+    kind: 'pairs',
+    train,
+    test,
+    formats: [...new Set(headers.map(({ format }) => format.ending))],
+    decisions: [describeFiles(all, files), ...describeUnusable(layout.unusable, 'image')],
+  };
+}

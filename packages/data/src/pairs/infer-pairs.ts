@@ -1,0 +1,143 @@
+/** Decides whether a recipe reads two images in each sample, and how large these are. */
+import { dataInputs, findScale, isImageSpec, realName } from '@lockstep/shared';
+import type { DataRequest, PairRequest } from '../common/data-request.ts';
+import type { ListedFile } from '../common/file-list.ts';
+import type { Listings } from '../common/listings.ts';
+import { refuseData } from '../common/refuse-data.ts';
+import type { Decision } from '../common/understanding.ts';
+import type { Extent } from '../images/formats/format.ts';
+import { type ImageFile, readHeaders } from '../images/headers.ts';
+import type { ImageSets } from '../images/image-dataset.ts';
+import { sizeGiven } from '../images/image-size.ts';
+import { findUsable, sizeChosen } from '../images/infer-images.ts';
+import type { ImageSize } from '../images/spec.ts';
+import { inferSides, recognizePairs } from './infer-sides.ts';
+import { type Both, mapBoth, type PairSets } from './match-pairs.ts';
+import type { PairLayout, PairsSpec } from './spec.ts';
+
+/** The recipe's fields of images. */
+const imageFields = ({ recipe }: Pick<DataRequest, 'recipe'>) =>
+  dataInputs(recipe ?? {}).filter(({ spec }) => isImageSpec(spec));
+
+/**
+ * Returns what a recipe wants of two images in each sample: it needs `imagePairs`, or has two
+ * fields of images that do not both read the one image of a file. Undefined for other recipes.
+ */
+export function findPairRequest(request: DataRequest): PairRequest | undefined {
+  const { pairs, fields = '' } = request;
+  const names = imageFields(request).map(({ name }) => name);
+  const readsImage = (name: string): boolean =>
+    [realName, 'image'].includes(name) || fields.split(',').includes(`${name}=image`);
+  if (names.length !== 2) return pairs && { ...pairs, names: ['A', 'B'] };
+  return pairs === undefined && names.every(readsImage)
+    ? undefined
+    : { ...pairs, names: names as [string, string] };
+}
+
+/** Throws `data-invalid` if the images have no two sides, or many cannot be used. */
+export async function inferPairLayout(
+  images: readonly ListedFile[],
+  request: DataRequest & { readonly path: string },
+  listings: Listings,
+): Promise<PairLayout> {
+  const { path, fields, folders = 'auto', isPrivate, splits, labels, captions, groupBy } = request;
+  const others = { splits, labels, captions, 'group-by': groupBy, epsilon: isPrivate };
+  const [flag] = Object.entries({ ...others, folders: folders !== 'auto' || undefined })
+    .filter(([, value]) => value !== undefined)
+    .map(([name]) => name);
+  if (flag !== undefined)
+    refuseData(`--${flag} does not apply to folders with two images in each sample. Drop it.`);
+  const { unusable, usable } = await findUsable([{ files: images, prefix: '' }], request, listings);
+  const extents = new Map(usable.map((header) => [header.path, header]));
+  const files = images.filter((file) => extents.has(file.path));
+  const extentOf = (file: ListedFile): Extent => extents.get(file.path)!;
+  return {
+    ...inferSides({ ...findPairRequest(request)!, path, fields, files, extentOf }),
+    unusable,
+  };
+}
+
+/** Crops have a multiple of this side, so that networks can halve them several times. */
+const cropStep = 16;
+
+/** Throws `data-invalid` if the images of a pair do not fit together. */
+export function inferPairs(
+  { train, test }: PairSets,
+  { sides }: PairLayout,
+  request: DataRequest,
+  listings: Listings,
+): PairsSpec {
+  const { names, cropSize } = findPairRequest(request)!;
+  const headersOf = (files: readonly ListedFile[]): ImageFile[] =>
+    readHeaders({ files }, new Map(), listings).map((header) =>
+      'half' in sides[0] ? { ...header, width: Math.floor(header.width / 2) } : header,
+    );
+  const training = mapBoth(train.files, headersOf);
+  const given = sizeGiven(request.pictureSize, undefined);
+  const declared = imageFields(request).map(({ spec }) => spec.shape);
+  const isDeclared = declared.length === 2;
+  const ofFiles = train.isPaired ? scaleOf(training[0][0]!, training[1][0]!) : 1;
+  const scale = (isDeclared ? findScale(declared[0]!, declared[1]!) : ofFiles) ?? 1;
+  const takesCrops = cropSize !== undefined;
+  if (takesCrops && given === undefined)
+    for (const set of [train, test])
+      if (set?.isPaired === true && train.isPaired)
+        checkSizes(mapBoth(set.files, headersOf), scale);
+  const ownSize = (): ImageSize =>
+    sizeChosen(training[0], request.largestImage ?? Infinity) ?? sizeOf(training[0][0]!);
+  const cropped = takesCrops ? chooseCrop(given ? [given] : training.flat(), cropSize) : undefined;
+  const fields = mapBoth(names, (name, side) => {
+    const factor = side === 0 ? 1 : scale;
+    const scaled = ({ width, height, isCropped }: ImageSize): ImageSize => ({
+      width: factor * width,
+      height: factor * height,
+      isCropped,
+    });
+    const [height, width, channels] = isDeclared ? declared[side]! : [];
+    const inRecipe = isDeclared ? sizeOf({ width: width!, height: height! }) : undefined;
+    const size = given ? scaled(given) : takesCrops ? undefined : (inRecipe ?? scaled(ownSize()));
+    const read = cropped === undefined ? size! : (inRecipe ?? scaled(cropped));
+    const colours = channels ?? (training[side].every(({ isGrey }) => isGrey) ? 1 : 3);
+    return { name, shape: [read.height, read.width, colours] as [number, number, number], size };
+  });
+  return { kind: 'image-pairs', fields, takesCrops };
+}
+
+const sizeOf = ({ width, height }: Extent): ImageSize => ({ width, height, isCropped: true });
+
+const scaleOf = (input: Extent, target: Extent): number | undefined =>
+  findScale([input.height, input.width], [target.height, target.width]);
+
+/** The asked side, or less if half of the images are smaller. */
+function chooseCrop(images: readonly Extent[], asked: number): ImageSize {
+  const shorter = images
+    .map(({ width, height }) => Math.min(width, height))
+    .toSorted((one, other) => one - other);
+  const median = shorter[Math.floor((shorter.length - 1) / 2)]!;
+  const side = asked <= median ? asked : Math.max(cropStep, median - (median % cropStep));
+  return sizeOf({ width: Math.min(asked, side), height: Math.min(asked, side) });
+}
+
+/** A crop must show the same place in both images. */
+function checkSizes([inputs, targets]: Both<readonly ImageFile[]>, scale: number): void {
+  const index = inputs.findIndex((input, row) => scaleOf(input, targets[row]!) !== scale);
+  if (index < 0) return;
+  const [input, target] = [inputs[index]!, targets[index]!].map(
+    ({ path, width, height }) => `${path} has ${width} x ${height} pixels`,
+  );
+  refuseData(
+    `${input}, but its target ${target}. Each target must have the size of its input, or all the same whole multiple of it. Give the smaller images as the input with --fields, or scale both with --picture-size 256.`,
+  );
+}
+
+/** Mentions the recipes for image-to-image translation, if images that are read singly suit one. */
+export function suggestPairRecipes({ train, test, trainingHeaders }: ImageSets): Decision[] {
+  const files = [train, test].flatMap(
+    (set) => set?.files.map((file) => ({ ...file, name: set.prefix + file.name })) ?? [],
+  );
+  const found = recognizePairs(files, trainingHeaders.sizes);
+  if (found === undefined) return [];
+  const recipe = found.isPaired ? 'pix2pix' : 'cyclegan';
+  const summary = `${found.why}. This recipe reads each file as one sample. To translate one image into another, train with --recipe ${recipe}.`;
+  return [{ topic: 'pairs', summary }];
+}

@@ -1,0 +1,129 @@
+/** Two images in each sample as a data set: random crops of both, or both scaled to one size. */
+import { createHash } from 'node:crypto';
+import { sequence } from '@lockstep/shared';
+import { maximumResidentBytes, readWhole } from '../common/data-file.ts';
+import { type Dataset, type Field, fieldBytes, type PixelImage } from '../common/dataset.ts';
+import { checkedField } from '../common/file-dataset.ts';
+import type { ListedFile } from '../common/file-list.ts';
+import { collecting, refuseUnusable } from '../common/unusable-files.ts';
+import { copyWindow, toPixels } from '../images/pixels.ts';
+import { createDecoder, type DecodeImage, formatWithEnding } from '../images/images.ts';
+import { type Both, mapBoth, type PairSet } from './match-pairs.ts';
+import type { PairLayout, PairsSpec } from './spec.ts';
+
+export interface PairSource {
+  readonly path: string;
+  readonly set: PairSet;
+  readonly sides: PairLayout['sides'];
+  /** The usual endings of the formats that occur. */
+  readonly formats: readonly string[];
+  /** The user's `--exclude`, for advice on damaged images. */
+  readonly excluded: string | undefined;
+}
+
+/** Time between sentences on the progress. A thousand photos take minutes. */
+const progressMs = 10_000;
+
+/** An epoch has as many samples as the larger side has images. */
+export async function openPairs(spec: PairsSpec, source: PairSource): Promise<Dataset> {
+  const { path, set, sides } = source;
+  const decode = await createDecoder(source.formats.map(formatWithEnding));
+  const readImage = createImageReader(spec, source, decode);
+  const fields = spec.fields.map(({ name, shape }): Field => ({ name, shape, dtype: 'uint8' }));
+  const counts = mapBoth(set.files, ({ length }) => length);
+  const count = Math.max(...counts);
+  const larger = counts[1] > counts[0] ? 1 : 0;
+  const sideOf = (name: string): 0 | 1 => (name === fields[0]!.name ? 0 : 1);
+  const reading = JSON.stringify([spec, sides, set.isPaired]);
+  const files = [...new Set(set.files.flat())];
+  const scale = spec.fields[1].shape[0] / spec.fields[0].shape[0];
+  return {
+    source: `${set.isPaired ? 'pairs of' : 'unpaired'} images in ${path}`,
+    count,
+    fields,
+    isResident: false,
+    ...(!set.isPaired && { isUnpaired: true }),
+    paths: files.map((file) => file.path),
+    nameOf: (id) => [...new Set(set.files.map((own) => own[id % own.length]!.name))].join(' and '),
+    stamp: [
+      path,
+      reading,
+      ...files.map((file) => `${file.name} ${file.size} ${file.mtimeMs}`),
+    ].join('\n'),
+    computeSha256: (logLine) => hashImages(reading, source, readImage, logLine),
+    ...(spec.takesCrops && {
+      readWhole: (name, id) => readImage(sideOf(name), id % counts[sideOf(name)]),
+    }),
+    read(name, ids, out, random) {
+      const field = checkedField({ fields, count }, name, ids, out);
+      const side = sideOf(name);
+      const [height, width] = field.shape as [number, number];
+      const bytes = fieldBytes(field);
+      ids.forEach((id, row) => {
+        // Partners draw the same numbers, and unpaired images their own.
+        const draw = random && sequence(random[row]!, 0, 0, set.isPaired ? 0 : side);
+        const isDrawn = draw !== undefined && !set.isPaired && side !== larger;
+        const image = readImage(side, (isDrawn ? draw() : id) % counts[side]);
+        // A larger target moves in steps of its input's pixels.
+        const step = side === 1 && Number.isInteger(scale) ? scale : 1;
+        const startOf = (spare: number): number => {
+          const places = Math.floor(Math.max(0, spare) / step) + 1;
+          return step * (draw === undefined ? Math.floor(places / 2) : draw() % places);
+        };
+        const window = { top: startOf(image.height - height), left: startOf(image.width - width) };
+        out.set(copyWindow(image, { ...window, height, width }).pixels, row * bytes);
+      });
+    },
+    close() {},
+  };
+}
+
+type ReadImage = (side: 0 | 1, index: number) => PixelImage;
+
+/** Keeps decoded images until `maximumResidentBytes` are full, and decodes the others each time. */
+function createImageReader(
+  { fields }: PairsSpec,
+  { set, sides }: PairSource,
+  decode: DecodeImage,
+): ReadImage {
+  const kept: Both<Map<number, PixelImage>> = [new Map(), new Map()];
+  let keptBytes = 0;
+  return (side, index) => {
+    const known = kept[side].get(index);
+    if (known !== undefined) return known;
+    const { path } = set.files[side][index]!;
+    const { shape, size } = fields[side];
+    const half = 'half' in sides[side] ? sides[side].half : undefined;
+    const image = toPixels(decode(path, readWhole(path)), shape[2], { half, size });
+    if (keptBytes + image.pixels.length <= maximumResidentBytes) {
+      keptBytes += image.pixels.length;
+      kept[side].set(index, image);
+    }
+    return image;
+  };
+}
+
+/** Also decodes all images, so that damage deep within a file is found before the training. */
+function hashImages(
+  reading: string,
+  { set, excluded }: PairSource,
+  readImage: ReadImage,
+  logLine?: (sentence: string) => void,
+): string {
+  const hash = createHash('sha256').update(`${reading}\n`);
+  const problems = new Map<string, string>();
+  const all: readonly ListedFile[] = set.files.flat();
+  let [done, toldAt] = [0, performance.now()];
+  mapBoth(set.files, (files, side) =>
+    files.forEach(({ name, path }, index) => {
+      hash.update(`${name}\n`).update(readWhole(path));
+      collecting(problems, () => readImage(side, index));
+      done += 1;
+      if (performance.now() - toldAt < progressMs) return;
+      toldAt = performance.now();
+      logLine?.(`Read ${done.toLocaleString('en')} of ${all.length.toLocaleString('en')} images.`);
+    }),
+  );
+  refuseUnusable(problems, { files: [...new Set(all)], prefix: '' }, 'image', excluded);
+  return hash.digest('hex');
+}

@@ -1,0 +1,203 @@
+/** Image-to-image translation, from folders of pairs to the files of `coordinator predict`. */
+import assert from 'node:assert/strict';
+import { readdir, readFile, writeFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import { describe, test } from 'node:test';
+import { loadPredictor } from '@lockstep/coordinator';
+import { encodeJpeg, readImageFile } from '@lockstep/data';
+import { imageScores, type Recipe, withAugmentation } from '@lockstep/shared';
+import { evaluate } from '../../packages/coordinator/src/commands/evaluating/evaluate.ts';
+import { sample } from '../../packages/coordinator/src/commands/sampling/sample.ts';
+import { writeFiles } from '../../packages/data/src/testing.ts';
+import { compareImages } from '../../packages/outputs/src/scores/compare-images.ts';
+import { trainHere } from '../support/here.ts';
+import {
+  levelsApart,
+  predictImages,
+  readPng,
+  tinyTranslation,
+  waves,
+  writeImagePairs,
+} from '../support/image-pairs.ts';
+import { randomPixels, wasm } from '../support/numerics.ts';
+
+const quiet = ['--backend', 'wasm', '--log-level', 'error'];
+
+describe('pix2pix', () => {
+  test('trains on halves, and translates files at their own size', async (t) => {
+    const folder = await writeImagePairs(t);
+    const args = ['--recipe', 'pix2pix', '--data', join(folder, 'halves'), ...tinyTranslation];
+    const { directory, output } = await trainHere(t, { args });
+
+    await t.test('previews whole held-out inputs, outputs and targets', async () => {
+      const { width, height } = await readPng(directory, 'grids/step-000006.png');
+      assert.deepEqual([width, height], [2 * 66 + 2, 3 * 66 + 2]);
+      assert.match(output(), /psnr .* inputPsnr /);
+    });
+    await t.test('keeps names, folders, formats and odd sizes', async () => {
+      const jpeg = await encodeJpeg(await readImageFile(join(folder, 'new/odd.png')));
+      await writeFiles(folder, {
+        'new/photo.JPG': jpeg,
+        'new/grey.pgm': 'P2 1 1 255 9\n',
+        'new/bad.png': 'x',
+      });
+      const to = await predictImages(t, directory, join(folder, 'new'));
+      assert.deepEqual((await readdir(to)).toSorted(), [
+        'album',
+        'grey.png',
+        'odd.png',
+        'photo.JPG',
+      ]);
+      assert.ok(
+        levelsApart(await readPng(to, 'odd.png'), await readPng(folder, 'new/odd.png')) > 10,
+      );
+      assert.equal((await readPng(to, 'album/tiny.png')).height, 5);
+      assert.equal((await readImageFile(join(to, 'photo.JPG'))).width, 45);
+    });
+    await t.test("translates the input half of the run's own files", async () => {
+      await writeFile(join(folder, 'left.png'), waves(4, 32, 32));
+      const ofPair = await predictImages(t, directory, join(folder, 'halves/test'));
+      const ofHalf = await predictImages(t, directory, join(folder, 'left.png'));
+      assert.equal(
+        levelsApart(await readPng(ofPair, '4.png'), await readPng(ofHalf, 'left.png')),
+        0,
+      );
+    });
+    await t.test('gives loadPredictor the pixels of coordinator predict', async () => {
+      const path = join(folder, 'new/odd.png');
+      const predictor = await loadPredictor((await wasm()).tf, directory);
+      const [prediction] = await predictor.predict([path]);
+      predictor.dispose();
+      const { data } = await readPng(await predictImages(t, directory, path), 'odd.png');
+      assert.deepEqual(
+        [...prediction!.image!.pixels],
+        [...data].filter((_, at) => at % 4 !== 3),
+      );
+    });
+    await t.test('scores whole test images beside the unchanged input', async () => {
+      assert.equal(
+        await evaluate(['--run-dir', directory, '--to', join(folder, 'scores'), ...quiet]),
+        0,
+      );
+      const { count, scores } = JSON.parse(
+        await readFile(join(folder, 'scores/evaluation.json'), 'utf8'),
+      );
+      assert.equal(count, 2);
+      assert.ok(scores.predict.output.mae < scores.predict.input.mae);
+      assert.ok(scores.predict.output.psnr > scores.predict.input.psnr);
+    });
+    await t.test('refuses to overwrite its inputs, --reverse and sample', async () => {
+      const data = join(folder, 'new');
+      await assert.rejects(predictImages(t, directory, data, '--to', data), /would overwrite/);
+      await assert.rejects(predictImages(t, directory, data, '--reverse'), /no predict\.reverse/);
+      await assert.rejects(
+        sample(['--run-dir', directory, ...quiet]),
+        /predict --run-dir .* --to FOLDER/,
+      );
+    });
+  });
+});
+
+/** A recipe of fixed size whose metric `apart` is how far the augmented B is from the negative of A. */
+const fixedRecipe = (augment: object): string => `
+  const image = { shape: [8, 8, 3], range: [-1, 1], augment: ${JSON.stringify(augment)} };
+  export default {
+    name: 'mine', batchSize: 4, epochs: 1, inputs: {},
+    data: { A: image, B: image },
+    networks: { net: (tf) => tf.sequential({ layers: [tf.layers.conv2d({ name: 'out', filters: 3, kernelSize: 1, inputShape: [8, 8, 3] })] }) },
+    phases: [{ name: 'fit', updates: 'net', inputs: ['A', 'B'], loss: ({ tf, networks, A, B }) => ({
+      loss: tf.mean(tf.abs(networks.net(A))),
+      metrics: { apart: tf.mean(tf.abs(tf.add(A, B))) },
+    }) }],
+    optimizers: { net: { kind: 'adam', learningRate: 1e-3 } },
+    predict: { inputs: ['A'], target: 'B', output: ({ networks, A }) => networks.net(A) },
+  };`;
+
+describe("a user's recipe with two image fields", () => {
+  const moves = { flip: true, shift: 0.3 };
+  const cases = [
+    ['flips and shifts input and target alike', fixedRecipe(moves), [], true],
+    [
+      'augments apart with isIndependent',
+      fixedRecipe({ ...moves, isIndependent: true }),
+      [],
+      false,
+    ],
+    [
+      'augments apart in stored runs of arithmetic 9',
+      fixedRecipe(moves),
+      ['--arithmetic', '9'],
+      false,
+    ],
+  ] as const;
+  for (const [title, recipe, flags, isAligned] of cases)
+    test(title, async (t) => {
+      const folder = await writeImagePairs(t);
+      await writeFile(join(folder, 'mine.mjs'), recipe);
+      const args = ['--recipe', join(folder, 'mine.mjs'), '--data', join(folder, 'halves')];
+      const { directory } = await trainHere(t, {
+        args: [...args, '--steps', '3', '--shards', '1', ...flags],
+      });
+      const lines = (await readFile(join(directory, 'losses.jsonl'), 'utf8')).trim().split('\n');
+      const apart = Math.max(...lines.map((line) => JSON.parse(line).metrics.apart));
+      assert.equal(apart < 0.02, isAligned, `${apart}`);
+      if (!isAligned) return;
+      const scaled = await readPng(
+        await predictImages(t, directory, join(folder, 'new')),
+        'odd.png',
+      );
+      assert.deepEqual([scaled.width, scaled.height], [8, 8]);
+    });
+});
+
+describe('withAugmentation', () => {
+  test('shifts a larger target exactly as far as its input', async () => {
+    const { tf } = await wasm();
+    const fieldOf = (side: number) => ({
+      shape: [side, side, 1],
+      range: [0, 1],
+      augment: { flip: true, shift: 0.3 },
+    });
+    const loss = ({ A, B }: Record<string, never>) => ({
+      loss: tf.max(tf.abs(tf.sub(tf.avgPool(B!, 4, 4, 'valid'), A!))),
+    });
+    const recipe = {
+      data: { A: fieldOf(8), B: fieldOf(32) },
+      phases: [{ inputs: ['A', 'B'], loss }],
+    };
+    const { phases } = withAugmentation(recipe as unknown as Recipe, true);
+    const apart = tf.tidy(() => {
+      const random = (shape: number[]) =>
+        tf.div(tf.tensor([...randomPixels(shape.reduce((a, b) => a * b))], shape), 256);
+      const A = random([16, 8, 8, 1]);
+      const B = tf.image.resizeNearestNeighbor(A as never, [32, 32]);
+      return phases[0]!
+        .loss({ tf, A, B, 'augment A': random([16, 7]) } as never)
+        .loss.dataSync()[0]!;
+    });
+    assert.ok(apart < 1e-5, `${apart}`);
+  });
+});
+
+describe('imageScores', () => {
+  test('agrees with the scores of coordinator evaluate', async () => {
+    const { tf } = await wasm();
+    const target = { width: 14, height: 12, channels: 3, pixels: randomPixels(12 * 14 * 3) };
+    const output = { ...target, pixels: target.pixels.map((level, at) => level / 2 + (at % 50)) };
+    const scores = tf.tidy(() => {
+      const [given, wanted] = [output, target].map(({ pixels }) =>
+        tf.tensor(Float32Array.from(pixels), [1, 12, 14, 3]),
+      );
+      return imageScores(tf, { input: wanted!, output: given!, target: wanted! }, [0, 255]);
+    });
+    const expected = {
+      ...compareImages(output, target),
+      inputMae: 0,
+      inputPsnr: 100,
+      inputSsim: 1,
+    };
+    for (const [name, value] of Object.entries(expected))
+      assert.ok(Math.abs(scores[name]!.dataSync()[0]! - value) < 1e-3, name);
+    tf.dispose(scores);
+  });
+});
