@@ -120,7 +120,7 @@ describe('default recipe', () => {
     });
     const given = async (...args: string[]) => {
       const { size, config } = await plan(['--data', directory, ...args], 'cpu');
-      const { data } = readRunMetadata(config.file)!.given!;
+      const { data } = readRunMetadata(config.file).given!;
       return [size.recipe, (data['x'] ?? data.image).shape, data.label.classes];
     };
     assert.deepEqual(await given(), ['conv-gan', [8, 8, 1], 3]);

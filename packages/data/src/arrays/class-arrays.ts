@@ -30,7 +30,9 @@ export function joinClasses(
       `${source} has a split without an array for any of the classes ${shortList(names)}. Add them, or evaluate on a share of the training samples: --hold-out 0.1.`,
     );
   const { shape, dtype, isBoolean } = parts[0]!.field;
-  const odd = parts.find(({ field }) => field.dtype !== dtype || `${field.shape}` !== `${shape}`);
+  const odd = parts.find(
+    ({ field }) => field.dtype !== dtype || field.shape.join() !== shape.join(),
+  );
   if (odd !== undefined)
     refuseData(
       `${odd.field.path} has another shape or type than ${parts[0]!.field.path}. Save all classes alike.`,
@@ -43,7 +45,10 @@ export function joinClasses(
   const isEven = new Set(parts.map(({ dataset }) => dataset.count)).size === 1;
   const choice = isEven ? ' --fields image=NAME reads only one of them.' : '';
   return {
-    ...distinguished(fileDataset({ source, count, files, columns: [] }), `as the classes ${names}`),
+    ...distinguished(
+      fileDataset({ source, count, files, columns: [] }),
+      `as the classes ${names.join()}`,
+    ),
     fields,
     decisions: [{ topic: 'arrays', summary: summary + choice }],
     notes: unknown.map(({ field }) => `${field.path} is left out, since it is no trained class.`),

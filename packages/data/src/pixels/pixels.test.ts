@@ -233,7 +233,7 @@ describe('images in arrays', () => {
   });
 
   test('pixels with a NaN are refused before training', async (t) => {
-    const files = { 'x.npy': floats([8, 8], grey.with(-1, NaN)) };
+    const files = { 'x.npy': floats([8, 8], [...grey.slice(1), NaN]) };
     await assert.rejects(open(t, files), refused(/holds NaN/));
   });
 

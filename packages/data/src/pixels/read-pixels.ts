@@ -36,7 +36,9 @@ export function withPixels(dataset: Dataset, spec: PixelsSpec): Dataset {
     summary: arrays.map(({ reading, stored }) => describe(stored, reading)).join(' '),
   };
   const changes = spec.filter((each) => each.isChannelsFirst || !isByteRange(each.range));
-  const variant = changes.map((each) => `${each.field} ${each.range} ${each.isChannelsFirst}`);
+  const variant = changes.map(
+    (each) => `${each.field} ${each.range.join()} ${each.isChannelsFirst}`,
+  );
   return {
     ...(changes.length === 0 ? dataset : distinguished(dataset, `as pixels: ${variant.join()}`)),
     fields,
