@@ -129,7 +129,7 @@ describe('transposed convolutions', () => {
     /** How much longer the filter is than a stride, and the image than the filter. */
     overlaps: pairOf(fc.constantFrom(0, 1, 2, 2, 3, -1)),
     margins: pairOf(upTo(8, 0)),
-    channels: fc.constantFrom(1, 1, 1, 2, 3, 7, 16),
+    channels: fc.constantFrom<number>(1, 1, 1, 2, 3, 7, 16),
     dyChannels: fc.constantFrom(1, 5, 16),
     padding: fc.constantFrom('same' as const, 'valid' as const),
   });

@@ -38,8 +38,11 @@ export function transposeByForwardConvolution(tf: Tf): () => void {
     tf,
     'Conv2DBackpropInput',
     (_, { dy, filter }: Inputs, attributes: Conv2DBackpropInputAttrs) => {
-      const { dataFormat = 'NHWC', pad, inputShape } = attributes;
-      const isPlain = dataFormat === 'NHWC' && typeof pad === 'string' && dy.dtype === 'float32';
+      const { pad, inputShape } = attributes;
+      const isPlain =
+        (attributes.dataFormat ?? 'NHWC') === 'NHWC' &&
+        typeof pad === 'string' &&
+        dy.dtype === 'float32';
       if (!isPlain || dy.size === 0 || inputShape[3] !== filter.shape[2]) return undefined;
       const geometry = geometryOf(tf, inputShape, filter.shape, attributes);
       if (!tf.util.arraysEqual(dy.shape, geometry.outShape)) return undefined;
@@ -128,7 +131,7 @@ function forwardFilter(tf: Tf, filter: Image, down: Blocks, across: Blocks): Ima
   const taps = tf.reshape(filter, [zeroTap, -1]);
   const all = indices.includes(zeroTap) ? tf.concat([taps, tf.zeros([1, taps.shape[1]!])]) : taps;
   const chosen = tf.gather(all, tf.tensor1d(indices, 'int32'));
-  const shape = [down.taps.length, across.taps.length, -1, depth];
+  const shape: Image['shape'] = [down.taps.length, across.taps.length, -1, depth];
   return tf.transpose(tf.reshape(chosen, shape), [0, 1, 3, 2]) as Image;
 }
 
