@@ -79,6 +79,11 @@ const firstVersions = {
   rewritesCpuGraphs: 10,
   /** The images of one sample are augmented alike. Before, each field had its own random numbers. */
   augmentsPairsAlike: 10,
+  /**
+   * On a GPU that computes in TF32, convolutions keep their channels last, for which cuDNN has more
+   * engines on tensor cores. Before, Grappler put them first.
+   */
+  keepsChannelsLast: 10,
 } as const;
 
 export type ArithmeticSwitch = keyof typeof firstVersions;

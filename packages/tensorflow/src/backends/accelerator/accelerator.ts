@@ -25,7 +25,7 @@ export interface NativeAccelerator extends Accelerator {
    * Makes the graph of a phase ready to run on the device. `isOptimized`: whether Grappler rewrites
    * it first, as it always does without `xla`. XLA fixes the order of sums by itself.
    */
-  openPhase(graph: Graph, isOptimized: boolean, xla: boolean): GraphSession;
+  openPhase(graph: Graph, isOptimized: boolean, xla: boolean, usesTf32?: boolean): GraphSession;
 }
 
 /**
@@ -58,12 +58,13 @@ export function openAccelerator(
   };
   // Grappler makes AddN nodes of its own, so the sums are ordered in what it has made. TensorFlow
   // shows that only after a run: the first inputs are computed twice.
-  const openOrdered = (graph: Graph): GraphSession => {
+  const openOrdered = (graph: Graph, usesTf32: boolean): GraphSession => {
+    const keepsChannelsLast = usesTf32 && arithmeticHas(arithmeticOf(tf), 'keepsChannelsLast');
     let final: Graph | undefined;
     let session: Session | undefined;
     const optimized = (inputs: readonly Tensor[]): Graph => {
       upload(inputs);
-      return (final ??= withOrderedSums(functions.optimize(graph, inputs)));
+      return (final ??= withOrderedSums(functions.optimize(graph, inputs, keepsChannelsLast)));
     };
     return {
       optimized,
@@ -80,8 +81,8 @@ export function openAccelerator(
     openGpu: dependencies && ((warn) => (gpu ??= openGpu(tf, dependencies, copied, warn))),
     ...createSums(functions),
     copied,
-    openPhase: (graph, isOptimized, xla) =>
-      ordersSums() && !xla ? openOrdered(graph) : open(graph, isOptimized),
+    openPhase: (graph, isOptimized, xla, usesTf32 = false) =>
+      ordersSums() && !xla ? openOrdered(graph, usesTf32) : open(graph, isOptimized),
     // Without Grappler, which would take longer than these functions run: the graph of a
     // diffusion's sampler has thousands of nodes.
     compile: (eager) =>

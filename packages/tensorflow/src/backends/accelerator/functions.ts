@@ -29,9 +29,9 @@ export interface Functions {
    * Gives TensorFlow a graph to run. `isOptimized`: whether Grappler rewrites it first, which takes
    * time and may change last bits.
    */
-  open(graph: Graph, isOptimized?: boolean): OpenFunction;
+  open(graph: Graph, isOptimized?: boolean, keepsChannelsLast?: boolean): OpenFunction;
   /** Returns a graph as Grappler rewrites it, which takes that time and a run on these inputs. */
-  optimize(graph: Graph, inputs: readonly Tensor[]): Graph;
+  optimize(graph: Graph, inputs: readonly Tensor[], keepsChannelsLast?: boolean): Graph;
   /** Finds the types and shapes of a graph's outputs, without running it. */
   typesOf(graph: Graph): TensorType[];
   /**
@@ -54,6 +54,12 @@ const mostKept = 256;
  */
 const withoutMemoryOptimizer = '\x52\x04\x52\x02\x20\x01';
 
+/**
+ * The same without the layout optimizer, which would put the channels of float32 images first.
+ * graph_options { rewrite_options { layout_optimizer: OFF memory_optimization: NO_MEM_OPT } }
+ */
+const withoutLayoutOptimizer = '\x52\x06\x52\x04\x08\x02\x20\x01';
+
 /** Number of functions made so far: their names must differ within the process. */
 let made = 0;
 
@@ -62,13 +68,14 @@ export function openFunctions(tf: Tf): Functions | undefined {
   const binding = bindingOf(tf);
   if (binding === undefined) return undefined;
   const backend = nodeBackendOf(tf);
-  const open: Functions['open'] = (graph, isOptimized = false) => {
+  const open: Functions['open'] = (graph, isOptimized = false, keepsChannelsLast = false) => {
     const name = `lockstep_${(made += 1)}`;
     const used = usedInputs(graph);
     addFunction(binding, name, graph);
     // TensorFlow runs Grappler on a function that is called with a configuration, even an empty
     // one.
-    const config = arithmeticHas(arithmeticOf(tf), 'ordersSumsOnGpu') ? withoutMemoryOptimizer : '';
+    const usual = arithmeticHas(arithmeticOf(tf), 'ordersSumsOnGpu') ? withoutMemoryOptimizer : '';
+    const config = keepsChannelsLast ? withoutLayoutOptimizer : usual;
     const attributes = isOptimized
       ? [{ name: 'config_proto', type: binding.TF_ATTR_STRING, value: config }]
       : [];
@@ -96,8 +103,8 @@ export function openFunctions(tf: Tf): Functions | undefined {
   const kept = new Map<string, Session>();
   return {
     open,
-    optimize(graph, inputs) {
-      const { run, close } = open(graph, true);
+    optimize(graph, inputs, keepsChannelsLast) {
+      const { run, close } = open(graph, true, keepsChannelsLast);
       try {
         return optimizedGraph(
           binding.inspectFunctions(() => tf.dispose(run(inputs))),

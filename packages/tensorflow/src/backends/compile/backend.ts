@@ -58,13 +58,14 @@ export function tfjsNodeBackend(
     const mode = [...(xla ? ['xla'] : []), ...(mixed === undefined ? [] : [mixed])].join(' ');
     const isEmulated =
       mixed === 'bf16' && computeCapability !== undefined && computeCapability < withBfloat16;
+    const usesTf32 = precision !== 'float32' && (computeCapability ?? 0) >= withBfloat16;
     return {
       name,
       device,
       tf,
       accelerator,
       memory,
-      usesTf32: precision !== 'float32' && (computeCapability ?? 0) >= withBfloat16,
+      usesTf32,
       copied: accelerator?.copied,
       // XLA might fuse other operations, and round elsewhere, if the gradient were not joined in
       // its graph.
@@ -75,7 +76,8 @@ export function tfjsNodeBackend(
       }),
       // XLA would fuse other operations in each stage.
       hasStages: runtime !== undefined && !xla,
-      compile: (eager) => compilePhase(tf, eager, { xla, arithmetic, mixed, accelerator, threads }),
+      compile: (eager) =>
+        compilePhase(tf, eager, { xla, arithmetic, mixed, accelerator, threads, usesTf32 }),
       compileEvaluation: isOnCpu ? (eager) => compileUnoptimized(tf, eager, threads) : undefined,
       withThreads: isOnCpu ? (count) => computing({ ...settings, threads: count }) : undefined,
       withXla(ofRun = newestArithmetic) {
@@ -120,6 +122,8 @@ export interface CompileOptions {
   readonly accelerator?: NativeAccelerator | undefined;
   /** Inter-op threads, where the graph's sums are ordered. Default: 1. */
   readonly threads?: number;
+  /** Whether a GPU multiplies float32 on its tensor cores. */
+  readonly usesTf32?: boolean;
 }
 
 /**
@@ -150,7 +154,12 @@ export function compilePhase(
         arithmeticHas(arithmeticOf(tf), 'leavesLargeGraphsUnoptimized');
       const threads = ordersSums(tf, options) ? (options.threads ?? 1) : undefined;
       const session =
-        options.accelerator?.openPhase(graph, isOptimized, options.xla === true) ??
+        options.accelerator?.openPhase(
+          graph,
+          isOptimized,
+          options.xla === true,
+          options.usesTf32,
+        ) ??
         (threads === undefined
           ? openSession(backend, graph, !isTooLarge)
           : openThreadedPhase(tf, graph, threads, !isTooLarge && (isRewritten ? 'once' : true)));
