@@ -208,7 +208,9 @@ async function tableByContent(
     refuseUnread(
       path,
       unread,
-      others.length === 0 ? '' : ' To train on the text files in this folder instead, give --recipe gpt.',
+      others.length === 0
+        ? ''
+        : ' To train on the text files in this folder instead, give --recipe gpt.',
     );
   const training = tables.filter(
     (each) => !tables.flatMap(testNamesFor).includes(basename(each).toLowerCase()),

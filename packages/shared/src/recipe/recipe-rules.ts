@@ -522,7 +522,10 @@ function checkPhaseSteps(recipe: Recipe, samples: readonly string[], fail: Fail)
         'applies only to a phase that reads data, and this phase has no field of data among its inputs',
       );
     if (!phases.slice(0, index).some((earlier) => earlier.readsData))
-      fail(field, 'needs an earlier phase that reads data, whose batch it shares: set sameBatch on the later of the two phases');
+      fail(
+        field,
+        'needs an earlier phase that reads data, whose batch it shares: set sameBatch on the later of the two phases',
+      );
   }
   for (const group of groupByBatch(phases))
     if (findMostFrequent(group) === undefined)
