@@ -101,12 +101,7 @@ export async function runWorker(options: RuntimeOptions): Promise<Outcome> {
       log.info(
         `Joined the run ${effect.message.runId} at ${endpoint}, as worker ${identity.name}.`,
       );
-      const shared = {
-        carrier: sharing.carrier().name,
-        hasMailbox: sharing.hasMailbox() || undefined,
-        hasSamples: sharing.table() !== undefined || undefined,
-      };
-      send(encode({ ...effect.message, ...shared }));
+      send(encode({ ...effect.message, ...describeSharing(sharing) }));
     } else if (effect.do === 'send') {
       send(encode(effect.message));
       if (effect.message.type === 'report') countShards(effect.message.shards);
@@ -138,6 +133,15 @@ export async function runWorker(options: RuntimeOptions): Promise<Outcome> {
   await transport.close(lingerMs);
   sharing.close();
   return outcome;
+}
+
+/** The fields of READY that say how this worker exchanges tensors with the coordinator. */
+function describeSharing(sharing: RuntimeOptions['sharing']) {
+  return {
+    carrier: sharing.carrier().name,
+    hasMailbox: sharing.hasMailbox() || undefined,
+    hasSamples: sharing.table() !== undefined || undefined,
+  };
 }
 
 function describeRun({ recipe, batchSize, shardCount }: Run): string {

@@ -56,13 +56,7 @@ export function readIdxHeader(
   let length: number = elementSize;
   shape.forEach((dimension, axis) => {
     const at = 4 + 4 * axis;
-    if (dimension === 0)
-      fail(
-        at,
-        axis === 0
-          ? 'the file holds no items, its count is 0'
-          : `dimension ${axis} is 0, and must be at least 1`,
-      );
+    if (dimension === 0) fail(at, describeEmpty(axis));
     length *= dimension;
     if (length > Number.MAX_SAFE_INTEGER)
       fail(at, `the dimensions ${shape.join(' x ')} are impossibly large`);
@@ -85,3 +79,8 @@ export function readIdxHeader(
 function hexadecimal(value: number): string {
   return `0x${value.toString(16).padStart(8, '0')}`;
 }
+
+const describeEmpty = (axis: number): string =>
+  axis === 0
+    ? 'the file holds no items, its count is 0'
+    : `dimension ${axis} is 0, and must be at least 1`;

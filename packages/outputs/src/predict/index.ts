@@ -9,7 +9,8 @@ export {
   loadBatchPredictor,
   type Prediction,
   type Predictor,
-  type Task,
 } from './predictor.ts';
+/** @public */
+export type { Task } from './predictor.ts';
 export { planImageFiles, translateFiles } from './translate-files.ts';
 export { findTranslation, loadTranslator } from './translator.ts';

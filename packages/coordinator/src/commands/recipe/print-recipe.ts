@@ -19,9 +19,9 @@ const usage = {
 export async function printRecipe(argv: readonly string[]): Promise<number> {
   const name = argv[0]?.startsWith('-') === true ? undefined : argv[0];
   const { list } = await readOptions(name === undefined ? argv : argv.slice(1), recipeTable, usage);
-  if (list === true && name !== undefined)
+  if (list && name !== undefined)
     throw new LockstepError('usage', `--list contradicts the name '${name}'. Drop one of them.`);
-  if (list !== true && name === undefined)
+  if (!list && name === undefined)
     throw new LockstepError(
       'usage',
       'coordinator recipe needs the name of a recipe, such as conv-gan. Add --list to see all.',

@@ -7,6 +7,16 @@ import {
   translatedShapes,
   translationsOf,
 } from '@lockstep/shared';
+import type { Plan } from '../core/plan.ts';
+
+/** What a worker is asked to generate for each of a run's previews. */
+export function previewRequestOf({
+  gridSamples,
+  writing,
+  previewImages,
+}: Pick<Plan, 'gridSamples' | 'writing' | 'previewImages'>): GenerateRequest {
+  return { count: gridSamples, writing, ...previewImages };
+}
 
 /** The bytes of a request's input, padded to whole float32 values, which messages carry. */
 export function inputSamplesOf({ input }: GenerateRequest): Uint8Array {

@@ -23,7 +23,7 @@ import type { Plan } from '../core/plan.ts';
 import type { Batches } from '../data/batches.ts';
 import type { HeldOut } from '../data/held-out.ts';
 import { createEvaluation, type EvaluationLine } from './evaluation.ts';
-import { generatedLength, inputSamplesOf } from './generation.ts';
+import { generatedLength, inputSamplesOf, previewRequestOf } from './generation.ts';
 import { segmentsOfModel, takeBack } from './lent-model.ts';
 import type { Model } from './model.ts';
 import {
@@ -67,11 +67,7 @@ export function createTrainer(options: TrainerOptions) {
   const segments: { lend?: ModelSegment[]; return?: ModelSegment[] } = {};
   /** The buffer in which the samples of each WORK are gathered in turn. */
   const sampleMemory = new Uint8Array(Math.max(batches.bytes, heldOut?.bytes ?? 0));
-  const preview: GenerateRequest = {
-    count: plan.gridSamples,
-    writing: plan.writing,
-    ...plan.previewImages,
-  };
+  const preview = previewRequestOf(plan);
   /** What the task under way generates, if it is a `generate`. */
   let request = preview;
   const commit = createCommit(clock);
