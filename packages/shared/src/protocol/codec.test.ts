@@ -247,7 +247,7 @@ describe('codec', () => {
           ...examples.ready,
           manifests: { g: { ...manifest, topology: { text } } as never },
         }),
-      /at most 16777216/,
+      /limit is 16777216/,
     );
   });
 
