@@ -63,7 +63,9 @@ test(
     );
     await shows(page, 'Training');
     await until(page, 'the history of both lives', async () =>
-      /term 2[^]*term 1/.test((await page.locator('#events').textContent()) ?? ''),
+      /started at step [1-9][^]*started at step 0/.test(
+        (await page.locator('#events').textContent()) ?? '',
+      ),
     );
     const first = await stepOf(page);
     assert.ok(first >= 4, `begins again at step ${first}`);

@@ -154,12 +154,12 @@ describe('frozen weights', () => {
     await rename(base, moved);
     await assert.rejects(resume(), {
       code: 'resume-invalid',
-      message: /base 'backbone' .* is gone: there is no .*--init-from backbone=PLACE/,
+      message: /base model 'backbone' .* is gone: there is no .*--init-from backbone=PLACE/,
     });
     writeBase(base, { seed: 2 });
     await assert.rejects(resume(), {
       code: 'resume-invalid',
-      message: /base 'backbone' .* is not the model at /,
+      message: /base model 'backbone' .* is not the model at /,
     });
     assert.deepEqual(
       await hashesOf(await resume('--init-from', `backbone=${moved}`)),

@@ -90,19 +90,24 @@ const everyFourth = (index: number): number => Number(index % 4 === 0);
 
 describe('class-conditional default GAN', () => {
   for (const [name, label, bounds, said] of [
-    ['uneven classes', labels([], everyFourth), [0.67], /learns 2 classes/],
+    ['uneven classes', labels([], everyFourth), [0.67], /conditioned on the labels: 2 classes/],
     [
       'labels from 1 on',
       labels([], (index) => 1 + (index % 2)),
       [0],
-      /'label': 1, 2 [^]*learns 2 classes/,
+      /'label': 1, 2 [^]*conditioned on the labels: 2 classes/,
     ],
-    ['a column of labels', labels([1], everyFourth), [0.67], /learns 2 classes/],
+    [
+      'a column of labels',
+      labels([1], everyFourth),
+      [0.67],
+      /conditioned on the labels: 2 classes/,
+    ],
     [
       'one-hot rows',
       labels([2], (at) => Number(at % 2 === everyFourth(at >> 1))),
       [0.67],
-      /learns 2/,
+      /conditioned on the labels: 2/,
     ],
     ['several tags an image', labels([3], () => 1), undefined, /WARN.*not one-hot/],
     ['-1 for no label', labels([], (index) => (index % 3) - 1), undefined, /WARN.*its -1 may mark/],
