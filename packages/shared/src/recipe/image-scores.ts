@@ -16,9 +16,9 @@ const leastSquaredError = 1e-10;
  * Images of less than 11 x 11 pixels have no SSIM.
  *
  * @example
- * import { type EvaluationContext, imageScores } from 'lockstep';
+ * import { imageScores, type PhaseContext } from 'lockstep';
  *
- * const metrics = ({ tf, networks, A, B }: EvaluationContext<'generator', never, 'A' | 'B'>) =>
+ * const metrics = ({ tf, networks, A, B }: PhaseContext<'generator', never, 'A' | 'B'>) =>
  *   imageScores(tf, { input: A, output: networks.generator(A), target: B }, [-1, 1]);
  */
 export function imageScores(
