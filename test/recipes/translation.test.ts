@@ -89,6 +89,8 @@ describe('pix2pix', () => {
     await t.test('refuses to overwrite its inputs, --reverse and sample', async () => {
       const data = join(folder, 'new');
       await assert.rejects(predictImages(t, directory, data, '--to', data), /would overwrite/);
+      const file = join(data, 'odd.png');
+      await assert.rejects(predictImages(t, directory, data, '--to', file), /Give --to a folder/);
       await assert.rejects(predictImages(t, directory, data, '--reverse'), /no predict\.reverse/);
       await assert.rejects(
         sample(['--run-dir', directory, ...quiet]),

@@ -1,5 +1,5 @@
 /** The output of `coordinator predict` for a model that translates images: a file for each. */
-import { realpath } from 'node:fs/promises';
+import { realpath, stat } from 'node:fs/promises';
 import { dirname, extname, join, resolve, sep } from 'node:path';
 import {
   counted,
@@ -29,6 +29,11 @@ const realPathOf = (path: string): Promise<string> => realpath(path).catch(() =>
  * keep their names, and other formats become PNG. Throws `usage` if an input would be overwritten.
  */
 export async function planImageFiles(data: string, to: string): Promise<ImageJob[]> {
+  if ((await stat(to).catch(() => undefined))?.isDirectory() === false)
+    throw new LockstepError(
+      'usage',
+      `--to ${to} is a file, but images are written to a folder. Give --to a folder.`,
+    );
   const [folder, source] = [await realPathOf(to), await realPathOf(data)];
   const all = await listImages(data);
   // The results of an earlier call may lie in a folder below the inputs.
