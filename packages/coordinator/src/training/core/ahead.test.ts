@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import { printed } from '@lockstep/shared';
-import { describeHandingOut } from './ahead.ts';
+import { describeHandingOut, handOut } from './ahead.ts';
 import type { Effect } from './events.ts';
 import type { Plan } from './plan.ts';
 import { shardsOwed, type State } from './state.ts';
@@ -60,6 +60,12 @@ describe('scheduling rounds ahead', () => {
     assert.match(told(step(state, { type: 'down', peer: 'b' }, 0)).join(), /^a 23 work/);
     assert.deepEqual(completeRound(state), ['a 0123 work+255']);
     assert.deepEqual(completeRound(state), ['a 0123 start']);
+  });
+
+  test("a worker that repeats a late worker's shards needs a new WORK for its own", () => {
+    const { state } = begin();
+    assert.deepEqual(handOut(state, state.workers.get('a')!, [2, 3], true), {});
+    assert.deepEqual(completeRound(state), ['a 01 work+255', 'b 23 start']);
   });
 
   test('after a join, only workers whose shards changed get a new WORK', () => {

@@ -214,6 +214,30 @@ describe('training on replicas (a loan)', () => {
     assert.deepEqual([state.cursor.round, state.versions], [0, { generator: 0, discriminator: 0 }]);
   });
 
+  test('says how many steps are computed again after all replicas are lost', () => {
+    for (const [rounds, steps] of [
+      [2, 'a step'],
+      [6, '3 steps'],
+    ] as const) {
+      const state = lent(['a']);
+      train(state, rounds);
+      const reason = reasonOf(emit(state, { type: 'down', peer: 'a' }), 'loan-lost')!;
+      assert.match(reason, new RegExp(`after step 0, and computes ${steps} again`));
+    }
+  });
+
+  test('protects weights that may still be on their way to a replica that has not stopped', () => {
+    for (const hasStopped of [false, true]) {
+      const state = lent(['a', 'b']);
+      report(state, 'a');
+      report(state, 'b', { weightNorm: 2 });
+      const { a: shards } = assignedIn(stop(state, 'a'));
+      if (hasStopped) stop(state, 'b');
+      const [commit] = only(emit(state, result(state, 'a', [...shards!])), 'commit');
+      assert.equal(commit!.isBeingSent, !hasStopped);
+    }
+  });
+
   test('continues without a frozen worker, and distrusts its replica when it wakes', () => {
     const state = lent(['a', 'b']);
     train(state, 2);
