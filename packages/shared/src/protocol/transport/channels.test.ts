@@ -18,7 +18,6 @@ const worker = createKeyPair();
 const keys = { ...worker, serverKey: server.publicKey };
 const header = Buffer.from('header');
 const tensors = Buffer.from('tensors');
-const patience = { timeout: 30_000 };
 
 /** What happens, as words; each can be waited for. */
 function diary(t: TestContext) {
@@ -94,7 +93,7 @@ async function offered(t: TestContext, endpoint: string) {
   };
 }
 
-describe('tensor channel', patience, () => {
+describe('tensor channel', () => {
   test('a client that loses its channel reconnects with a new one', async (t) => {
     const { transport, until } = await listening(t);
     const { note, until: hears, words } = diary(t);

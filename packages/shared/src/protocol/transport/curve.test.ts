@@ -17,7 +17,6 @@ import {
 import { connect, listen, type ZmqServer } from './zmq.ts';
 
 const server = createKeyPair();
-const patience = { timeout: 30_000 };
 
 interface Closed {
   readonly transport: ZmqServer;
@@ -100,7 +99,7 @@ const keysOf = (pair: KeyPair, serverKey = server.publicKey): ClientKeys => ({
   serverKey,
 });
 
-describe('CURVE authentication', patience, () => {
+describe('CURVE authentication', () => {
   test("encodes a key like the example in ZeroMQ's RFC 32", () => {
     assert.equal(z85(Uint8Array.of(0x86, 0x4f, 0xd2, 0x6f, 0xb5, 0x59, 0xf7, 0x5b)), 'HelloWorld');
     assert.equal(z85(new Uint8Array(4).fill(255)), '%nSc0');
