@@ -25,6 +25,7 @@ import {
   typed,
   unchecked,
 } from './operations.ts';
+import { rareCalls } from './rare-calls.ts';
 import { seed } from '../support/seed.ts';
 
 const callCount = Number(process.env['LOCKSTEP_OPERATION_CALLS'] ?? (isLong ? 300 : 12));
@@ -194,6 +195,13 @@ function problemsOf(
   });
 }
 
+/** Asserts that no call is wrong, and none is refused. */
+function assertCorrect(tf: Tf, references: readonly Reference[]): void {
+  const counts = { values: 0, gradients: 0 };
+  const problems = references.flatMap((reference) => problemsOf(tf, reference, counts));
+  assert.deepEqual([problems, counts.values], [[], references.length]);
+}
+
 function operationNames(tf: Tf): string[] {
   const namesIn = (space: object, prefix: string): string[] =>
     Object.entries(space).flatMap(([name, value]) =>
@@ -232,6 +240,10 @@ export async function operationProperties(
         Array.from({ length: callCount }, () => referenceOf(tf, operation, argsOf()) ?? []).flat(),
       ] as const,
   );
+  const rare = Object.entries(rareCalls).map(
+    ([kind, calls]) =>
+      [kind, calls.map(([each, ...args]) => referenceOf(tf, each, args)!)] as const,
+  );
   // What is tested has all its repairs from `loadTensorFlow`.
   setCorrections(tf, 1);
   const failure = await loadTensorFlow({ backend: name }).then(
@@ -248,6 +260,7 @@ export async function operationProperties(
         if (problems.length > 0)
           assert.fail(`${problems.length} wrong:\n${problems.slice(0, 3).join('\n')}`);
       });
+    for (const [kind, calls] of rare) it(`${kind} are correct`, () => assertCorrect(tf, calls));
     it('the fuzzer covers all operations, and most calls are accepted', (t) => {
       const isUnchecked = (operation: string): boolean =>
         Object.values(unchecked).some((pattern) => pattern.test(operation));

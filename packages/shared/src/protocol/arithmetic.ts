@@ -84,6 +84,13 @@ const firstVersions = {
    * engines on tensor cores. Before, Grappler put them first.
    */
   keepsChannelsLast: 10,
+  /**
+   * On TensorFlow, a convolution of one channel that gives a single column is computed without its
+   * stride. Before, its result could be wrong on processors with AVX-512.
+   */
+  correctsSingleColumns: 10,
+  /** On wasm, a crop that is as wide as its box lies at that box. Before, at the image's left edge. */
+  repairsCrops: 10,
 } as const;
 
 export type ArithmeticSwitch = keyof typeof firstVersions;

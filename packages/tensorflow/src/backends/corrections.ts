@@ -4,6 +4,8 @@
  * `test/numerics/operation-properties.ts` finds such calls.
  */
 import { arithmeticHas, type Tensor, type Tf } from '@lockstep/shared';
+import type { Conv2DAttrs } from '@tensorflow/tfjs';
+import { geometryOf } from '../wasm-kernels/convolution.ts';
 import { along, paddingBefore, type Pooling, type Sizes } from './pooling.ts';
 
 type Inputs = Readonly<Record<string, Tensor>>;
@@ -145,6 +147,8 @@ const correctionsOfWasm = new Map<string, Correction>([
   ...forAll('BatchMatMul _FusedMatMul', () => undefined),
   ['StridedSlice', sliceOfPositions],
   ['GatherV2', gatherInBatches],
+  ['Sum', sumOfEmpty],
+  ['Transpose', transposeOfEmpty],
   [
     'OneHot',
     ({ tf, inputs, attributes, run }: Call<{ dtype: string }>) =>
@@ -153,6 +157,11 @@ const correctionsOfWasm = new Map<string, Correction>([
         : undefined,
   ],
 ]);
+
+/** Corrections for TensorFlow alone, in runs with `correctsSingleColumns`. */
+const correctionsOfTensorFlow = new Map<string, Correction>(
+  forAll('Conv2D FusedConv2D DepthwiseConv2dNative FusedDepthwiseConv2D', convolveSingleColumn),
+);
 
 const refuseOnWasm = (what: string): never =>
   refuse(`${what} gives wrong results in TF.js's wasm backend: use the backend tensorflow`);
@@ -173,6 +182,70 @@ function checkElements(name: string, x: Tensor): void {
     refuseOnWasm(`${name} of an empty tensor, [${x.shape.join(', ')}],`);
 }
 
+/** The kernel divides by a size of zero. */
+function transposeOfEmpty({
+  tf,
+  inputs: { x },
+  attributes,
+}: Call<{ perm: number[] }>): Tensor | undefined {
+  if (x!.size > 0) return undefined;
+  return tf.reshape(
+    x!,
+    attributes.perm.map((axis) => x!.shape[axis]!),
+  );
+}
+
+/** The kernel transposes its input, unless it adds along the last axis. */
+function sumOfEmpty({
+  tf,
+  inputs: { x },
+  attributes,
+  run,
+}: Call<{ axis: number | number[]; keepDims: boolean }>): Tensor | undefined {
+  if (x!.size > 0) return undefined;
+  const axes = tf.util.parseAxisParam(attributes.axis, x!.shape);
+  const [kept] = tf.backend_util.computeOutAndReduceShapes(x!.shape, axes);
+  const sums = run({ x: tf.reshape(x!, [...kept, 0]) }, { axis: kept.length, keepDims: false });
+  return attributes.keepDims
+    ? tf.reshape(sums, tf.backend_util.expandShapeToKeepDim(kept, axes))
+    : sums;
+}
+
+/**
+ * With AVX-512, oneDNN reads the wrong rows if an image of one channel gives a single column, and
+ * only columns have a stride. So the image is cut to the filter's width, which needs no stride.
+ */
+function convolveSingleColumn({
+  tf,
+  inputs,
+  attributes,
+  run,
+}: Call<Conv2DAttrs>): Tensor | undefined {
+  const x = inputs['x']!;
+  const { strides, dataFormat } = attributes;
+  const skipsOnlyColumns = along(strides, 0) === 1 && along(strides, 1) > 1;
+  if (!skipsOnlyColumns || dataFormat === 'NCHW' || x.shape[3] !== 1) return undefined;
+  const { outHeight, outWidth, filterWidth, padInfo } = geometryOf(
+    tf,
+    x.shape,
+    inputs['filter']!.shape,
+    attributes,
+  );
+  if (outWidth > 1 || outHeight === 1) return undefined;
+  const { top, bottom, left, right } = padInfo;
+  const padded = tf.pad(x, [
+    [0, 0],
+    [top, bottom],
+    [left, right],
+    [0, 0],
+  ]);
+  const column = tf.slice(padded, 0, [-1, -1, filterWidth, -1]);
+  return run(
+    { ...inputs, x: column },
+    { ...attributes, strides: 1, pad: 'valid', dimRoundingMode: undefined },
+  );
+}
+
 /** The kernel moves float32 alone, so it slices the positions of other elements. */
 function sliceOfPositions({ tf, inputs: { x }, run }: Call<unknown>): Tensor | undefined {
   if (x!.dtype === 'float32') return undefined;
@@ -191,14 +264,17 @@ function gatherInBatches({
   tf,
   inputs,
   attributes,
+  run,
 }: Call<{ axis: number; batchDims: number }>): Tensor | undefined {
   const x = inputs['x']!;
   const indices = inputs['indices']!;
   const { batchDims } = attributes;
-  if (batchDims === 0) return undefined;
+  // Without batches, only the shape of an empty result is wrong.
+  if (batchDims === 0 && x.size > 0) return undefined;
   const [axis] = tf.util.parseAxisParam(attributes.axis, x.shape) as [number];
   const { batchSize, outerSize, dimSize, sliceSize, outputShape } =
     tf.backend_util.segment_util.collectGatherOpShapeInfo(x, indices, axis, batchDims);
+  if (batchDims === 0) return tf.reshape(run(inputs), outputShape);
   if (x.size === 0 || indices.size === 0) return tf.zeros(outputShape, x.dtype);
   const own = tf.reshape(indices, [batchSize, 1, -1]);
   const firstRows = tf.reshape(tf.range(0, batchSize * outerSize * dimSize, dimSize, 'int32'), [
@@ -352,6 +428,9 @@ export function setCorrections(tf: Tf, arithmetic: number): void {
   // An own property hides the class's method; deleting it restores the method.
   delete engine.runKernel;
   if (!arithmeticHas(arithmetic, 'correctsOperations')) return;
+  const ofTensorFlow = arithmeticHas(arithmetic, 'correctsSingleColumns')
+    ? correctionsOfTensorFlow
+    : undefined;
   const runKernel = engine.runKernel!.bind(engine);
   engine.runKernel = (name, inputs, attributes) => {
     if (sliding.test(name)) checkWindow(name, inputs, attributes as Pooling);
@@ -368,7 +447,7 @@ export function setCorrections(tf: Tf, arithmetic: number): void {
     const correct =
       corrections.get(name) ??
       (backendName === 'wasm' ? correctionsOfWasm.get(name) : undefined) ??
-      (backendName === 'tensorflow' ? undefined : correctionsOfTfjs.get(name));
+      (backendName === 'tensorflow' ? ofTensorFlow : correctionsOfTfjs)?.get(name);
     const run = (own: Inputs, ownAttributes: object | undefined = attributes): Tensor =>
       runKernel(name, own, ownAttributes);
     return correct?.({ tf, inputs, attributes: attributes as never, run }) ?? run(inputs);

@@ -1,4 +1,5 @@
 import { arithmeticHas, type Tf } from '@lockstep/shared';
+import { setCropRepair } from '../wasm-kernels/crop-and-resize.ts';
 import { setMixedTypeRepairs } from '../wasm-kernels/mixed-types.ts';
 import { setCorrections } from './corrections.ts';
 import { setGradients } from './gradients.ts';
@@ -16,6 +17,7 @@ export function useArithmetic(tf: Tf, arithmetic: number): number {
   current.set(tf, arithmetic);
   setGradients(tf, arithmetic);
   setMixedTypeRepairs(tf, arithmeticHas(arithmetic, 'repairsMixedTypes'));
+  setCropRepair(tf, arithmeticHas(arithmetic, 'repairsCrops'));
   setGpuArithmetic(tf, arithmetic);
   setCorrections(tf, arithmetic);
   return before;

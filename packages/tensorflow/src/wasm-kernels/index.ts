@@ -1,6 +1,7 @@
 import type { Tf } from '@lockstep/shared';
 import { addAttention } from './attention.ts';
 import { repairConvolutions } from './convolution.ts';
+import { repairCrops } from './crop-and-resize.ts';
 import { repairElementwise } from './elementwise.ts';
 import { repairMixedTypes } from './mixed-types.ts';
 import { repairProducts } from './product.ts';
@@ -21,6 +22,7 @@ export function repairKernels(tf: Tf): void {
     repairProducts,
     repairConvolutions,
     repairWindows,
+    repairCrops,
     repairRows,
     addAttention,
     repairStridedCopies,
