@@ -1,10 +1,13 @@
 /** GPUs that are small, shared or broken: a run trains, or says what is wrong and what helps. */
 import assert from 'node:assert/strict';
+import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { describe, test, type TestContext } from 'node:test';
 import { defaultRecipes } from '@lockstep/models';
+import { writeFiles } from '../../../packages/data/src/testing.ts';
 import { start, startRun, temporaryDirectory } from '../../support/harness.ts';
 import { isLong, longOnly } from '../../support/form.ts';
+import { png, writeRecipeFiles } from '../../support/recipe-files.ts';
 import { type Card, otherCards, rtx3050 } from './cards.ts';
 import { chooseEngines } from './real-cudnn.ts';
 import { assertPassesOnStandIn } from './run-test-file.ts';
@@ -14,11 +17,41 @@ const laptop = { computeCapability: '8.6', memoryMebibytes: 4096, takenMebibytes
 /** The workspace with which the default GAN is seen to fit that card. */
 const workspaceMebibytes = 448;
 
-/** Trains the default GAN with `worker --gpu 0`, until that worker has ended. */
-async function train(t: TestContext, machine: Partial<Machine>, flags: string) {
+/** The other recipes with convolutions, and their data if that is not MNIST. */
+const otherRecipes = {
+  dcgan: '',
+  classifier: '',
+  'small-classifier': '',
+  diffusion: '',
+  flow: '',
+  pictures: 'large',
+  stylegan: 'large',
+  'resnet-classifier': 'large',
+  pix2pix: 'large-pairs',
+  cyclegan: 'large-pairs',
+  sound: 'tones',
+};
+
+/** Writes the data of `otherRecipes`, with images of 256 x 256 pixels. */
+async function writeData(directory: string): Promise<void> {
+  await writeRecipeFiles(directory);
+  const image = png(256);
+  const paths = ['large/cat', 'large/dog', 'large-pairs/trainA', 'large-pairs/trainB'].flatMap(
+    (folder) => [0, 1, 2, 3].map((index) => `${folder}/${index}.png`),
+  );
+  await writeFiles(directory, Object.fromEntries(paths.map((path) => [path, image])));
+}
+
+/** Trains with `worker --gpu 0`, until that worker has ended. */
+async function train(
+  t: TestContext,
+  machine: Partial<Machine>,
+  flags: string,
+  recipe: string = defaultRecipes.mnist,
+) {
   const directory = await temporaryDirectory(t);
   const environment = await standIn(directory, machine);
-  const args = `--recipe ${defaultRecipes.mnist} --workers 1 --join-timeout 600 --worker-timeout 600 ${flags}`;
+  const args = `--recipe ${recipe} --workers 1 --join-timeout 600 --worker-timeout 600 ${flags}`;
   const run = await startRun(t, { args: args.split(' '), environment, timeoutMs: 600_000 });
   const worker = start(t, 'worker', ['--gpu', '0', '--connect', await run.endpoint()], environment);
   const { code } = await worker.exited;
@@ -26,7 +59,12 @@ async function train(t: TestContext, machine: Partial<Machine>, flags: string) {
 }
 
 /** Asks the real cuDNN for a deterministic engine for each convolution, whose workspace must fit. */
-function assertEnginesFit(t: TestContext, convolutionsFile: string, card: Card): void {
+function assertEnginesFit(
+  t: TestContext,
+  convolutionsFile: string,
+  card: Card,
+  minimumCount = 20,
+): void {
   const engines = chooseEngines(convolutionsFile, card);
   const largest = Math.max(...engines.map((engine) => engine.workspaceMebibytes));
   const replacing = engines.filter((engine) => engine.replacesNondeterministic);
@@ -34,7 +72,7 @@ function assertEnginesFit(t: TestContext, convolutionsFile: string, card: Card):
   t.diagnostic(
     `${card.name}: ${engines.length} convolutions, with workspaces of up to ${Math.ceil(largest)} MiB. ${replacing.length} engines replace one that is not deterministic, ${slow.length} of them without tensor cores`,
   );
-  assert.ok(engines.length >= 20 && largest > 0 && largest <= workspaceMebibytes);
+  assert.ok(engines.length >= minimumCount && largest > 0 && largest <= workspaceMebibytes);
 }
 
 describe('GPU failures on the stand-in', { skip: withoutCuda }, () => {
@@ -87,6 +125,29 @@ describe('GPU failures on the stand-in', { skip: withoutCuda }, () => {
         const { code, output } = await train(t, machine, '--steps 2 --evaluate-every 2');
         assert.equal(code, 0, output);
         assertEnginesFit(t, convolutionsFile, card);
+      },
+    );
+
+  for (const [recipe, data] of Object.entries(otherRecipes))
+    test(
+      `${recipe} and the real cuDNN's workspaces fit a 4 GB card, with the advised --shards`,
+      { skip: longOnly },
+      async (t) => {
+        const directory = await temporaryDirectory(t);
+        await writeData(directory);
+        const convolutionsFile = join(directory, 'convolutions.jsonl');
+        const machine = { ...laptop, workspaceMebibytes, convolutionsFile };
+        const flags = `--steps 1${data === '' ? '' : ` --data ${join(directory, data)}`}`;
+        let trained = await train(t, machine, flags, recipe);
+        const advice = /--shards \d+/.exec(trained.output)?.[0];
+        if (trained.code === 12 && advice !== undefined) {
+          await rm(convolutionsFile);
+          trained = await train(t, machine, `${flags} ${advice}`, recipe);
+        }
+        const { run, code, output, counts } = trained;
+        assert.deepEqual([code, counts.fallbackConvolutions], [0, 0], run.output() + output);
+        t.diagnostic(`${/Recipe .*/.exec(run.output())![0]} ${advice ?? ''}`);
+        assertEnginesFit(t, convolutionsFile, rtx3050, 4);
       },
     );
 
