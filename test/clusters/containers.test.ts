@@ -20,6 +20,8 @@ import { longOnly } from '../support/form.ts';
 import { type Podman, skipWithoutPodman, startPodman } from './podman.ts';
 
 const settings = [
+  '--recipe',
+  'gan',
   '--shards',
   '2',
   '--batch-size',
@@ -45,8 +47,6 @@ const timeLimit = { timeout: 40 * 60_000, skip: longOnly || skipWithoutPodman };
 async function undisturbed(t: TestContext, steps: number): Promise<Summary['weightsSha256']> {
   const args = [
     ...settings,
-    '--recipe',
-    'gan',
     '--workers',
     '1',
     '--spawn',

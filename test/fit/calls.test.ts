@@ -14,6 +14,8 @@ const warmUpCalls = 750;
 /** Each batch size serves so many calls in a row, and no size comes twice. */
 const callsPerSize = 25;
 const mostGrowthMiB = 40;
+// Node 24 goes on enlarging the worker's young generation, which would look like a leak.
+process.env['NODE_OPTIONS'] = `${process.env['NODE_OPTIONS'] ?? ''} --max-semi-space-size=16`;
 
 /** Returns the resident memory in MiB of this process and of its children, by their IDs. */
 async function residentMiB(): Promise<Map<string, number>> {

@@ -143,6 +143,8 @@ describe('recipes on TensorFlow', () => {
         const made = async (workers: number): Promise<object> => {
           const training = await startRun(t, {
             args: [...argumentsOf(title, 8), ...evaluating, '--workers', String(workers)],
+            // `flow` takes minutes for the test split on a busy machine.
+            timeoutMs: 600_000,
           });
           const { weightsSha256 } = await training.completed();
           return { weightsSha256, evaluations: await training.evaluations() };

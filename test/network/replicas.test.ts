@@ -1,6 +1,6 @@
 /**
- * Every built-in recipe has the weights and losses of a star as replicas: on both backends of a
- * CPU, and through every kind of fault.
+ * Every built-in recipe has the weights and losses of a star as replicas, through every kind of
+ * fault.
  */
 import assert from 'node:assert/strict';
 import { writeFile } from 'node:fs/promises';
@@ -97,7 +97,8 @@ async function disturbed(
 }
 
 for (const backend of ['tensorflow', 'wasm'])
-  for (const name of recipeNames)
+  // Replicas on the host share their code, so wasm repeats only a GAN with buffers, and a GPT.
+  for (const name of backend === 'wasm' ? ['dcgan', 'gpt'] : recipeNames)
     test(
       `replicas of ${name} on ${backend} match the parameter server`,
       { skip: longOnly },
