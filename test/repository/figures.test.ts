@@ -54,14 +54,12 @@ function checkConclusion(page: string, text: string, holds: boolean): void {
 
 describe('figures in the docs', () => {
   test("the README's images per second match the benchmark", () => {
-    const [rates] = readResults('main-job-processor-time');
-    const readRow = (name: string): string[] => {
-      const [, cell] = rates!.rows.find(([first]) => first === name)!;
-      const [median, slowest, fastest] = cell!.match(/[\d,]+/g)!;
-      return [slowest!, median, fastest!];
-    };
-    checkQuote('README.md', '`tensorflow` | # | # | # |', readRow('Lockstep tensorflow'));
-    checkQuote('README.md', 'over Gloo | # | # | # |', readRow('PyTorch DDP'));
+    const [rates] = readResults('main-job');
+    const readRow = (name: string): string[] =>
+      rates!.rows.find(([first]) => first === name)!.flatMap((cell) => cell.match(/[\d,]+/g) ?? []);
+    const cells = ' # (#-#) |'.repeat(3);
+    checkQuote('README.md', `\`tensorflow\` |${cells}`, readRow('Lockstep tensorflow'));
+    checkQuote('README.md', `over Gloo |${cells}`, readRow('PyTorch DDP'));
   });
 
   test('the ratios to PyTorch match the benchmarks', () => {
@@ -80,10 +78,12 @@ describe('figures in the docs', () => {
     checkConclusion(benchmarks, 'about as fast as Opacus', privacy! >= 0.9);
     checkConclusion('README.md', 'So do [DCGAN and StyleGAN]', otherGans! > 1);
     checkConclusion('README.md', 'up to a fifth slower', diffusion! >= 0.8 && diffusion! < 1);
-    const areLevel = ['main-job', 'training-dcgan', 'training-stylegan']
+    const areLevel = ['training-dcgan', 'training-stylegan']
       .map((benchmark) => readNumber(readResults(benchmark)[1], /all cores$/, '1 worker'))
       .every((ratio) => Math.abs(ratio - 1) < 0.15);
-    checkConclusion('README.md', 'the GANs are about level', areLevel);
+    checkConclusion('README.md', 'the other GANs are about level', areLevel);
+    const lead = readNumber(readResults('main-job')[1], /all cores$/, '1 worker');
+    checkConclusion('README.md', 'the default GAN still leads', lead >= 1.15);
   });
 
   test('the GPU predictions match the benchmarks', () => {
