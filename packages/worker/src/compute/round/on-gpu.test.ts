@@ -112,7 +112,7 @@ describe('openOnGpu', () => {
 
   test("adds each bucket to the earlier shards' sums before freeing it", (t) => {
     const round = openRound([1, 2, 3, 4], 0.5);
-    const sums = [100, 10].map((value) => tf.fill([4], value));
+    const sums = [100, 10].map((value) => tf.tensor1d([value, value, value, value]));
     t.after(() => (round.close(), tf.dispose(sums)));
     const siblings = sums.map((sum) => ({ sum }));
     const { computeNext } = round.beginBuckets(1, siblings)!;
