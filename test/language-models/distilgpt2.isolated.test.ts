@@ -42,7 +42,7 @@ test('DistilGPT2 logits and tokens match the reference', { skip: longOnly }, asy
 
   const recipe = builtInRecipe('distilgpt2');
   const { logits, sentence } = await logitsFrom(source, recipe, reference.tokens);
-  assert.match(sentence, /of hf:distilbert\/distilgpt2: transformer takes all 76 \(/);
+  assert.match(sentence, /of hf:distilbert\/distilgpt2@[0-9a-f]{40}: transformer takes all 76 \(/);
   const vocabulary = logits.length / reference.tokens.length;
   const differences = reference.logits.flatMap((row, at) =>
     row.map((value, index) => Math.abs(value - logits[at * vocabulary + reference.shown[index]!]!)),
