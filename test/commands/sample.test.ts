@@ -17,7 +17,6 @@ import { cacheIn, trainHere } from '../support/here.ts';
 import { writeImages } from '../support/scenarios.ts';
 import { trainedRun, training } from './trained-run.ts';
 import { fewDigits } from '../support/few-digits.ts';
-import { longOnly } from '../support/form.ts';
 
 const ended: Exit = { code: 0, signal: null };
 
@@ -72,60 +71,56 @@ describe('sampling images', { concurrency: 1 }, () => {
     );
   });
 
-  test(
-    "scores samples in the features of another run's classifier",
-    { skip: longOnly },
-    async (t) => {
-      const run = await trainedRun(t);
-      const { steps } = await run.summary();
-      const judge = await trainHere(t, {
-        args: [...training, ...fewDigits, '--recipe', 'classifier'],
-      });
-      const { weightsSha256 } = await judge.completed();
-      const args = ['--count', '64', '--test', '50', '--classifier', judge.directory];
-      const scored = start(t, 'coordinator', ['evaluate', '--run-dir', run.directory, ...args]);
-      assert.deepEqual(await scored.exited, ended, scored.output());
-      const path = join(run.directory, `evaluation/step-00000${steps}-seed-0`);
-      const evaluation = JSON.parse(await readFile(join(path, 'evaluation.json'), 'utf8')) as {
-        classifier: object;
-        scores: { name: string; value: number }[];
-      };
-      assert.equal(evaluation.scores.length, 3 + 4 + 10);
-      assert.ok(evaluation.scores.every(({ value }) => Number.isFinite(value)));
-      const report = await readFile(join(path, 'report.html'), 'utf8');
-      assert.match(report, /Goodfellow et al\. 2014[^]*Kynkaanniemi et al\. 2019/);
-      assert.match(report, /Interpolations in latent space/);
-      assert.doesNotMatch(report, /<script|https?:/);
-      assert.deepEqual(evaluation.classifier, {
-        runId: (await judge.summary()).runId,
-        step: 4,
-        weightsSha256,
-      });
-      const score = (name: string): number =>
-        evaluation.scores.find((each) => each.name === name)!.value;
-      assert.ok(score('Frechet distance') > 0);
-      for (const name of ['Precision', 'Recall']) assert.ok(score(name) >= 0 && score(name) <= 1);
-      assert.ok(score('Inception-style score') >= 1 && score('Inception-style score') <= 10);
-      const shares = Array.from({ length: 10 }, (_, label) => score(`Class ${label}`));
-      assert.ok(Math.abs(shares.reduce((a, b) => a + b) - 1) < 1e-9);
+  test("scores samples in the features of another run's classifier", async (t) => {
+    const run = await trainedRun(t);
+    const { steps } = await run.summary();
+    const judge = await trainHere(t, {
+      args: [...training, ...fewDigits, '--recipe', 'classifier'],
+    });
+    const { weightsSha256 } = await judge.completed();
+    const args = ['--count', '64', '--test', '50', '--classifier', judge.directory];
+    const scored = start(t, 'coordinator', ['evaluate', '--run-dir', run.directory, ...args]);
+    assert.deepEqual(await scored.exited, ended, scored.output());
+    const path = join(run.directory, `evaluation/step-00000${steps}-seed-0`);
+    const evaluation = JSON.parse(await readFile(join(path, 'evaluation.json'), 'utf8')) as {
+      classifier: object;
+      scores: { name: string; value: number }[];
+    };
+    assert.equal(evaluation.scores.length, 3 + 4 + 10);
+    assert.ok(evaluation.scores.every(({ value }) => Number.isFinite(value)));
+    const report = await readFile(join(path, 'report.html'), 'utf8');
+    assert.match(report, /Goodfellow et al\. 2014[^]*Kynkaanniemi et al\. 2019/);
+    assert.match(report, /Interpolations in latent space/);
+    assert.doesNotMatch(report, /<script|https?:/);
+    assert.deepEqual(evaluation.classifier, {
+      runId: (await judge.summary()).runId,
+      step: 4,
+      weightsSha256,
+    });
+    const score = (name: string): number =>
+      evaluation.scores.find((each) => each.name === name)!.value;
+    assert.ok(score('Frechet distance') > 0);
+    for (const name of ['Precision', 'Recall']) assert.ok(score(name) >= 0 && score(name) <= 1);
+    assert.ok(score('Inception-style score') >= 1 && score('Inception-style score') <= 10);
+    const shares = Array.from({ length: 10 }, (_, label) => score(`Class ${label}`));
+    assert.ok(Math.abs(shares.reduce((a, b) => a + b) - 1) < 1e-9);
 
-      const refused = start(t, 'coordinator', [
-        'evaluate',
-        '--run-dir',
-        run.directory,
-        '--count',
-        '64',
-        '--classifier',
-        run.directory,
-      ]);
-      assert.deepEqual(await refused.exited, { code: 2, signal: null });
-      assert.match(
-        refused.output(),
-        /--classifier \S+: its recipe 'tiny-gan' has no 'describe' function, which gives the features of an image\. Give the run directory of a trained classifier\./,
-      );
-      assert.doesNotMatch(refused.output(), /Generating/, 'before any image is drawn');
-    },
-  );
+    const refused = start(t, 'coordinator', [
+      'evaluate',
+      '--run-dir',
+      run.directory,
+      '--count',
+      '64',
+      '--classifier',
+      run.directory,
+    ]);
+    assert.deepEqual(await refused.exited, { code: 2, signal: null });
+    assert.match(
+      refused.output(),
+      /--classifier \S+: its recipe 'tiny-gan' has no 'describe' function, which gives the features of an image\. Give the run directory of a trained classifier\./,
+    );
+    assert.doesNotMatch(refused.output(), /Generating/, 'before any image is drawn');
+  });
 
   test('scores a run without a test split in ResNet features, loaded before sampling', async (t) => {
     const folder = await temporaryDirectory(t);

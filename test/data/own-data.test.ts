@@ -6,7 +6,6 @@ import { endless, startRun, startWorker, within } from '../support/harness.ts';
 import { trainHere } from '../support/here.ts';
 import { bytesPerStep, eventsNamed } from '../support/scenarios.ts';
 import { allDigits, fewDigits } from '../support/few-digits.ts';
-import { longOnly } from '../support/form.ts';
 
 const short = ['--shards', '4', '--grid-every', '0', '--checkpoint-every', '0'];
 
@@ -24,7 +23,7 @@ describe('a worker with its own --data', { concurrency: false }, () => {
     assert.deepEqual(await run.losses(), await reference.losses());
   });
 
-  test('receives no samples over the network', { skip: longOnly }, async (t) => {
+  test('receives no samples over the network', async (t) => {
     const bytes: number[] = [];
     for (const data of [[], fewDigits]) {
       const run = await startRun(t, {

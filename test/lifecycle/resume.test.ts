@@ -76,7 +76,7 @@ describe('resuming a finished run', { concurrency: 2 }, () => {
     assert.deepEqual(await contents(run.directory), before);
   });
 
-  test('restores a lost export and keeps the summary', { skip: longOnly }, async (t) => {
+  test('restores a lost export and keeps the summary', async (t) => {
     const run = await startRun(t, { args: [...quick, ...length, ...spawnOne] });
     const summary = await run.completed();
     const weights = join(run.directory, 'model/generator/weights.bin');
