@@ -91,6 +91,11 @@ const firstVersions = {
   correctsSingleColumns: 10,
   /** On wasm, a crop that is as wide as its box lies at that box. Before, at the image's left edge. */
   repairsCrops: 10,
+  /**
+   * On wasm, `gatherND`, scatters and crops refuse an index that is out of range. Before, they used
+   * the memory at that place.
+   */
+  checksIndices: 10,
 } as const;
 
 export type ArithmeticSwitch = keyof typeof firstVersions;

@@ -1,5 +1,6 @@
 import { arithmeticHas, type Tf } from '@lockstep/shared';
 import { setCropRepair } from '../wasm-kernels/crop-and-resize.ts';
+import { setIndexChecks } from '../wasm-kernels/index-checks.ts';
 import { setMixedTypeRepairs } from '../wasm-kernels/mixed-types.ts';
 import { setCorrections } from './corrections.ts';
 import { setGradients } from './gradients.ts';
@@ -18,6 +19,7 @@ export function useArithmetic(tf: Tf, arithmetic: number): number {
   setGradients(tf, arithmetic);
   setMixedTypeRepairs(tf, arithmeticHas(arithmetic, 'repairsMixedTypes'));
   setCropRepair(tf, arithmeticHas(arithmetic, 'repairsCrops'));
+  setIndexChecks(tf, arithmeticHas(arithmetic, 'checksIndices'));
   setGpuArithmetic(tf, arithmetic);
   setCorrections(tf, arithmetic);
   return before;

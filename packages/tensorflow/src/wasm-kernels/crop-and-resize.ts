@@ -30,12 +30,12 @@ export function repairCrops(tf: Tf): void {
     (host, inputs: Inputs<'image' | 'boxes' | 'boxInd'>, options: CropAndResizeAttrs, replaced) => {
       if (unrepaired.has(tf)) return undefined;
       const result = replaced(inputs, options);
-      const [count, ...shape] = inputs.image.shape as [number, ...ImageShape];
+      const shape = inputs.image.shape.slice(1) as ImageShape;
       const imageLength = tf.util.sizeFromShape(shape);
       const boxes = host.view(inputs.boxes);
       for (const [at, index] of host.view(inputs.boxInd).entries()) {
         const box = [...boxes.subarray(4 * at, 4 * at + 4)] as Box;
-        if (index < 0 || index >= count || !mayBeCopied(box, shape[1], options)) continue;
+        if (!mayBeCopied(box, shape[1], options)) continue;
         const image = host.view(inputs.image).subarray(index * imageLength);
         const pixels = crop(image, shape, box, options);
         host.view(result).set(pixels, at * pixels.length);

@@ -3,6 +3,7 @@ import { addAttention } from './attention.ts';
 import { repairConvolutions } from './convolution.ts';
 import { repairCrops } from './crop-and-resize.ts';
 import { repairElementwise } from './elementwise.ts';
+import { checkIndices } from './index-checks.ts';
 import { repairMixedTypes } from './mixed-types.ts';
 import { repairProducts } from './product.ts';
 import { repairRows } from './rows.ts';
@@ -23,6 +24,7 @@ export function repairKernels(tf: Tf): void {
     repairConvolutions,
     repairWindows,
     repairCrops,
+    checkIndices,
     repairRows,
     addAttention,
     repairStridedCopies,
