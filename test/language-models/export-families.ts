@@ -17,11 +17,8 @@ export interface Family {
   readonly tokenizer_config?: Json;
   /** What llama.cpp may differ by even in float32. */
   readonly ggufTolerance?: number;
-  /**
-   * Whether the prompts are longer than a sliding window, which Ollama makes one token wider than
-   * other programs do.
-   */
-  readonly differsInOllama?: true;
+  /** Why Ollama computes other probabilities than transformers and llama.cpp, if it does. */
+  readonly differsInOllama?: string;
   /** For `--set`. */
   readonly settings: readonly string[];
 }
@@ -209,6 +206,12 @@ export const families: Readonly<Record<string, Family>> = {
   qwen3: {
     config: { model_type: 'qwen3', head_dim: 16, rope_scaling: { ...yarn, attention_factor: 1.3 } },
     tokenizer: { normalizer: { type: 'NFC' }, pre_tokenizer: splitBy(wordPatterns.qwen2) },
+    differsInOllama: "it ignores YaRN's attention factor",
+    settings: [],
+  },
+  'qwen3, without an attention factor': {
+    config: { model_type: 'qwen3', head_dim: 16, rope_scaling: { ...yarn, attention_factor: 1 } },
+    tokenizer: { normalizer: { type: 'NFC' }, pre_tokenizer: splitBy(wordPatterns.qwen2) },
     settings: [],
   },
   'mistral-7b': {
@@ -287,7 +290,11 @@ export const families: Readonly<Record<string, Family>> = {
     tokenizer: { pre_tokenizer: splitBy(wordPatterns.tekken) },
     settings: ['tokens=1,2'],
   },
-  gemma3: { ...gemma, differsInOllama: true, settings: ['tokens=2,4'] },
+  gemma3: {
+    ...gemma,
+    differsInOllama: 'its sliding window is one token wider',
+    settings: ['tokens=2,4'],
+  },
   'gemma3, which reads images': {
     ...gemma,
     config: {

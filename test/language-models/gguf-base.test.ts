@@ -69,7 +69,13 @@ const assertNear = (found: number, wanted: number, most = 1e-4): void =>
   assert.ok(Math.abs(found - wanted) < most, `${found}, not ${wanted}`);
 
 /** Families that only the long form has, since another one has their architecture in GGUF. */
-const variations = ['smollm2', 'mistral-nemo, all weights', 'phi3', 'gemma3, which reads images'];
+const variations = [
+  'smollm2',
+  'qwen3, without an attention factor',
+  'mistral-nemo, all weights',
+  'phi3',
+  'gemma3, which reads images',
+];
 
 describe('GGUF base models', () => {
   for (const [name, family] of Object.entries(families))

@@ -96,9 +96,12 @@ async function disturbed(
   return { run, steps: await steps() };
 }
 
+/** `gpt2` is `distilgpt2` with twice the layers. */
+const distinctRecipes = recipeNames.filter((name) => name !== 'gpt2');
+
 for (const backend of ['tensorflow', 'wasm'])
   // Replicas on the host share their code, so wasm repeats only a GAN with buffers, and a GPT.
-  for (const name of backend === 'wasm' ? ['dcgan', 'gpt'] : recipeNames)
+  for (const name of backend === 'wasm' ? ['dcgan', 'gpt'] : distinctRecipes)
     test(
       `replicas of ${name} on ${backend} match the parameter server`,
       { skip: longOnly },

@@ -68,9 +68,12 @@ async function attack(t: TestContext, endpoint: string, peer: string, seed: numb
   }
 }
 
+/** Leaves out V8's young generation, which Node 24 grows by 100 MB in any busy process. */
 const residentBytes = async (run: Run): Promise<number> => {
   const text = await (await fetch(`${await run.metricsUrl()}/metrics`)).text();
-  return Number(/^process_resident_memory_bytes (\S+)$/m.exec(text)![1]);
+  const resident = /^process_resident_memory_bytes (\S+)$/m.exec(text)!;
+  const young = /^nodejs_heap_space_size_total_bytes\{space="new"\} (\S+)$/m.exec(text)!;
+  return Number(resident[1]) - Number(young[1]);
 };
 
 describe('hostile frames and real processes', { concurrency: false }, () => {
@@ -88,7 +91,8 @@ describe('hostile frames and real processes', { concurrency: false }, () => {
     );
     const done = (await run.losses()).length;
     await stepsDone(run, Math.max(done + 5, steps));
-    assert.ok((await residentBytes(run)) - before < 256 * 2 ** 20);
+    const growthMiB = ((await residentBytes(run)) - before) / 2 ** 20;
+    assert.ok(growthMiB < 256, `memory grew by ${growthMiB} MiB`);
     assert.equal(run.child.exitCode, null);
     await assertUndisturbedSteps(t, run);
   });
