@@ -150,53 +150,49 @@ describe(
       );
     }
 
-    test(
-      'matches coordinator sample for StyleGAN truncation, style mixing and interpolation',
-      { skip: longOnly },
-      async (t) => {
-        const exported = await trainAndExport(t, [
-          ...(await tinyStylegan(t)),
-          '--steps',
-          isLong ? '12' : '4',
-          '--picture-size',
-          '32',
-        ]);
-        assert.ok(!(await readdir(exported.directory)).includes('bases'));
-        const { page, errors } = await openPage(t, browser, exported.url);
-        await state(page, 'Image 0 of class cat.');
-        const plain = await pixels(page);
-        await page.locator('#truncation').fill('0.5');
-        const length = 32 * 32 * 3;
-        const flags = ['--truncation', '0.5', '--class', 'cat', '--path', '2'];
-        const to = await temporaryDirectory(t);
-        await start(t, 'coordinator', [
-          'sample',
-          '--run-dir',
-          exported.runDirectory,
-          '--to',
-          to,
-          ...flags,
-        ]).exited;
-        const bytes = (await readFile(join(to, 'samples.npy'))).subarray(
-          -4 * length * 2 * framesPerLeg,
-        );
-        const frames = splitRows(new Float32Array(Uint8Array.from(bytes).buffer), 2 * framesPerLeg);
-        const shown = [plain, await pixels(page)];
-        assertSame(shown[1]!, bytesOf(frames[0]!, -1, 3), 'truncated');
-        for (const style of ['fine', 'coarse']) {
-          await page.locator(`#${style}`).fill('1');
-          shown.push(await pixels(page));
-        }
-        assertSame(shown[3]!, bytesOf(frames[framesPerLeg]!, -1, 3), 'the other image');
-        assert.equal(new Set(shown.map(String)).size, 4, 'each slider changes the image');
-        await page.locator('#play').click();
-        await page.locator('#play[aria-pressed=true]').waitFor(timeLimit);
-        while ((await page.locator('#fine').inputValue()) === '1');
-        await page.locator('#play').click();
-        assert.deepEqual(await violations(page), []);
-        assert.deepEqual(errors, []);
-      },
-    );
+    test('matches coordinator sample for StyleGAN truncation, style mixing and interpolation', async (t) => {
+      const exported = await trainAndExport(t, [
+        ...(await tinyStylegan(t)),
+        '--steps',
+        isLong ? '12' : '4',
+        '--picture-size',
+        '32',
+      ]);
+      assert.ok(!(await readdir(exported.directory)).includes('bases'));
+      const { page, errors } = await openPage(t, browser, exported.url);
+      await state(page, 'Image 0 of class cat.');
+      const plain = await pixels(page);
+      await page.locator('#truncation').fill('0.5');
+      const length = 32 * 32 * 3;
+      const flags = ['--truncation', '0.5', '--class', 'cat', '--path', '2'];
+      const to = await temporaryDirectory(t);
+      await start(t, 'coordinator', [
+        'sample',
+        '--run-dir',
+        exported.runDirectory,
+        '--to',
+        to,
+        ...flags,
+      ]).exited;
+      const bytes = (await readFile(join(to, 'samples.npy'))).subarray(
+        -4 * length * 2 * framesPerLeg,
+      );
+      const frames = splitRows(new Float32Array(Uint8Array.from(bytes).buffer), 2 * framesPerLeg);
+      const shown = [plain, await pixels(page)];
+      assertSame(shown[1]!, bytesOf(frames[0]!, -1, 3), 'truncated');
+      for (const style of ['fine', 'coarse']) {
+        await page.locator(`#${style}`).fill('1');
+        shown.push(await pixels(page));
+      }
+      assertSame(shown[3]!, bytesOf(frames[framesPerLeg]!, -1, 3), 'the other image');
+      assert.equal(new Set(shown.map(String)).size, 4, 'each slider changes the image');
+      await page.locator('#play').click();
+      await page.locator('#play[aria-pressed=true]').waitFor(timeLimit);
+      while ((await page.locator('#fine').inputValue()) === '1');
+      await page.locator('#play').click();
+      assert.deepEqual(await violations(page), []);
+      assert.deepEqual(errors, []);
+    });
 
     test('generates a chosen digit like coordinator sample, and morphs between digits', async (t) => {
       const exported = await trainAndExport(
@@ -309,34 +305,26 @@ describe(
       assert.deepEqual(errors, []);
     });
 
-    test(
-      "lists the data's class names and matches coordinator sample --class",
-      { skip: longOnly },
-      async (t) => {
-        const data = join(await temporaryDirectory(t), 'photos');
-        await writeImages(data);
-        const exported = await trainAndExport(t, [
-          '--recipe',
-          fixture('any-images.mjs'),
-          '--data',
-          data,
-          '--picture-size',
-          '8',
-        ]);
-        const { page, errors } = await openPage(t, browser, exported.url);
-        await state(page, 'Image 0 of class cat.');
-        await page.locator('#class').selectOption('dog');
-        await state(page, 'Image 0 of class dog.');
-        const expected = bytesOf(
-          await sampled(t, exported, 0, 8 * 8 * 3, ['--class', 'Dog']),
-          0,
-          3,
-        );
-        assert.ok(new Set(expected).size > 10, 'an image of many levels');
-        assertSame(await pixels(page), expected, 'dog');
-        assert.deepEqual(errors, []);
-      },
-    );
+    test("lists the data's class names and matches coordinator sample --class", async (t) => {
+      const data = join(await temporaryDirectory(t), 'photos');
+      await writeImages(data);
+      const exported = await trainAndExport(t, [
+        '--recipe',
+        fixture('any-images.mjs'),
+        '--data',
+        data,
+        '--picture-size',
+        '8',
+      ]);
+      const { page, errors } = await openPage(t, browser, exported.url);
+      await state(page, 'Image 0 of class cat.');
+      await page.locator('#class').selectOption('dog');
+      await state(page, 'Image 0 of class dog.');
+      const expected = bytesOf(await sampled(t, exported, 0, 8 * 8 * 3, ['--class', 'Dog']), 0, 3);
+      assert.ok(new Set(expected).size > 10, 'an image of many levels');
+      assertSame(await pixels(page), expected, 'dog');
+      assert.deepEqual(errors, []);
+    });
 
     test('generates an image for a typed prompt like coordinator sample --prompt', async (t) => {
       const data = join(await temporaryDirectory(t), 'captioned');

@@ -23,7 +23,6 @@ import {
 import { trainHere } from '../support/here.ts';
 import { startProxy } from '../support/proxy.ts';
 import { spawnOne } from '../support/scenarios.ts';
-import { longOnly } from '../support/form.ts';
 import {
   focused,
   isSideways,
@@ -116,48 +115,44 @@ describe('live page', { skip: noChromium, concurrency: false, timeout: 300_000 }
   });
 
   // What the page is told of them is in test/lifecycle/stragglers.test.ts too.
-  test(
-    'shows stragglers with their cause, and quarantined workers',
-    { skip: longOnly },
-    async (t) => {
-      // Three of five decide what is usual.
-      const shape = ['--shards', '5', '--batch-size', '20', '--grid-every', '0', ...endless];
-      const run = await startRun(t, { args: [...shape, '--workers', '5', '--carrier', 'inline'] });
-      const endpoint = await run.endpoint();
-      const slow = await startProxy(t, endpoint);
-      slow.set({ delayMs: 500 });
-      const join = (name: string, to: string, environment = {}) =>
-        start(
-          t,
-          'worker',
-          ['--connect', to, '--name', name, '--backend', 'wasm', '--recipe', tinyRecipe],
-          environment,
-        );
-      const defaultNames = ['a', 'b', 'c'];
-      for (const name of defaultNames) join(name, endpoint);
-      join('computes-long', endpoint, { [pauseVariable]: '1000' });
-      join('far-away', slow.endpoint);
-      const { page } = await openPage(t, browser, await run.metricsUrl());
-      const note = (name: string): Promise<string | null> =>
-        page
-          .locator('#workers tr', { has: page.getByText(name, { exact: true }) })
-          .locator('td')
-          .last()
-          .textContent();
-      for (const [name, logged] of [
-        ['computes-long', /^In quarantine\. \d+ ms late: it computes longer$/],
-        ['far-away', /^In quarantine\. \d+ ms late: its messages take longer$/],
-      ] as const)
-        await until(page, name, async () => logged.test((await note(name)) ?? ''));
-      assert.deepEqual(await Promise.all(defaultNames.map(note)), ['', '', '']);
-      assert.match(
-        (await page.locator('#events').textContent())!,
-        /Worker computes-long is in quarantine: /,
+  test('shows stragglers with their cause, and quarantined workers', async (t) => {
+    // Three of five decide what is usual.
+    const shape = ['--shards', '5', '--batch-size', '20', '--grid-every', '0', ...endless];
+    const run = await startRun(t, { args: [...shape, '--workers', '5', '--carrier', 'inline'] });
+    const endpoint = await run.endpoint();
+    const slow = await startProxy(t, endpoint);
+    slow.set({ delayMs: 500 });
+    const join = (name: string, to: string, environment = {}) =>
+      start(
+        t,
+        'worker',
+        ['--connect', to, '--name', name, '--backend', 'wasm', '--recipe', tinyRecipe],
+        environment,
       );
-      run.child.kill('SIGTERM');
-      await within(run, 'its end', run.exited);
-    },
-  );
+    const defaultNames = ['a', 'b', 'c'];
+    for (const name of defaultNames) join(name, endpoint);
+    join('computes-long', endpoint, { [pauseVariable]: '1000' });
+    join('far-away', slow.endpoint);
+    const { page } = await openPage(t, browser, await run.metricsUrl());
+    const note = (name: string): Promise<string | null> =>
+      page
+        .locator('#workers tr', { has: page.getByText(name, { exact: true }) })
+        .locator('td')
+        .last()
+        .textContent();
+    for (const [name, logged] of [
+      ['computes-long', /^In quarantine\. \d+ ms late: it computes longer$/],
+      ['far-away', /^In quarantine\. \d+ ms late: its messages take longer$/],
+    ] as const)
+      await until(page, name, async () => logged.test((await note(name)) ?? ''));
+    assert.deepEqual(await Promise.all(defaultNames.map(note)), ['', '', '']);
+    assert.match(
+      (await page.locator('#events').textContent())!,
+      /Worker computes-long is in quarantine: /,
+    );
+    run.child.kill('SIGTERM');
+    await within(run, 'its end', run.exited);
+  });
 
   test('is served for finished runs by coordinator watch', async (t) => {
     const { directory } = await trainHere(t, { args: [...length, '--steps', '40'] });

@@ -137,7 +137,7 @@ describe('Slurm', { skip: skipWithoutSlurm, concurrency: false }, () => {
   });
 
   // The next test has such tasks too.
-  test('a task with several GPUs becomes one worker', { skip: longOnly }, async (t) => {
+  test('a task with several GPUs becomes one worker', async (t) => {
     const { environment } = await startSlurm(t);
     const { PATH, ...others } = await machine(t, gpus(2));
     const files = await runFiles(t);

@@ -78,33 +78,25 @@ describe('coordinator chaos', { concurrency: 2, skip: needsProc }, () => {
     await within(run, 'its end', run.exited);
   });
 
-  test(
-    'refuses an inactive run, and workers that would not be restarted',
-    { skip: longOnly },
-    async (t) => {
-      const empty = await temporaryDirectory(t);
-      const nobody = await refusal(t, 'coordinator', ['chaos', '--run-dir', empty]);
-      assert.equal(nobody.code, errorTable.usage.exitCode);
-      assert.match(
-        nobody.output,
-        /No process on this machine trains the run in \S+: start the run first, in another terminal\./,
-      );
-      assert.deepEqual(await readdir(empty), []);
+  test('refuses an inactive run, and workers that would not be restarted', async (t) => {
+    const empty = await temporaryDirectory(t);
+    const nobody = await refusal(t, 'coordinator', ['chaos', '--run-dir', empty]);
+    assert.equal(nobody.code, errorTable.usage.exitCode);
+    assert.match(
+      nobody.output,
+      /No process on this machine trains the run in \S+: start the run first, in another terminal\./,
+    );
+    assert.deepEqual(await readdir(empty), []);
 
-      const run = await startRun(t, { args: [...quick, ...endless] });
-      const worker = await startWorker(t, run, ['--name', 'mine']);
-      await stepsDone(run, 3);
-      const { code, output } = await refusal(t, 'coordinator', [
-        'chaos',
-        '--run-dir',
-        run.directory,
-      ]);
-      assert.equal(code, errorTable.usage.exitCode);
-      assert.match(
-        output,
-        /has no local workers that its coordinator would restart: start the run with --spawn\./,
-      );
-      await until('a worker that goes on', async () => worker.child.exitCode === null);
-    },
-  );
+    const run = await startRun(t, { args: [...quick, ...endless] });
+    const worker = await startWorker(t, run, ['--name', 'mine']);
+    await stepsDone(run, 3);
+    const { code, output } = await refusal(t, 'coordinator', ['chaos', '--run-dir', run.directory]);
+    assert.equal(code, errorTable.usage.exitCode);
+    assert.match(
+      output,
+      /has no local workers that its coordinator would restart: start the run with --spawn\./,
+    );
+    await until('a worker that goes on', async () => worker.child.exitCode === null);
+  });
 });

@@ -8,7 +8,6 @@ import { gpus, library, machine } from '../support/gpu-machine.ts';
 import { eventually, type Run, start, startRun, tinyRecipe, within } from '../support/harness.ts';
 import { eventsNamed, quick } from '../support/scenarios.ts';
 import { fewDigits } from '../support/few-digits.ts';
-import { longOnly } from '../support/form.ts';
 
 /** A script for nvidia-smi that hangs: it reads from a pipe that nobody writes to. */
 const hangs = 'read forever';
@@ -111,33 +110,29 @@ describe('machines with GPUs', () => {
     assert.match(String((await eventsNamed(run, 'worker-joined'))[0]!['device']), /^3 x Fake GPU/);
   });
 
-  test(
-    'doctor trains on every backend and confirms that two GPUs agree bit for bit',
-    { skip: longOnly },
-    async (t) => {
-      const doctor = start(t, 'coordinator', ['doctor', '--json'], {
-        ...(await machine(t, gpus(2))),
-        ...library,
-      });
-      // It trains with every backend, one after the other.
-      const { code } = await within(doctor, 'its end', doctor.exited, 600_000);
-      assert.equal(code, 0, doctor.output());
-      const { canTrain, backends, findings } = JSON.parse(
-        /^\{[^]*^\}$/m.exec(doctor.output())![0],
-      ) as {
-        canTrain: boolean;
-        backends: string[];
-        findings: { subject: string; state: string; found: string }[];
-      };
-      assert.equal(canTrain, true);
-      // Where `npm run native` never ran.
-      assert.deepEqual(backends.slice(0, 2), ['cuda', 'wasm']);
-      const found = (subject: string) => findings.find((each) => each.subject === subject);
-      assert.match(found('backend cuda')!.found, /^Trains on 2 of 2 GPUs/);
-      assert.equal(found('equal bits')!.found, 'All 2 GPUs compute the same.');
-      assert.match(found('backend tensorflow')!.found, /npx --no -- lockstep-native/);
-    },
-  );
+  test('doctor trains on every backend and confirms that two GPUs agree bit for bit', async (t) => {
+    const doctor = start(t, 'coordinator', ['doctor', '--json'], {
+      ...(await machine(t, gpus(2))),
+      ...library,
+    });
+    // It trains with every backend, one after the other.
+    const { code } = await within(doctor, 'its end', doctor.exited, 600_000);
+    assert.equal(code, 0, doctor.output());
+    const { canTrain, backends, findings } = JSON.parse(
+      /^\{[^]*^\}$/m.exec(doctor.output())![0],
+    ) as {
+      canTrain: boolean;
+      backends: string[];
+      findings: { subject: string; state: string; found: string }[];
+    };
+    assert.equal(canTrain, true);
+    // Where `npm run native` never ran.
+    assert.deepEqual(backends.slice(0, 2), ['cuda', 'wasm']);
+    const found = (subject: string) => findings.find((each) => each.subject === subject);
+    assert.match(found('backend cuda')!.found, /^Trains on 2 of 2 GPUs/);
+    assert.equal(found('equal bits')!.found, 'All 2 GPUs compute the same.');
+    assert.match(found('backend tensorflow')!.found, /npx --no -- lockstep-native/);
+  });
 
   test('a coordinator on a GPU machine uses CPU defaults if its worker is on a CPU', async (t) => {
     const args = ['--recipe', 'gan', ...fewDigits, '--steps', '1', '--grid-every', '0'];

@@ -51,39 +51,32 @@ describe('determinism on TensorFlow', () => {
       await t.test(name, async () => assert.deepEqual(await hashes(args), alone));
   });
 
-  test(
-    'XLA gives the same weights with 1 and 2 workers, and stays on after a resume',
-    { skip: longOnly },
-    async (t) => {
-      if (!requireBuild(t)) return;
-      const small = [
-        '--backend',
-        'tensorflow',
-        '--spawn',
-        '--grid-every',
-        '0',
-        '--checkpoint-every',
-        '0',
-      ];
-      const train = async (...args: string[]): Promise<Summary> =>
-        (await startRun(t, { args: [...small, ...args] })).completed();
-      const long = ['--steps', '12'];
-      const one = await train('--execution', 'xla', '--workers', '1', ...long);
-      const run = await startRun(t, {
-        args: [...small, '--execution', 'xla', '--workers', '2', '--steps', '8'],
-      });
-      await run.completed();
-      const resumed = await startRun(t, {
-        args: ['--resume', '--workers', '1', '--spawn', ...long],
-        directory: run.directory,
-      });
-      assert.deepEqual((await resumed.completed()).weightsSha256, one.weightsSha256);
-      assert.notDeepEqual(
-        (await train('--workers', '1', ...long)).weightsSha256,
-        one.weightsSha256,
-      );
-    },
-  );
+  test('XLA gives the same weights with 1 and 2 workers, and stays on after a resume', async (t) => {
+    if (!requireBuild(t)) return;
+    const small = [
+      '--backend',
+      'tensorflow',
+      '--spawn',
+      '--grid-every',
+      '0',
+      '--checkpoint-every',
+      '0',
+    ];
+    const train = async (...args: string[]): Promise<Summary> =>
+      (await startRun(t, { args: [...small, ...args] })).completed();
+    const long = ['--steps', '12'];
+    const one = await train('--execution', 'xla', '--workers', '1', ...long);
+    const run = await startRun(t, {
+      args: [...small, '--execution', 'xla', '--workers', '2', '--steps', '8'],
+    });
+    await run.completed();
+    const resumed = await startRun(t, {
+      args: ['--resume', '--workers', '1', '--spawn', ...long],
+      directory: run.directory,
+    });
+    assert.deepEqual((await resumed.completed()).weightsSha256, one.weightsSha256);
+    assert.notDeepEqual((await train('--workers', '1', ...long)).weightsSha256, one.weightsSha256);
+  });
 
   test(
     'compiled dcgan gives the same weights and buffers for any worker count',

@@ -124,7 +124,7 @@ describe('a multi-process worker', { concurrency: false, skip: needsProc }, () =
     assert.deepEqual(await outcomeOf(run), await undisturbed(t));
   });
 
-  test('sends as many bytes as a single-process worker', { skip: longOnly }, async (t) => {
+  test('sends as many bytes as a single-process worker', async (t) => {
     const bytes: number[] = [];
     for (const processes of [1, 4]) {
       const run = await startRun(t, {

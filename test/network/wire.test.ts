@@ -4,7 +4,7 @@
  */
 import assert from 'node:assert/strict';
 import { describe, test, type TestContext } from 'node:test';
-import { isLong, longOnly } from '../support/form.ts';
+import { isLong } from '../support/form.ts';
 import { endless, eventually, type Finished, refusal, startRun } from '../support/harness.ts';
 import { trainHere } from '../support/here.ts';
 import { eventsNamed, type Outcome, recipeFile } from '../support/scenarios.ts';
@@ -101,69 +101,65 @@ describe('--wire bf16', { concurrency: false }, () => {
     assert.deepEqual(await outcomeOf(second), { weightsSha256, losses });
   });
 
-  test(
-    'halves what a worker sends, and fp8-int8 halves it again',
-    { skip: longOnly },
-    async (t) => {
-      const perStep = async (
-        args: readonly string[],
-      ): Promise<{ readonly received: number; readonly sent: number }> => {
-        const run = await startRun(t, {
-          args: [
-            ...short,
-            ...spawned(1),
-            '--carrier',
-            'inline',
-            '--topology',
-            'star',
-            '--shards',
-            '1',
-            ...endless,
-            ...args,
-          ],
+  test('halves what a worker sends, and fp8-int8 halves it again', async (t) => {
+    const perStep = async (
+      args: readonly string[],
+    ): Promise<{ readonly received: number; readonly sent: number }> => {
+      const run = await startRun(t, {
+        args: [
+          ...short,
+          ...spawned(1),
+          '--carrier',
+          'inline',
+          '--topology',
+          'star',
+          '--shards',
+          '1',
+          ...endless,
+          ...args,
+        ],
+      });
+      const look = async (
+        wanted: number,
+      ): Promise<{ readonly step: number; readonly received: number; readonly sent: number }> =>
+        eventually(run, `step ${wanted}`, async () => {
+          const text = await (await fetch(`${await run.metricsUrl()}/metrics`)).text();
+          const figure = (pattern: RegExp): number => Number(pattern.exec(text)?.[1] ?? NaN);
+          const bytes = (direction: string): number =>
+            figure(
+              new RegExp(
+                `^lockstep_transferred_bytes_total\\{(?=.*inline)(?=.*${direction}).*\\} (\\S+)$`,
+                'm',
+              ),
+            );
+          const step = figure(/^lockstep_run_step (\S+)$/m);
+          return step >= wanted && { step, received: bytes('received'), sent: bytes('sent') };
         });
-        const look = async (
-          wanted: number,
-        ): Promise<{ readonly step: number; readonly received: number; readonly sent: number }> =>
-          eventually(run, `step ${wanted}`, async () => {
-            const text = await (await fetch(`${await run.metricsUrl()}/metrics`)).text();
-            const figure = (pattern: RegExp): number => Number(pattern.exec(text)?.[1] ?? NaN);
-            const bytes = (direction: string): number =>
-              figure(
-                new RegExp(
-                  `^lockstep_transferred_bytes_total\\{(?=.*inline)(?=.*${direction}).*\\} (\\S+)$`,
-                  'm',
-                ),
-              );
-            const step = figure(/^lockstep_run_step (\S+)$/m);
-            return step >= wanted && { step, received: bytes('received'), sent: bytes('sent') };
-          });
-        const from = await look(2);
-        // The bytes may be read between the phases of a step: over so many steps, that is little.
-        const to = await look(from.step + 60);
-        run.child.kill('SIGKILL');
-        const steps = to.step - from.step;
-        return {
-          received: (to.received - from.received) / steps,
-          sent: (to.sent - from.sent) / steps,
-        };
+      const from = await look(2);
+      // The bytes may be read between the phases of a step: over so many steps, that is little.
+      const to = await look(from.step + 60);
+      run.child.kill('SIGKILL');
+      const steps = to.step - from.step;
+      return {
+        received: (to.received - from.received) / steps,
+        sent: (to.sent - from.sent) / steps,
       };
-      const plain = await perStep([]);
-      // The share of a gradient's bytes that is left, and the share of the weights' that is saved.
-      const formats = [
-        [bf16Both, 0.5, 0.5],
-        [eightBits, 0.26, 0.74],
-        [bf16, 0.5, 0],
-      ] as const;
-      for (const [flags, left, saved] of isLong ? formats : formats.slice(0, 2)) {
-        const { received, sent } = await perStep(flags);
-        const found = `${flags.join(' ')}: ${received} bytes a step received, and ${sent} sent`;
-        assert.ok(Math.abs(received / plain.received - left) < 0.03, found);
-        // Weights are as long as gradients; the samples stay as they are.
-        assert.ok(Math.abs((plain.sent - sent) / plain.received - saved) < 0.03, found);
-      }
-    },
-  );
+    };
+    const plain = await perStep([]);
+    // The share of a gradient's bytes that is left, and the share of the weights' that is saved.
+    const formats = [
+      [bf16Both, 0.5, 0.5],
+      [eightBits, 0.26, 0.74],
+      [bf16, 0.5, 0],
+    ] as const;
+    for (const [flags, left, saved] of isLong ? formats : formats.slice(0, 2)) {
+      const { received, sent } = await perStep(flags);
+      const found = `${flags.join(' ')}: ${received} bytes a step received, and ${sent} sent`;
+      assert.ok(Math.abs(received / plain.received - left) < 0.03, found);
+      // Weights are as long as gradients; the samples stay as they are.
+      assert.ok(Math.abs((plain.sent - sent) / plain.received - saved) < 0.03, found);
+    }
+  });
 });
 
 describe('rounded weights', { concurrency: false }, () => {

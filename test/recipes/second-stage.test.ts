@@ -25,7 +25,6 @@ import { silentLog } from '../simulation/coordinator.ts';
 import { type Finished, start, temporaryDirectory, within } from '../support/harness.ts';
 import { cacheIn, trainHere } from '../support/here.ts';
 import { changedCopy } from '../support/small-gpt.ts';
-import { longOnly } from '../support/form.ts';
 
 type Files = Parameters<typeof writeFiles>[1];
 
@@ -237,7 +236,7 @@ describe('fine-tuning on changed data', () => {
     assert.deepEqual((await resumed.completed()).weightsSha256, weightsSha256);
   });
 
-  test('a private table generator continues from a public one', { skip: longOnly }, async (t) => {
+  test('a private table generator continues from a public one', async (t) => {
     const { write, train, goOn } = await setUp(t);
     const first = await train(
       '--recipe',

@@ -5,7 +5,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { type Run, startRun } from '../support/harness.ts';
-import { longOnly } from '../support/form.ts';
 import { webgpu } from './adapter.ts';
 
 /**
@@ -18,7 +17,7 @@ const common =
   );
 const timeoutMs = 5 * 60_000;
 
-test('the same seed gives the same weights on WebGPU', { skip: longOnly }, async (t) => {
+test('the same seed gives the same weights on WebGPU', async (t) => {
   const backend = await webgpu(t);
   if (backend === undefined) return;
   const start = (args: readonly string[]): Promise<Run> =>

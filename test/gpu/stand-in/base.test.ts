@@ -16,11 +16,10 @@ import {
 import { writeBase } from '../../support/made-up-base.ts';
 import { countsOf, standIn, withoutCuda } from './stand-in.ts';
 import { allDigits } from '../../support/few-digits.ts';
-import { longOnly } from '../../support/form.ts';
 
 test(
   'a frozen base model and the data are uploaded to the GPU once',
-  { skip: withoutCuda || longOnly },
+  { skip: withoutCuda },
   async (t) => {
     const directory = await temporaryDirectory(t);
     const cache = { XDG_CACHE_HOME: join(directory, 'cache') };

@@ -157,7 +157,7 @@ describe('GPU failures on the stand-in', { skip: withoutCuda }, () => {
   ] as const)
     test(
       `a ${what} that does not fit fails without fallback; the advised --shards works`,
-      { skip: longOnly },
+      { skip: what === 'workspace' && longOnly },
       async (t) => {
         const { code, output, counts } = await train(t, machine, '--steps 2');
         assert.deepEqual([code, counts.fallbackConvolutions], [12, 0], output);

@@ -265,50 +265,46 @@ describe('GPU machines on the stand-in', { skip: withoutCuda }, () => {
       assert.equal((await worker.exited).code, 12);
     });
 
-  test(
-    "a run trains with the recipe's learning rate for GPUs, also when it is resumed",
-    { skip: longOnly },
-    async (t) => {
-      const { directory, environment } = await machine(t, { computeCapability: '12.0' });
-      const recipe = join(directory, 'recipe.mjs');
-      // losses.jsonl has the rates that follow a schedule.
-      const classifier = {
-        kind: 'adam',
-        learningRate: 1e-3,
-        schedule: { kind: 'constant', warmupSteps: 1 },
-      };
-      const changes = {
-        optimizers: { classifier },
-        onGpu: { batchSize: 64, mostShards: 16, learningRate: 2e-3 },
-      };
-      await cp(
-        new URL('../../fixtures/tiny-classifier.mjs', import.meta.url),
-        join(directory, 'tiny.mjs'),
-      );
-      await writeFile(
-        recipe,
-        `import tiny from './tiny.mjs';\nexport default { ...tiny, ...${JSON.stringify(changes)} };\n`,
-      );
-      const run = await startRun(t, {
-        args: ['--recipe', recipe, ...allDigits, '--spawn', '--steps', '2', ...waiting],
+  test("a run trains with the recipe's learning rate for GPUs, also when it is resumed", async (t) => {
+    const { directory, environment } = await machine(t, { computeCapability: '12.0' });
+    const recipe = join(directory, 'recipe.mjs');
+    // losses.jsonl has the rates that follow a schedule.
+    const classifier = {
+      kind: 'adam',
+      learningRate: 1e-3,
+      schedule: { kind: 'constant', warmupSteps: 1 },
+    };
+    const changes = {
+      optimizers: { classifier },
+      onGpu: { batchSize: 64, mostShards: 16, learningRate: 2e-3 },
+    };
+    await cp(
+      new URL('../../fixtures/tiny-classifier.mjs', import.meta.url),
+      join(directory, 'tiny.mjs'),
+    );
+    await writeFile(
+      recipe,
+      `import tiny from './tiny.mjs';\nexport default { ...tiny, ...${JSON.stringify(changes)} };\n`,
+    );
+    const run = await startRun(t, {
+      args: ['--recipe', recipe, ...allDigits, '--spawn', '--steps', '2', ...waiting],
+      environment,
+      timeoutMs,
+    });
+    await run.completed();
+    assert.match(
+      run.output(),
+      /batch size 256 in 16 shards \(micro-batches\), learning rate 0\.004,/,
+    );
+    await (
+      await startRun(t, {
+        args: ['--resume', '--steps', '3'],
+        directory: run.directory,
         environment,
         timeoutMs,
-      });
-      await run.completed();
-      assert.match(
-        run.output(),
-        /batch size 256 in 16 shards \(micro-batches\), learning rate 0\.004,/,
-      );
-      await (
-        await startRun(t, {
-          args: ['--resume', '--steps', '3'],
-          directory: run.directory,
-          environment,
-          timeoutMs,
-        })
-      ).completed();
-      const rates = (await run.losses()).map(({ learningRate }) => learningRate);
-      assert.deepEqual(rates.slice(1), [{ classifier: 0.004 }, { classifier: 0.004 }]);
-    },
-  );
+      })
+    ).completed();
+    const rates = (await run.losses()).map(({ learningRate }) => learningRate);
+    assert.deepEqual(rates.slice(1), [{ classifier: 0.004 }, { classifier: 0.004 }]);
+  });
 });
