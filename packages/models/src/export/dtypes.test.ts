@@ -3,6 +3,13 @@ import { describe, test } from 'node:test';
 import { float32Of } from '../formats/safetensors.ts';
 import { encode, limits } from './dtypes.ts';
 
+/** Names the first difference. For a diff of such long arrays, Node 24 takes over 10 GB. */
+function assertSameBits(found: Uint16Array, wanted: Uint16Array): void {
+  assert.equal(found.length, wanted.length);
+  const at = found.findIndex((bits, index) => bits !== wanted[index]);
+  assert.equal(at, -1, `element ${at} is ${found[at]}, not ${wanted[at]}`);
+}
+
 describe('export dtypes', () => {
   for (const [dtype, stored, infinity] of [
     ['float16', 'F16', 0x7c00],
@@ -15,16 +22,14 @@ describe('export dtypes', () => {
         new Uint16Array(encode(dtype, numbers).buffer);
       const between = (share: number): Float32Array =>
         values.slice(1).map((next, index) => values[index]! + share * (next - values[index]!));
-      assert.deepEqual(rounded(values), bits);
-      assert.deepEqual(
+      assertSameBits(rounded(values), bits);
+      assertSameBits(
         rounded(values.map((value) => -value)),
         bits.map((each) => each | 0x8000),
       );
-      assert.deepEqual(
-        [rounded(between(0.499)), rounded(between(0.501))],
-        [bits.slice(0, -1), bits.slice(1)],
-      );
-      assert.deepEqual(
+      assertSameBits(rounded(between(0.499)), bits.slice(0, -1));
+      assertSameBits(rounded(between(0.501)), bits.slice(1));
+      assertSameBits(
         rounded(between(0.5)),
         bits.slice(0, -1).map((each) => each + (each % 2)),
       );
