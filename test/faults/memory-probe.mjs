@@ -1,6 +1,6 @@
 // Loaded into a process before its program (`--import`): writes what it holds after a forced
 // garbage collection into a file, again and again.
-import { appendFileSync, readdirSync } from 'node:fs';
+import { appendFileSync, readdirSync, readFileSync } from 'node:fs';
 import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
 
@@ -13,11 +13,12 @@ setInterval(() => {
   collect();
   setImmediate(() => {
     collect();
-    const { heapUsed, external, rss } = process.memoryUsage();
+    const { heapUsed, arrayBuffers, external, rss } = process.memoryUsage();
     const descriptors = readdirSync('/proc/self/fd').length;
+    const mappings = readFileSync('/proc/self/maps', 'utf8').match(/memfd:/g)?.length ?? 0;
     appendFileSync(
       process.env.TEST_MEMORY_LOG,
-      `${JSON.stringify({ held: heapUsed + external, rss, descriptors })}\n`,
+      `${JSON.stringify({ held: heapUsed + arrayBuffers, external, mappings, rss, descriptors })}\n`,
     );
   });
 }, everyMs).unref();

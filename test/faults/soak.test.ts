@@ -18,11 +18,17 @@ const seconds = 600;
 const workers = ['a', 'b', 'c'];
 const megabyte = 2 ** 20;
 const maxHeldGrowth = 2 * megabyte;
+/** Each worker gets 6.4 MB of shared memory when it is first sent samples, which may be late. */
+const maxExternalGrowth = workers.length * 7 * megabyte;
 const maxResidentGrowth = 5 * megabyte;
 
 interface Sample {
-  /** Bytes that the coordinator holds after a garbage collection: heap and external memory. */
+  /** Bytes that the coordinator holds after a garbage collection: heap and array buffers. */
   readonly held: number;
+  /** Bytes outside the heap, with WebAssembly's memories and shared memory. */
+  readonly external: number;
+  /** Number of mappings of shared memory. */
+  readonly mappings: number;
   readonly rss: number;
   readonly descriptors: number;
 }
@@ -78,12 +84,14 @@ test(
     );
     assert.ok(
       least('held', 2) - least('held', 1) < maxHeldGrowth,
-      `heap and external: ${held.join(', ')} MB`,
+      `heap and array buffers: ${held.join(', ')} MB`,
     );
     assert.ok(
       peak(2) - peak(1) <= maxResidentGrowth,
       `peaks of resident memory: ${peaks.join(', ')} MB`,
     );
+    assert.ok(least('external', 2) - least('external', 1) < maxExternalGrowth, 'external memory');
+    assert.ok(least('mappings', 2) <= least('mappings', 1) + workers.length, 'mappings');
     assert.ok(least('descriptors', 2) <= least('descriptors', 1) + workers.length, 'descriptors');
     await assertNothingLeft(traces);
   },

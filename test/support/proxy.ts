@@ -110,7 +110,7 @@ function createLink() {
     if (faults.bytesPerSecond === undefined) return;
     freeMs[direction] =
       Math.max(performance.now(), freeMs[direction]) + (bytes / faults.bytesPerSecond) * 1000;
-    await pause(freeMs[direction] - performance.now());
+    await pause(Math.max(0, freeMs[direction] - performance.now()));
   };
 
   /**
