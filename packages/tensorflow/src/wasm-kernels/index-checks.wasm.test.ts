@@ -6,7 +6,7 @@ import { loadWasm } from '../backends/wasm.ts';
 
 /** Each call has `index` on an axis of size 3, and its result adds up to 1. */
 const calls: Record<string, (tf: Tf, index: number) => Tensor> = {
-  'gatherND of rows': (tf, index) => tf.gatherND(tf.fill([3, 2], 0.25), [[0], [index]]),
+  'gatherND of rows': (tf, index) => tf.gatherND(tf.eye(3, 2), [[0], [index]]),
   'gatherND of one element': (tf, index) => tf.gatherND(tf.ones([5, 3]), [4, index]),
   'scatterND of rows': (tf, index) => tf.scatterND([0, index], [[0], [1]], [3, 1]),
   'scatterND of elements': (tf, index) => tf.scatterND([[4, index]], [1], [5, 3]),
