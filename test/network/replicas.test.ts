@@ -96,6 +96,17 @@ async function disturbed(
   return { run, steps: await steps() };
 }
 
+/**
+ * From step 100 on, the default interval of evaluations depends on the `--steps` that a run began
+ * with. So of those evaluations only the last is compared.
+ */
+function comparable(result: Awaited<ReturnType<typeof resultOf>>) {
+  const evaluations = result.evaluations.filter(
+    (line, index, all) => Number(line['step']) < 100 || index === all.length - 1,
+  );
+  return { ...result, evaluations };
+}
+
 /** `gpt2` is `distilgpt2` with twice the layers. */
 const distinctRecipes = recipeNames.filter((name) => name !== 'gpt2');
 
@@ -132,7 +143,11 @@ for (const backend of ['tensorflow', 'wasm'])
           ['--recipe', recipe, '--resume', ...toEnd('star', 1, steps + 1)],
           run.directory,
         );
-        assert.deepEqual(resumed.result, star.result, 'through faults, and resumed as a star');
+        assert.deepEqual(
+          comparable(resumed.result),
+          comparable(star.result),
+          'through faults, and resumed as a star',
+        );
 
         const short = await spawned(t, backend, [...args, ...toEnd('star', 1, 3)]);
         for (const workers of [1, 2, 3]) {
