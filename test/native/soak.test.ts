@@ -85,17 +85,16 @@ test(
     }
     compute.dispose();
 
-    const median = (third: number): number => {
-      const size = Math.floor(resident.length / 3);
-      return resident
-        .slice(third * size, (third + 1) * size)
-        .toSorted((left, right) => left - right)[size >> 1]!;
-    };
+    // The allocator keeps up to 70 MB of freed memory, a different amount each time. The peaks are
+    // steady, and a leak raises them too.
+    const size = Math.floor(resident.length / 3);
+    const peak = (third: number): number =>
+      Math.max(...resident.slice(third * size, (third + 1) * size));
     const shown = resident.map((megabytes) => megabytes.toFixed(1)).join(' ');
     t.diagnostic(`resident MB: ${shown}`);
     assert.ok(
-      median(2) <= median(1) + growthMegabytes,
-      `from ${median(1).toFixed(1)} to ${median(2).toFixed(1)} MB; all: ${shown}`,
+      peak(2) <= peak(1) + growthMegabytes,
+      `from ${peak(1).toFixed(1)} to ${peak(2).toFixed(1)} MB; all: ${shown}`,
     );
   },
 );
