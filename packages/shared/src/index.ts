@@ -52,15 +52,22 @@ export {
   replicaArithmetic,
   xlaArithmetic,
 } from './protocol/arithmetic.ts';
-export type { Execution, Precision, RunSettings } from './protocol/run-settings.ts';
+export { maximumVariants, readRunSettings, type RunSettings } from './protocol/run-settings.ts';
 export {
+  type Execution,
   executions,
   formerPrecision,
-  maximumVariants,
-  readRunSettings,
+  formerSettings,
   nonfinitePolicies,
+  pickSettings,
+  type Precision,
   precisions,
-} from './protocol/run-settings.ts';
+  type SettingName,
+  settingNames,
+  settingOptions,
+  settingSchemas,
+  settingTable,
+} from './protocol/setting-table.ts';
 export {
   bytesIn,
   formatsOf,
@@ -124,6 +131,7 @@ export {
 } from './numbers/kernels/sums.ts';
 export {
   applyGradients,
+  applySummedGradient,
   type ApplyOptions,
   multiplyFlat,
   type TrainedNetwork,

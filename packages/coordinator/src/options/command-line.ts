@@ -16,10 +16,11 @@ import {
 } from '@lockstep/shared';
 import { commandPurposes } from './commands.ts';
 import { formerNamesIn, formerTable, withPresentNames } from './former-names.ts';
-import { type Options, optionTable, sourceTable } from './option-table.ts';
+import { type GroupedOption, type OptionGroup, optionTable, sourceTable } from './option-table.ts';
 
 export const dryRunTable = {
   dryRun: {
+    group: 'start',
     describe: 'Print the plan of the run, and where each value comes from. Do not train',
     check: truth,
   },
@@ -33,101 +34,31 @@ export interface CommandLine extends ValuesOf<typeof sourceTable> {
   readonly warnings?: readonly string[];
 }
 
-const groups: readonly HelpGroup<keyof Options | keyof typeof sourceTable | 'dryRun'>[] = [
-  {
+const presentTable = { ...sourceTable, ...dryRunTable, ...optionTable };
+
+/** The title of each group, and the few options that the short help shows. */
+const shortHelp: Readonly<Record<OptionGroup, HelpGroup<keyof typeof presentTable>>> = {
+  model: {
     title: 'Model and data',
     common: ['recipe', 'data', 'epochs', 'batchSize', 'learningRate', 'seed'],
-    others: [
-      'steps',
-      'set',
-      'pictureSize',
-      'fields',
-      'target',
-      'columns',
-      'sheet',
-      'decimal',
-      'tokenizer',
-      'holdOut',
-      'groupBy',
-      'folders',
-      'include',
-      'exclude',
-      'skipUnusable',
-      'splits',
-      'labels',
-      'captions',
-      'verifyData',
-    ],
   },
-  {
-    title: 'Workers',
-    common: ['spawn', 'workers', 'bind', 'keys'],
-    others: [
-      'gpus',
-      'minWorkers',
-      'backend',
-      'joinTimeout',
-      'workerTimeout',
-      'stopTimeout',
-      'meshPort',
-      'encrypt',
-      'insecure',
-    ],
-  },
-  {
+  workers: { title: 'Workers', common: ['spawn', 'workers', 'bind', 'keys'] },
+  start: {
     title: 'Start and continue',
     common: ['runDir', 'resume', 'initFrom', 'config', 'dryRun'],
-    others: [
-      'step',
-      'initOptimizer',
-      'checkpointEvery',
-      'checkpointWithin',
-      'keep',
-      'keepOlder',
-      'mirrorTo',
-    ],
   },
-  {
-    title: 'Progress',
-    common: ['evaluateEvery'],
-    others: [
-      'keepBest',
-      'qualityImages',
-      'patience',
-      'gridEvery',
-      'tensorboard',
-      'trace',
-      'logLevel',
-      'metricsPort',
-      'metricsHost',
-      'metricsUrl',
-      'metricsToken',
-    ],
-  },
-  {
-    title: 'Arithmetic',
-    common: [],
-    others: [
-      'shards',
-      'execution',
-      'precision',
-      'arithmetic',
-      'onNonfinite',
-      'audit',
-      'allowMixedNumerics',
-    ],
-  },
-  {
-    title: 'Differential privacy',
-    common: [],
-    others: ['epsilon', 'delta', 'maxGradNorm', 'privacySecret'],
-  },
-  {
-    title: 'Speed',
-    common: [],
-    others: ['topology', 'wire', 'carrier', 'threads', 'workerThreads'],
-  },
-];
+  progress: { title: 'Progress', common: ['evaluateEvery'] },
+  arithmetic: { title: 'Arithmetic', common: [] },
+  privacy: { title: 'Differential privacy', common: [] },
+  speed: { title: 'Speed', common: [] },
+};
+
+const groups = Object.entries<HelpGroup>(shortHelp).map(([key, { title, common }]): HelpGroup => {
+  const others = Object.entries<GroupedOption>(presentTable)
+    .filter(([name, { group, isHidden }]) => group === key && !isHidden && !common.includes(name))
+    .map(([name]) => name);
+  return { title, common, others };
+});
 
 const usage = {
   name: 'coordinator',
@@ -152,7 +83,7 @@ export async function parseCommandLine(argv: readonly string[]): Promise<Command
   const unread: string[] = [];
   const { resume, step, config, dryRun, ...typed } = await parse(
     withRunAsFlag(argv),
-    { ...sourceTable, ...dryRunTable, ...optionTable, ...formerTable },
+    { ...presentTable, ...formerTable },
     usage,
     (sentence) => unread.push(sentence),
   );

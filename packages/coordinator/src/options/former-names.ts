@@ -1,7 +1,7 @@
 /** Former names and meanings of options, in flags and in config.json. */
 import {
   flagOf,
-  formerPrecision,
+  formerSettings,
   type UncheckedOptions,
   metricPattern,
   type OptionTable,
@@ -28,10 +28,10 @@ export function withPresentNames(
   typed: Readonly<Record<string, unknown>>,
 ): Record<string, unknown> {
   const { sampleEvery, compile, xla, ...rest } = typed;
-  // Only files that Lockstep wrote have `about`. The first ones had no arithmetic and no precision.
+  // Only files that Lockstep wrote have `about`. Older ones lack the settings that came later.
   const isOfRun = typed['about'] !== undefined;
   return {
-    ...(isOfRun ? { arithmetic: 1, precision: formerPrecision } : {}),
+    ...(isOfRun ? formerSettings : {}),
     ...(sampleEvery === undefined ? {} : { gridEvery: sampleEvery }),
     ...(compile === undefined && xla === undefined ? {} : { execution: executionOf(compile, xla) }),
     ...rest,

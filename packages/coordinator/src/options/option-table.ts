@@ -5,11 +5,9 @@
 import {
   address,
   backendChoices,
-  backendsWhere,
   carrierChoices,
   choice,
   encryptionChoices,
-  executions,
   filePath,
   listOf,
   logLevels,
@@ -17,14 +15,12 @@ import {
   stopTimeout,
   matching,
   maximumShardsOption,
-  newestArithmetic,
-  nonfinitePolicies,
-  type OptionTable,
+  type OptionSpec,
   mostQualityImages,
   orderedMetric,
-  precisions,
   real,
   seconds,
+  settingOptions,
   stepsOrEpoch,
   stepsOrTime,
   tableOptions,
@@ -32,29 +28,45 @@ import {
   truth,
   type ValuesOf,
   whole,
-  wireFormats,
 } from '@lockstep/shared';
 import { defaultRecipes } from '@lockstep/models';
 import { gpuList } from './gpu-list.ts';
 
+export type OptionGroup =
+  | 'model'
+  | 'workers'
+  | 'start'
+  | 'progress'
+  | 'arithmetic'
+  | 'privacy'
+  | 'speed';
+
+export interface GroupedOption extends OptionSpec {
+  /** The section of --help that shows the option. */
+  readonly group: OptionGroup;
+}
+
 /** Options that name a source of other options: a resumed run, or a config file. */
 export const sourceTable = {
   resume: {
+    group: 'start',
     describe:
       'Continue the run in --run-dir, or the newest in runs/. If there is none, a new run starts',
     check: truth,
   },
   step: {
+    group: 'start',
     describe: 'With --resume: go back to the checkpoint of this step, and delete later ones',
     check: whole(0, 2 ** 31),
   },
   config: {
+    group: 'start',
     describe:
       'Take options from the config.json of a run. Other flags override it, and --set adds to its settings',
     placeholder: 'FILE',
     check: filePath,
   },
-} as const satisfies OptionTable;
+} as const satisfies Record<string, GroupedOption>;
 
 /**
  * When the model draws a grid of images, without --grid-every. The early ones come within
@@ -66,46 +78,55 @@ export const defaultPreviews = {
   gridsThinFromStep: 25_000,
 } as const;
 
-/** Options on which the numbers of a run depend. */
+// These two keep their places in config.json.
+const { seed, wire, ...otherSettingOptions } = settingOptions;
+
+/**
+ * Options on which the numbers of a run depend. One that workers or the update need is declared in
+ * `shared/src/protocol/setting-table.ts`.
+ */
 const fixedTable = {
   set: {
+    group: 'model',
     describe: 'Settings of the recipe, such as --set width=64 dropout=0.1',
     placeholder: 'NAME=VALUE ...',
     check: listOf(text),
   },
   scheduleSteps: {
+    group: 'model',
     describe:
       "Length of the learning rate schedules in steps. By default, the run's length when it began",
     isHidden: true,
     check: whole(1, 2 ** 31),
   },
   batchSize: {
+    group: 'model',
     defaultDescription: "the recipe's, which may be larger on GPUs",
     describe: 'Global batch size: the samples of a step, which all workers share',
     check: whole(1, 2 ** 20),
   },
   shards: {
+    group: 'arithmetic',
     defaultDescription:
       "on GPUs by the recipe's size of a shard; else one for each 64 samples, from 4 to 64",
     describe:
       'Number of micro-batches in a batch. One worker may compute several; workers beyond this number are spares',
     check: whole(1, maximumShardsOption),
   },
-  seed: {
-    default: 1,
-    describe: 'Random seed. Equal seeds give equal weights, bit for bit',
-    check: whole(0, Number.MAX_SAFE_INTEGER),
-  },
+  seed,
   initOptimizer: {
+    group: 'start',
     describe: "With --init-from RUN: also load the state of its optimizers, such as Adam's moments",
     check: truth,
   },
   learningRate: {
+    group: 'model',
     defaultDescription: "the recipe's, which may be higher on GPUs",
     describe: 'Learning rate of all networks. With --resume, it holds from that step on',
     check: real(1e-12, 1e3),
   },
   pictureSize: {
+    group: 'model',
     defaultDescription: "the recipe's, or one that fits the images",
     describe:
       'Size to scale the images of a folder to: 64 crops the middle of each to a square, 64x48 keeps all of it',
@@ -116,6 +137,7 @@ const fixedTable = {
     ),
   },
   fields: {
+    group: 'model',
     defaultDescription: 'fields of the same name',
     describe:
       "Map the data's fields to the recipe's inputs: image=x,label=y reads x as image and y as label",
@@ -126,34 +148,42 @@ const fixedTable = {
     ),
   },
   target: {
+    group: 'model',
     defaultDescription: 'one with a usual name, or the last',
     describe: 'Column of a table to predict',
     placeholder: 'COLUMN',
     check: text,
   },
-  ...tableOptions,
+  columns: { group: 'model', ...tableOptions.columns },
+  sheet: { group: 'model', ...tableOptions.sheet },
+  decimal: { group: 'model', ...tableOptions.decimal },
   tokenizer: {
+    group: 'model',
     defaultDescription: 'each byte is a token',
     describe:
       'Tokenizer for text: a tokenizer.json of Hugging Face, a folder with one, or a model there (hf:distilbert/distilgpt2)',
     check: filePath,
   },
   include: {
+    group: 'model',
     defaultDescription: 'what looks like data',
     describe: "The only files or folders below --data that are read, such as 'images,*.csv'",
     placeholder: 'PATTERN,...',
     check: text,
   },
   exclude: {
+    group: 'model',
     describe: "Files or folders below --data that are not read, such as 'masks,*.gif'",
     placeholder: 'PATTERN,...',
     check: text,
   },
   skipUnusable: {
+    group: 'model',
     describe: 'Leave out damaged images and media even if they are more than 5 % of the files',
     check: truth,
   },
   splits: {
+    group: 'model',
     defaultDescription: 'by the names of folders, lists and columns',
     describe:
       'Which files are held out: train=A,test=B with folders or lists of names, [FILE:]COLUMN, or none',
@@ -161,6 +191,7 @@ const fixedTable = {
     check: text,
   },
   labels: {
+    group: 'model',
     defaultDescription: 'what is found',
     describe:
       'Where the classes of images come from: folders, subfolders, names, [FILE:]COLUMN, an array, or none',
@@ -168,6 +199,7 @@ const fixedTable = {
     check: text,
   },
   captions: {
+    group: 'model',
     defaultDescription: 'what is found',
     describe:
       "Where the captions of images come from: [FILE:]COLUMN, files such as '*.txt', names, or none",
@@ -175,70 +207,49 @@ const fixedTable = {
     check: text,
   },
   holdOut: {
+    group: 'model',
     defaultDescription: "the data's own test split, or the last tenth of a text",
     describe:
       'Validation split: the share of the samples that is kept for evaluations and not trained on, such as 0.1',
     check: real(1e-6, 0.999999),
   },
   groupBy: {
+    group: 'model',
     defaultDescription: 'what is found',
     describe:
       'Group split: samples with the same value stay in one split. Takes a column, prompt for chats, folder[:N] or name[:N] for files, or none',
     placeholder: 'SOURCE',
     check: text,
   },
-  execution: {
-    default: 'graph',
-    describe: `How workers run the recipe: operation by operation (eager), as a graph, or compiled by XLA (${backendsWhere(({ hasXla }) => hasXla)} only). The last bits of results may differ`,
-    check: choice(executions),
-  },
-  onNonfinite: {
-    default: 'stop',
-    describe:
-      'If a loss or gradient is NaN or infinite, and still is when computed again: stop the run, or skip this update',
-    check: choice(nonfinitePolicies),
-  },
-  arithmetic: {
-    default: newestArithmetic,
-    describe:
-      'Version of the numerical kernels, for reproducing older runs. Earlier versions are slower, differ in their last bits, and before 4 compute gradient penalties incompletely; a resumed run keeps its own',
-    check: whole(1, newestArithmetic),
-  },
-  precision: {
-    defaultDescription: 'tf32; half for language models on GPUs',
-    describe:
-      'Precision of matrix multiplications and convolutions: tf32 (TF32 on GPUs that have it, otherwise float32), float32, bf16 (mixed precision: faster on recent GPUs, less exact), or half (activations in bfloat16 too; on a T4, products with a base in float16). Weights and sums stay float32',
-    check: choice(precisions),
-  },
+  ...otherSettingOptions,
   allowMixedNumerics: {
+    group: 'arithmetic',
     describe:
       'Accept workers whose results are not bit-identical, such as other GPU models. The same seed may then give other weights',
     check: truth,
   },
-  wire: {
-    default: 'float32',
-    describe:
-      'Compression of tensors between processes. bf16: gradients in half the bytes; bf16-both: weights too; fp8-int8: both in a quarter; int8-both too, but learns worse. Each gives other weights',
-    check: choice(wireFormats),
-  },
+  wire,
   epsilon: {
+    group: 'privacy',
     defaultDescription: 'no privacy',
     describe:
       'Train with differential privacy (DP-SGD), and spend this budget in the whole run, such as 3. Less is more private',
     check: real(0.01, 50),
   },
   delta: {
+    group: 'privacy',
     defaultDescription: '1e-5, or less from 100,000 samples on',
     describe:
       'With --epsilon: the delta of differential privacy. It must be below one over the number of samples',
     check: real(1e-15, 0.1),
   },
   maxGradNorm: {
+    group: 'privacy',
     defaultDescription: '1',
     describe: "With --epsilon: L2 norm to which each sample's gradient is clipped",
     check: real(1e-6, 1e6),
   },
-} as const satisfies OptionTable;
+} as const satisfies Record<string, GroupedOption>;
 
 /**
  * Options that a resumed run can change. Recipe, data and weights may have moved, but must have the
@@ -246,17 +257,20 @@ const fixedTable = {
  */
 const changeableTable = {
   workers: {
+    group: 'workers',
     defaultDescription:
       '1; with --spawn, one for each free NVIDIA GPU, or for each CPU core if there is none',
     describe: 'Start training when this many workers have joined',
     check: whole(1, 1024),
   },
   spawn: {
+    group: 'workers',
     describe:
       'Also start the workers here: one for each free NVIDIA GPU, or for each CPU core if there is none',
     check: truth,
   },
   gpus: {
+    group: 'workers',
     defaultDescription: 'those that are free',
     describe:
       'With --spawn: the GPUs to use, by their numbers in nvidia-smi, such as 2,3. One worker starts on each',
@@ -264,105 +278,128 @@ const changeableTable = {
     check: gpuList,
   },
   minWorkers: {
+    group: 'workers',
     default: 1,
     describe: 'Fewest workers to train with. A resumed run starts 10 s after they joined',
     check: whole(1, 1024),
   },
   recipe: {
+    group: 'model',
     defaultDescription: `${defaultRecipes.mnist}, or one that suits --data`,
     describe:
       'What to train: a recipe file, or a built-in recipe such as conv-gan, stylegan, pictures (diffusion), classifier, gpt or llama (LoRA). `coordinator recipe --list` describes all',
     placeholder: 'NAME|FILE',
     check: filePath,
   },
-  steps: { describe: 'Length of the run in steps', check: whole(1, 2 ** 31) },
+  steps: { group: 'model', describe: 'Length of the run in steps', check: whole(1, 2 ** 31) },
   epochs: {
+    group: 'model',
     defaultDescription: "the recipe's",
     describe: 'Length of the run in epochs (passes over the data)',
     check: real(1e-6, 1e6),
   },
   initFrom: {
+    group: 'start',
     defaultDescription: 'random weights',
     describe:
       'Fine-tune from trained weights: a run directory, a model.json, a folder with model.safetensors, or hf:OWNER/NAME[@REVISION] at huggingface.co. NAME=PATH if the recipe has several networks or bases. A recipe with a base keeps the model frozen',
     check: filePath,
   },
   bind: {
+    group: 'workers',
     default: 'tcp://127.0.0.1:5555',
     describe:
       'Where workers connect: tcp://HOST:PORT (0: any free) or ipc://PATH. With --spawn, the next free port is used if the default is taken',
     check: address,
   },
   keys: {
+    group: 'workers',
     defaultDescription: 'none: whoever reaches --bind can join',
     describe:
       'Folder of keys made by `coordinator keys`. Only workers with one of them can join, and messages are encrypted',
     check: filePath,
   },
   encrypt: {
+    group: 'workers',
     default: 'all',
     describe:
       'What --keys encrypts. control: everything except tensors, which use the next port, where others can read but not change them',
     check: choice(encryptionChoices),
   },
   privacySecret: {
+    group: 'privacy',
     defaultDescription: 'a new one in the run directory',
     describe:
       'With --epsilon: file with the secret seed of batch sampling and noise. It is created if it does not exist',
     check: filePath,
   },
   insecure: {
+    group: 'workers',
     describe: 'Let other hosts connect to --bind without keys. Any of them can join the run',
     check: truth,
   },
   metricsPort: {
+    group: 'progress',
     default: 9464,
     describe:
       'HTTP port of the live page, Prometheus metrics and health checks (0: any free). With --spawn, the next free port is used if the default is taken, up to 9471',
     check: whole(0, 65535),
   },
   metricsHost: {
+    group: 'progress',
     default: '127.0.0.1',
     describe: 'Address on which --metrics-port listens',
     placeholder: 'HOST',
     check: text,
   },
   metricsUrl: {
+    group: 'progress',
     defaultDescription: 'that of --metrics-host',
     describe: 'Public URL of the live page, if a reverse proxy or a notebook server shows it',
     placeholder: 'URL',
     check: matching(/^https?:\/\/[\w.[\]:-]+(\/[^?#\s]*)?$/, 'https://HOST/PATH/'),
   },
   metricsToken: {
+    group: 'progress',
     describe:
       'Token file for the HTTP port, except /healthz and /readyz. `coordinator keys` makes one',
     check: filePath,
   },
   runDir: {
+    group: 'start',
     defaultDescription: 'a new one in runs/',
     describe: 'Directory for checkpoints, logs and the trained model',
     check: filePath,
   },
   mirrorTo: {
+    group: 'start',
     describe:
       'Keep a copy of the run directory at s3://BUCKET/PREFIX. --resume fetches it if the directory is gone',
     placeholder: 'URL',
     check: matching(/^s3:\/\/[^/]+(\/.*)?$/, 's3://BUCKET/PREFIX'),
   },
   checkpointEvery: {
+    group: 'start',
     default: 500,
     describe: 'Steps between checkpoints (0: only at the end), or a time such as 90s or 5m',
     check: stepsOrTime,
   },
   checkpointWithin: {
+    group: 'start',
     default: 600,
     defaultDescription: '600; 0 with --checkpoint-every',
     describe:
       'Seconds after which a checkpoint is written even if its step has not come (0: never)',
     check: real(0, 7 * 24 * 3600),
   },
-  keep: { default: 3, describe: 'Number of the newest checkpoints to keep', check: whole(1, 1e6) },
+  keep: {
+    group: 'start',
+    default: 3,
+    describe: 'Number of the newest checkpoints to keep',
+    check: whole(1, 1e6),
+  },
   keepOlder: {
+    group: 'start',
     default: 20,
     defaultDescription: '20; 0 with --keep',
     describe:
@@ -371,11 +408,13 @@ const changeableTable = {
     check: real(0, 1e6),
   },
   gridEvery: {
+    group: 'progress',
     defaultDescription: `${defaultPreviews.gridEverySteps}, and after steps ${defaultPreviews.earlyGrids.join(' and ')}; rarer after step ${defaultPreviews.gridsThinFromStep}`,
     describe: 'Steps between previews of generated images or texts (0: only at the end)',
     check: whole(0, 2 ** 31),
   },
   evaluateEvery: {
+    group: 'progress',
     defaultDescription:
       'never; each epoch for chats, and about ten times for GANs, music, sound and video',
     describe:
@@ -383,102 +422,119 @@ const changeableTable = {
     check: stepsOrEpoch,
   },
   qualityImages: {
+    group: 'progress',
     defaultDescription: '1024 or 2048 in long runs of the MNIST GANs',
     describe:
       'Number of images that each evaluation generates, and scores by fid and coverage (0: none)',
     check: whole(0, mostQualityImages),
   },
   keepBest: {
+    group: 'progress',
     describe:
       'Also keep the checkpoint with the best evaluation METRIC, such as accuracy or fid. METRIC:min or METRIC:max says what is better',
     placeholder: 'METRIC',
     check: orderedMetric,
   },
   patience: {
+    group: 'progress',
     describe:
       'Early stopping: end the run after this many evaluations without a better --keep-best metric',
     check: whole(1, 1e6),
   },
   tensorboard: {
+    group: 'progress',
     describe:
       'Also write losses, metrics and images for TensorBoard, to tensorboard/ in the run directory',
     check: truth,
   },
   trace: {
+    group: 'progress',
     describe:
       'Write a timeline of the coordinator and all workers to trace.json in the run directory',
     check: truth,
   },
   data: {
+    group: 'model',
     defaultDescription: 'MNIST, which is included',
     describe:
       'Data set (docs/reference/data.md): a folder or archive of images, text, chats, music, sound, video or arrays, one such file, a table, or a module',
     check: filePath,
   },
   folders: {
+    group: 'model',
     default: 'auto',
     describe:
       'What folders called train, test and the like are: splits of the data, or classes. auto decides by the folders beside them. none: no folder is either, and all images below --data are read together',
     check: choice(['auto', 'splits', 'classes', 'none'] as const),
   },
   verifyData: {
+    group: 'model',
     describe: 'Compute the SHA-256 of large data again, even if its files seem unchanged',
     check: truth,
   },
   backend: {
+    group: 'workers',
     default: 'auto',
     describe: 'Compute backend of the workers that --spawn starts',
     check: choice(backendChoices),
   },
   audit: {
+    group: 'arithmetic',
     default: 0,
     describe: 'Share of the shards (0 to 1) that two workers compute, to compare their results',
     check: real(0, 1),
   },
   carrier: {
+    group: 'speed',
     default: 'auto',
     describe:
       'How tensors reach workers on this machine: through shared memory where it works (auto), or in messages (inline)',
     check: choice(carrierChoices),
   },
   topology: {
+    group: 'speed',
     default: 'auto',
     describe:
       'Which process averages the gradients and updates the weights: the coordinator (star, a parameter server), every worker in a replica of its own (mesh, an all-reduce), or as the recipe and the workers suggest (auto; see docs/guides/gpus.md). The weights are the same',
     check: choice(['auto', 'star', 'mesh'] as const),
   },
   threads: {
+    group: 'speed',
     defaultDescription: 'one for each core, at most 16',
     describe:
       'Threads of the coordinator, for networks of more than a million parameters. Any number gives the same weights',
     check: whole(1, 64),
   },
   workerThreads: {
+    group: 'speed',
     defaultDescription: 'the cores divided by the workers, at most 16',
     describe:
       'With --spawn and the backend tensorflow: inter-op threads of each worker. Any number gives the same weights',
     check: whole(1, 64),
   },
   joinTimeout: {
+    group: 'workers',
     default: 600,
     describe:
       'Seconds to wait for missing workers before the run ends; ten times as long with a base model of over 500 MB',
     check: seconds,
   },
   workerTimeout: {
+    group: 'workers',
     default: 120,
     describe:
       'Seconds until a worker that does not answer is removed; ten times as long while generating text, and with a base model of over 500 MB',
     check: seconds,
   },
-  stopTimeout,
-  meshPort,
+  stopTimeout: { group: 'workers', ...stopTimeout },
+  meshPort: { group: 'workers', ...meshPort },
   logLevel: {
+    group: 'progress',
     default: 'info',
     describe: 'Lowest level of log messages to print',
     check: choice(logLevels),
   },
-} as const satisfies OptionTable;
+} as const satisfies Record<string, GroupedOption>;
 
 export const optionTable = { ...fixedTable, ...changeableTable };
 

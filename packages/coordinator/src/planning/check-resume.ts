@@ -1,25 +1,18 @@
 /** Refuses to resume a run whose plan differs from the one that it began with. */
 import { isDeepStrictEqual } from 'node:util';
-import { formerPrecision, LockstepError } from '@lockstep/shared';
+import {
+  flagOf,
+  LockstepError,
+  type RunSettings,
+  type SettingName,
+  settingNames,
+  settingTable,
+} from '@lockstep/shared';
 import type { Options } from '../options/option-table.ts';
 import { ResumeRefusal, type Reusable } from '../options/resume-refusal.ts';
 import type { Checkpoint } from '../storage/checkpoint/header.ts';
 import type { PreparedRun } from './plan.ts';
 import type { RunMetadata } from './run-metadata.ts';
-
-/**
- * Settings that cannot change when a run is resumed, with their flags, and the value that a
- * checkpoint without them has.
- */
-const fixedSettings = [
-  ['seed', '--seed', undefined],
-  ['batchSize', '--batch-size', undefined],
-  ['shardCount', '--shards', undefined],
-  ['onNonfinite', '--on-nonfinite', 'stop'],
-  ['wire', '--wire', 'float32'],
-  ['arithmetic', '--arithmetic', 1],
-  ['precision', '--precision', formerPrecision],
-] as const;
 
 /** Refuses to resume from a checkpoint that belongs to another computation. */
 export function checkCheckpoint(
@@ -39,27 +32,37 @@ export function checkCheckpoint(
   for (const [name, { sha256 }] of Object.entries(was.bases ?? {}))
     if (run.bases?.[name]?.sha256 !== sha256)
       refuse(`it was trained on another base model '${name}' (SHA-256 ${sha256.slice(0, 12)})`);
-  // Checkpoints of format 1 do not say how their phases run.
-  const execution = ['execution', '--execution', run.execution] as const;
-  for (const [name, flag, defaultValue] of [...fixedSettings, execution]) {
-    const before = was[name] ?? defaultValue;
-    const now = run[name] ?? defaultValue;
-    if (before !== now) refuse(`it was made with ${flag} ${before}, not ${now}`);
-  }
+  const difference = findChangedSetting(was, run);
+  if (difference !== undefined) refuse(difference);
   if (!isDeepStrictEqual(was.privacy, run.privacy))
     refuse('it was made with privacy settings that differ from those in config.json');
-  // Commands that only use a run evaluate nothing.
-  if (run.evaluateEvery !== undefined && was.evaluateEvery !== run.evaluateEvery)
-    refuse(
-      `its learning rate schedule (reduceOnPlateau) depends on evaluations every ${was.evaluateEvery} steps, not ${run.evaluateEvery} (--evaluate-every)`,
-    );
-  if (was.scheduleSteps !== run.scheduleSteps)
-    refuse(
-      `its learning rate schedules span ${was.scheduleSteps} steps, not ${run.scheduleSteps} (scheduleSteps in config.json)`,
-    );
   const { cursor, roundsIntoStep } = checkpoint;
   if (cursor.step > totalSteps || (cursor.step === totalSteps && roundsIntoStep > 0))
     refuse(`it is already past step ${totalSteps}; give a larger total with --steps or --epochs`);
+}
+
+/** Says how the first setting differs that a checkpoint has otherwise than the run. */
+function findChangedSetting(was: Checkpoint['run'], run: RunSettings): string | undefined {
+  // Checkpoints of format 1 do not say how their phases run.
+  const stored = { execution: run.execution, ...was };
+  // Commands that only use a run evaluate nothing.
+  const planned = { evaluateEvery: was.evaluateEvery, ...run };
+  for (const name of settingNames) {
+    const { former = 'none' } = settingTable[name];
+    const before = stored[name] ?? former;
+    const now = planned[name] ?? former;
+    if (!isDeepStrictEqual(before, now)) return describeChange(name, String(before), String(now));
+  }
+  return undefined;
+}
+
+function describeChange(name: SettingName, before: string, now: string): string {
+  if (name === 'evaluateEvery')
+    return `its learning rate schedule (reduceOnPlateau) depends on evaluations every ${before} steps, not ${now} (--evaluate-every)`;
+  if (name === 'scheduleSteps')
+    return `its learning rate schedules span ${before} steps, not ${now} (scheduleSteps in config.json)`;
+  const { option } = settingTable[name];
+  return `it was made with ${flagOf(typeof option === 'string' ? option : name)} ${before}, not ${now}`;
 }
 
 /**

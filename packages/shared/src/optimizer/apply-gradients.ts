@@ -65,11 +65,10 @@ interface HostOptions<Network> extends ApplyOptions {
 
 /**
  * Updates networks with the summed gradients and batch statistics. Undefined if any is not finite:
- * no network was changed then.
+ * no network was changed then. All settings come from `optimizer.spec`, which replicas get too.
  */
-export function* applyGradients<Network extends TrainedNetwork>(
+export function* applySummedGradient<Network extends TrainedNetwork>(
   networks: readonly Network[],
-  recipe: Pick<Recipe, 'optimizers'>,
   gradient: Float32Array,
   {
     step,
@@ -114,7 +113,7 @@ export function* applyGradients<Network extends TrainedNetwork>(
   const updated: UpdatedNetwork[] = [];
   for (const { network, own, gradientNorm } of updates) {
     if (beforeChange !== undefined) yield* beforeChange(network);
-    const scale = clipScale(gradientNorm, recipe.optimizers[network.name]!.clipNorm);
+    const scale = clipScale(gradientNorm, network.optimizer.spec.clipNorm);
     const begun = network.optimizer.begin(network.weights, own, { scale, step });
     const squares = isMeasured ? yield* measured(network.weights, begun.part) : undefined;
     if (squares === undefined) yield* threads.share(own.length, begun.part, begun.task);
@@ -129,6 +128,16 @@ export function* applyGradients<Network extends TrainedNetwork>(
     });
   }
   return updated;
+}
+
+/** The released form of `applySummedGradient`. The optimizers know their recipe's settings. */
+export function applyGradients<Network extends TrainedNetwork>(
+  networks: readonly Network[],
+  _recipe: Pick<Recipe, 'optimizers'>,
+  gradient: Float32Array,
+  options: HostOptions<Network>,
+): Chunked<UpdatedNetwork[] | undefined> {
+  return applySummedGradient(networks, gradient, options);
 }
 
 /** Multiplies in float64, and rounds once. */

@@ -19,7 +19,7 @@ import {
   roundsAhead,
   whole,
 } from './message-fields.ts';
-import { maximumShards } from './run-settings.ts';
+import { maximumShards } from './setting-table.ts';
 import { workTimes } from './work-messages.ts';
 
 /** The id of a loan. Loans and WORKs share one counter, and any higher id ends the loan. */

@@ -2,7 +2,7 @@
 import { z } from 'zod';
 import { payload } from './carrier/payload.ts';
 import { count, fence, flag, listOf, name, nodes, region } from './message-fields.ts';
-import { maximumShards } from './run-settings.ts';
+import { maximumShards } from './setting-table.ts';
 import { shardOutcome } from './work-messages.ts';
 
 /** The hosts of addresses that stand for all interfaces of a machine. */

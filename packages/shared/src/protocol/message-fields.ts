@@ -4,7 +4,7 @@
  */
 import { z } from 'zod';
 import { maximumNetworks } from '../recipe/recipe-rules.ts';
-import { maximumShards } from './run-settings.ts';
+import { maximumShards } from './setting-table.ts';
 
 export const name = z.string().min(1).max(128);
 /** The maximum length of human-readable text in a message. The sender truncates it. */

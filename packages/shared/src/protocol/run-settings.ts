@@ -5,47 +5,12 @@
 import { z } from 'zod';
 import { runBasesSchema } from '../recipe/base.ts';
 import { argumentsSchema } from '../recipe/recipe-rules.ts';
-import { wireFormats } from '../numbers/wire-format.ts';
-import { newestArithmetic } from './arithmetic.ts';
 import { privacySchema } from './privacy.ts';
-
-/**
- * How workers run a phase: operation by operation, as one graph, or as a graph that XLA compiles.
- * Last bits may differ between them.
- */
-export const executions = ['eager', 'graph', 'xla'] as const;
-export type Execution = (typeof executions)[number];
-
-/**
- * The policies for a training round whose loss or gradient is not finite, even when repeated: end
- * the run, or leave the round out.
- */
-export const nonfinitePolicies = ['stop', 'skip'] as const;
-
-/**
- * Precision of matrix products and convolutions. `float32`: all 23 bits behind the point. `tf32`: a
- * GPU with TF32 may leave out 13 of them, and is several times as fast. `bf16`: factors and
- * products are rounded to bfloat16, on every device. `half`: 16 bits as far as the device has them
- * (`tensorflow/src/backends/compile/mixed-precision.ts`). Weights, sums of gradients and updates
- * are always float32.
- */
-export const precisions = ['float32', 'tf32', 'bf16', 'half'] as const;
-export type Precision = (typeof precisions)[number];
-
-/** The precision of runs whose settings have none, such as those that earlier versions began. */
-export const formerPrecision: Precision = 'float32';
-
-export const maximumShards = 4096;
+import { settingSchemas } from './setting-table.ts';
 
 /** Most variants that the workers of a pool keep compiled. */
 export const maximumVariants = 16;
 
-const whole = z.int().min(1);
-
-/**
- * A new setting is optional, and absent in runs that do not use it: workers of earlier releases
- * then take part in those runs, and refuse the others (`readRunSettings`).
- */
 const runSettings = z
   .object({
     recipe: z
@@ -74,31 +39,10 @@ const runSettings = z
      * compiled until another variant takes its `index`. Never stored.
      */
     variant: z
-      .object({ id: whole, index: z.int().min(0).lt(maximumVariants) })
+      .object({ id: z.int().min(1), index: z.int().min(0).lt(maximumVariants) })
       .readonly()
       .exactOptional(),
-    seed: z.int().min(0),
-    batchSize: whole.max(2 ** 20),
-    shardCount: whole.max(maximumShards),
-    execution: z.enum(executions),
-    /** The policy for a round whose loss or gradient is not finite. Absent: `stop`. */
-    onNonfinite: z.enum(nonfinitePolicies).exactOptional(),
-    /**
-     * Number format that gradients, their sums and perhaps weights travel in (`wireFormats`).
-     * Absent: `float32`.
-     */
-    wire: z.enum(wireFormats).exactOptional(),
-    /** Version of how workers compute (`arithmetic.ts`). Absent: 1. */
-    arithmetic: z.int().min(2).max(newestArithmetic).exactOptional(),
-    /** Precision of matrix products and convolutions. Absent: `formerPrecision`. */
-    precision: z.enum(precisions).exactOptional(),
-    /**
-     * The run's original number of steps, if a learning-rate schedule spans them. Extending the run
-     * then does not change its earlier steps.
-     */
-    scheduleSteps: whole.exactOptional(),
-    /** Steps between evaluations, where learning rates depend on them. */
-    evaluateEvery: whole.exactOptional(),
+    ...settingSchemas,
     /** Absent in a run without differential privacy. */
     privacy: privacySchema.exactOptional(),
   })

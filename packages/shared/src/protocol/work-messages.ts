@@ -17,7 +17,7 @@ import {
   roundsAhead,
   whole,
 } from './message-fields.ts';
-import { maximumShards } from './run-settings.ts';
+import { maximumShards } from './setting-table.ts';
 
 /**
  * The tasks that a worker can be given. `return`: its replica of the model, at the end of a loan.

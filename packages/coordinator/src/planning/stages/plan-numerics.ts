@@ -1,5 +1,11 @@
 /** Collects the settings that decide a run's numbers, and chooses the precision. Pure. */
-import { type DeviceKind, formerPrecision, type Needs, type Precision } from '@lockstep/shared';
+import {
+  type DeviceKind,
+  type Needs,
+  pickSettings,
+  type Precision,
+  type settingOptions,
+} from '@lockstep/shared';
 import type { Options } from '../../options/option-table.ts';
 import { countShards } from '../batch.ts';
 import { findPlateauNetwork } from '../evaluations.ts';
@@ -12,8 +18,10 @@ import type {
   TrainingData,
 } from '../plan.ts';
 
-type Flags = Pick<Options, 'seed' | 'execution' | 'onNonfinite' | 'wire' | 'arithmetic'> &
-  Pick<Options, 'precision' | 'epsilon' | 'batchSize' | 'shards' | 'pictureSize'>;
+type Flags = Pick<
+  Options,
+  keyof typeof settingOptions | 'epsilon' | 'batchSize' | 'shards' | 'pictureSize'
+>;
 /** The further options whose defaults may be others on GPUs. */
 type GpuFlags = Flags & Pick<Options, 'set' | 'steps' | 'epochs' | 'learningRate'>;
 
@@ -38,23 +46,18 @@ export function collectRunSettings(
   { batchSize, shardCount }: Pick<NumericsPlan['run'], 'batchSize' | 'shardCount'>,
   { scheduleSteps, evaluateEvery = 0 }: Partial<Schedule> = {},
 ): NumericsPlan['run'] {
-  const { seed, execution, onNonfinite, wire, arithmetic, precision = defaultPrecision } = flags;
-  // TF32 would round the norms by which a private run clips its gradients.
-  const computedIn = flags.epsilon === undefined ? precision : 'float32';
-  // A setting is left out if it has the value of the runs before there was a choice. The order of
-  // the settings is part of the salt of a private run's key.
+  const followsEvaluations = findPlateauNetwork(recipe) !== undefined && evaluateEvery !== 0;
   return {
     recipe: { name: recipe.name, hash, ...(given && { given }) },
-    batchSize,
-    shardCount,
-    seed,
-    execution,
-    ...(onNonfinite !== 'stop' && { onNonfinite }),
-    ...(wire !== 'float32' && { wire }),
-    ...(arithmetic !== 1 && { arithmetic }),
-    ...(computedIn !== formerPrecision && { precision: computedIn }),
-    ...(scheduleSteps !== undefined && { scheduleSteps }),
-    ...(findPlateauNetwork(recipe) !== undefined && evaluateEvery !== 0 && { evaluateEvery }),
+    ...pickSettings({
+      ...flags,
+      batchSize,
+      shardCount,
+      // TF32 would round the norms by which a private run clips its gradients.
+      precision: flags.epsilon === undefined ? (flags.precision ?? defaultPrecision) : 'float32',
+      scheduleSteps,
+      evaluateEvery: followsEvaluations ? evaluateEvery : undefined,
+    }),
   };
 }
 

@@ -72,8 +72,8 @@ const checkpoints: fc.Arbitrary<Checkpoint> = record({
   run: record({
     recipe: record({ name: identifier, hash }),
     seed: fc.maxSafeNat(),
-    batchSize: fc.integer({ min: 1 }),
-    shardCount: fc.integer({ min: 1 }),
+    batchSize: fc.integer({ min: 1, max: 2 ** 20 }),
+    shardCount: fc.integer({ min: 1, max: 4096 }),
     execution: fc.constantFrom(...executions),
   }),
   cursor: record({

@@ -1,16 +1,13 @@
 /** checkpoint.json: its schema, and its text, which ends with its own checksum. */
 import {
-  executions,
   explain,
   LockstepError,
   manifestSchema,
   maximumNetworks,
-  nonfinitePolicies,
   objectIn,
-  precisions,
   privacySchema,
+  settingSchemas,
   sha256,
-  wireFormats,
   type Manifests,
 } from '@lockstep/shared';
 import { z } from 'zod';
@@ -55,19 +52,9 @@ const header = z.strictObject({
     recipe: z.strictObject({ name, hash: hex }),
     /** The hash of each frozen base. config.json says where their files are. */
     bases: z.record(name, z.strictObject({ sha256: hex })).exactOptional(),
-    seed: count,
-    batchSize: z.int().min(1),
-    shardCount: z.int().min(1),
-    /**
-     * How the recipe's phases run. Absent in checkpoints of format 1, whose fingerprint covers it.
-     */
-    execution: z.enum(executions).exactOptional(),
-    onNonfinite: z.enum(nonfinitePolicies).exactOptional(),
-    wire: z.enum(wireFormats).exactOptional(),
-    arithmetic: z.int().min(2).exactOptional(),
-    precision: z.enum(precisions).exactOptional(),
-    scheduleSteps: z.int().min(1).exactOptional(),
-    evaluateEvery: z.int().min(1).exactOptional(),
+    ...settingSchemas,
+    /** Absent in checkpoints of format 1, whose fingerprint covers it. */
+    execution: settingSchemas.execution.exactOptional(),
     privacy: privacySchema.exactOptional(),
   }),
   cursor: z.strictObject({

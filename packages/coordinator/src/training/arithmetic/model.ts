@@ -1,6 +1,6 @@
 /**
  * The model: the weights, state and optimizer of every network, as they begin, and as checkpoints
- * hold them. `applyGradients` changes them.
+ * hold them. `applySummedGradient` changes them.
  */
 import {
   createOptimizer,

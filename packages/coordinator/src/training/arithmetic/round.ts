@@ -4,7 +4,7 @@
  */
 import {
   answerLength,
-  applyGradients,
+  applySummedGradient,
   type ApplyOptions,
   batchStats,
   createTreeSum,
@@ -140,7 +140,7 @@ export function beginRound(options: RoundOptions, cursor: Cursor) {
       // A private run must not branch on the loss, which has no privacy noise.
       const updated =
         Number.isFinite(stats.loss) || poisson !== undefined
-          ? yield* applyGradients(networks, recipe, gradient, options)
+          ? yield* applySummedGradient(networks, gradient, options)
           : undefined;
       pool.give(gradient);
       if (updated !== undefined) {

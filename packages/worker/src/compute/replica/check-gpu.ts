@@ -4,7 +4,7 @@
  * the host computes the expected result from it.
  */
 import {
-  applyGradients,
+  applySummedGradient,
   atOnce,
   coordinatesOf,
   createOptimizer,
@@ -185,9 +185,7 @@ function* updates(
   for (const step of [0, 1]) {
     const total = upload(numbersOf(1 + 2 * step, length + stateLength));
     const options = { step, factor: step === 0 ? 1 : 1 / 3, isNormInBlocks: true };
-    const [expected] = atOnce(
-      applyGradients([host], { optimizers: { tried: spec } }, read(total), options),
-    )!;
+    const [expected] = atOnce(applySummedGradient([host], read(total), options))!;
     const [found] = updateOnDevice(gpu, [device], total, options) ?? [];
     yield ['the norm of a gradient', [found?.gradientNorm ?? NaN], [expected!.gradientNorm]];
   }

@@ -1,6 +1,6 @@
 /**
  * Weights, optimizers and moving averages in a GPU's memory, and their update there:
- * `applyGradients` with Lockstep's own kernels.
+ * `applySummedGradient` with Lockstep's own kernels.
  */
 import {
   atOnce,

@@ -3,7 +3,7 @@
  * with every backend.
  */
 import {
-  applyGradients,
+  applySummedGradient,
   type Chunked,
   type Clock,
   createArenaFor,
@@ -121,12 +121,8 @@ function createUpdater(compute: Compute, run: Run, networks: ReadonlyMap<string,
     { networks: names, ...options }: Update,
   ): Chunked<NetworkUpdate[] | undefined> {
     const changed = names.map((name) => networks.get(name)!);
-    const optimizers = Object.fromEntries(
-      changed.map(({ name, optimizer }) => [name, optimizer.spec]),
-    );
-    const updated: NetworkUpdate[] | undefined = yield* applyGradients(
+    const updated: NetworkUpdate[] | undefined = yield* applySummedGradient(
       changed,
-      { optimizers },
       gradient,
       options,
     );

@@ -1,0 +1,95 @@
+/** Takes every setting of `setting-table.ts` through a second value, both topologies and a resume. */
+import assert from 'node:assert/strict';
+import { readFile, writeFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import { describe, test, type TestContext } from 'node:test';
+import { flagOf, type SettingName, settingNames, settingTable } from '@lockstep/shared';
+import { type Finished, root } from '../support/harness.ts';
+import { trainHere } from '../support/here.ts';
+import { assertLent } from '../support/replicas.ts';
+
+interface Trial {
+  readonly value: string | number | readonly string[];
+  /** Why this value gives the usual weights here. Any other value must change them. */
+  readonly hasNoEffect?: string;
+}
+
+const trials: Readonly<Record<SettingName, Trial>> = {
+  batchSize: { value: 6 },
+  shardCount: { value: 3 },
+  seed: { value: 2 },
+  execution: { value: 'eager', hasNoEffect: 'wasm runs the same kernels either way' },
+  onNonfinite: { value: 'skip', hasNoEffect: 'all gradients are finite' },
+  wire: { value: 'bf16' },
+  arithmetic: { value: 9 },
+  precision: { value: 'float32', hasNoEffect: 'only GPUs have TF32' },
+  scheduleSteps: { value: 5 },
+  evaluateEvery: { value: 1 },
+};
+
+const usual = {
+  recipe: join(root, 'test/fixtures/every-setting.mjs'),
+  data: join(root, 'test/fixtures/stored-runs/data'),
+  holdOut: 0.25,
+  steps: 3,
+  scheduleSteps: 3,
+  evaluateEvery: 2,
+  topology: 'star',
+};
+
+function train(t: TestContext, options: object, directory?: string): Promise<Finished> {
+  const args = Object.entries(options).map(([name, value]) => `${flagOf(name)}=${String(value)}`);
+  return trainHere(t, { args, inherits: true, ...(directory && { directory }) });
+}
+
+const weightsOf = async (run: Finished): Promise<object> => (await run.completed()).weightsSha256;
+
+async function readJson(...path: string[]): Promise<Record<string, object>> {
+  return JSON.parse(await readFile(join(...path), 'utf8')) as Record<string, object>;
+}
+
+describe('run settings', { concurrency: false }, () => {
+  let reference: { weights: object; config: Record<string, object> } | undefined;
+  async function trainUsually(t: TestContext): Promise<NonNullable<typeof reference>> {
+    const run = await train(t, usual);
+    return { weights: await weightsOf(run), config: await readJson(run.directory, 'config.json') };
+  }
+
+  for (const name of settingNames)
+    test(`${name} holds in a star, in replicas and after a resume`, async (t) => {
+      const { value, hasNoEffect } = trials[name] ?? assert.fail(`Add ${name} to the trials.`);
+      const { option } = settingTable[name];
+      const key = typeof option === 'string' ? option : name;
+      const options = { ...usual, [key]: value };
+      reference ??= await trainUsually(t);
+      const star = await weightsOf(await train(t, options));
+      if (hasNoEffect === undefined)
+        assert.notDeepEqual(star, reference.weights, 'The setting has no effect in a star.');
+      else assert.deepEqual(star, reference.weights, hasNoEffect);
+
+      const { directory } = await train(t, { ...options, topology: 'mesh', workers: 2, steps: 1 });
+      const resumed = await train(t, { resume: true, steps: usual.steps }, directory);
+      await assertLent(resumed);
+      assert.deepEqual(await weightsOf(resumed), star, 'Resumed replicas differ from a star.');
+
+      // The checkpoint knows the value too, and refuses a config.json that has another.
+      const edited = {
+        ...(await readJson(directory, 'config.json')),
+        [key]: reference.config[key],
+      };
+      await writeFile(join(directory, 'config.json'), JSON.stringify(edited));
+      await assert.rejects(train(t, { resume: true }, directory), {
+        code: 'resume-invalid',
+        message: new RegExp(`cannot be resumed: .*(${flagOf(key)}|${key})`),
+      });
+    });
+
+  test("keep their released order, which salts a private run's key", async (t) => {
+    const { directory } = await train(t, { ...usual, onNonfinite: 'skip', wire: 'bf16' });
+    const { run } = await readJson(directory, 'checkpoints/step-000003/checkpoint.json');
+    assert.equal(
+      Object.keys(run!).join(' '),
+      'recipe batchSize shardCount seed execution onNonfinite wire arithmetic precision scheduleSteps evaluateEvery',
+    );
+  });
+});
