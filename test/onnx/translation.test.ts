@@ -1,6 +1,6 @@
 /** Exported models that translate images agree with `coordinator predict`, at untrained sizes. */
 import assert from 'node:assert/strict';
-import { writeFile } from 'node:fs/promises';
+import { readdir, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { describe, test, type TestContext } from 'node:test';
 import { exportModel } from '../../packages/coordinator/src/commands/exporting/export.ts';
@@ -86,6 +86,20 @@ describe('ONNX export of image-to-image models', { skip: noRuntime }, () => {
       await exportOf(t, folder, args)
     )('', odd);
     assert.equal((await readPng(folder, 'onnx/odd.png')).width, 90);
+
+    await t.test('predict.py keeps equal names apart, and replaces no targets', async () => {
+      const run = (...paths: string[]) =>
+        outputOf(python, ...['export/predict.py', ...paths].map((path) => join(folder, path)));
+      await run('both', 'larger/test/low/4.png', 'larger/test/high/4.png');
+      assert.deepEqual((await readdir(join(folder, 'both'))).slice(1), [
+        'high-4.png.png',
+        'low-4.png.png',
+      ]);
+      await assert.rejects(
+        run('larger/test/high', 'larger/test/low/4.png'),
+        /would be overwritten/,
+      );
+    });
   });
 
   for (const [side, width] of [

@@ -1,6 +1,6 @@
 /** Image-to-image translation, from folders of pairs to the files of `coordinator predict`. */
 import assert from 'node:assert/strict';
-import { readdir, readFile, writeFile } from 'node:fs/promises';
+import { readdir, readFile, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { describe, test } from 'node:test';
 import { loadPredictor } from '@lockstep/coordinator';
@@ -43,6 +43,7 @@ describe('pix2pix', () => {
       });
       const to = await predictImages(t, directory, join(folder, 'new'));
       assert.deepEqual((await readdir(to)).toSorted(), [
+        '.lockstep-results.jsonl',
         'album',
         'grey.png',
         'odd.png',
@@ -53,6 +54,18 @@ describe('pix2pix', () => {
       );
       assert.equal((await readPng(to, 'album/tiny.png')).height, 5);
       assert.equal((await readImageFile(join(to, 'photo.JPG'))).width, 45);
+    });
+    await t.test('replaces its own results, with or without a record, but no targets', async () => {
+      const to = await predictImages(t, directory, join(folder, 'new'));
+      await predictImages(t, directory, join(folder, 'new'), '--to', to);
+      await rm(join(to, '.lockstep-results.jsonl'));
+      await predictImages(t, directory, join(folder, 'new'), '--to', to);
+      const targets = join(folder, 'domains/testB');
+      await assert.rejects(
+        predictImages(t, directory, join(folder, 'domains/testA'), '--to', targets),
+        /would overwrite .*4\.png, which Lockstep has no record of writing, and 1 more/,
+      );
+      assert.deepEqual(await readdir(targets), ['4.png', '5.png']);
     });
     await t.test("translates the input half of the run's own files", async () => {
       await writeFile(join(folder, 'left.png'), waves(4, 32, 32));

@@ -642,6 +642,7 @@ export {
   writeDirectoryAtomically,
   writeFileAtomically,
 } from './disk/files.ts';
+export { openResultFiles, type ResultFiles, resultRecordName } from './disk/result-files.ts';
 export { explain, objectIn, valueIn } from './disk/json.ts';
 export { invalidRecipe } from './recipe/invalid-recipe.ts';
 export type { ProgressMessage, TokenMessage } from './protocol/messages.ts';

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { mkdir, mkdtemp, readdir, rm, writeFile } from 'node:fs/promises';
+import { mkdtemp, readdir, rm, utimes, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { describe, test } from 'node:test';
@@ -14,12 +14,13 @@ describe('export directory', () => {
   test('allows repeating an interrupted export, but never overwrites user files', async (t) => {
     const directory = await mkdtemp(join(tmpdir(), 'lockstep-export-'));
     t.after(() => rm(directory, { recursive: true }));
-    const blocked = async (staging: string) => {
-      await writing('first', 'index.html')(staging);
-      await mkdir(join(directory, 'index.html/in the way'), { recursive: true });
-    };
-    await assert.rejects(fillDirectory(directory, blocked));
-    assert.ok((await readdir(directory)).includes('first'));
+    const overtaken = (staging: string) => Promise.all([staging, directory].map(writing('first')));
+    await assert.rejects(fillDirectory(directory, overtaken), /is not empty \(first\)/);
+    // An export was killed after it had moved the first of its files, which is then edited.
+    await writeFile(join(directory, '.tmp-export.txt'), 'first\nindex.html');
+    await utimes(join(directory, 'first'), 0, Date.now() / 1000 + 60);
+    await assert.rejects(checkEmpty(directory), /is not empty \(first\)/);
+    await utimes(join(directory, 'first'), 0, 0);
     await checkEmpty(directory);
     await writeFile(join(directory, 'mine.txt'), '');
     await assert.rejects(checkEmpty(directory), /is not empty \(mine\.txt\)/);

@@ -2,7 +2,7 @@
  * The directory of an export. It gets its files only once all are written, so an export that fails
  * or is interrupted can be repeated.
  */
-import { readdir, readFile, rm } from 'node:fs/promises';
+import { lstat, readdir, readFile, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import {
   exists,
@@ -21,12 +21,25 @@ import {
  */
 const movingName = `${temporaryPrefix}export.txt`;
 
+/** What an interrupted export has left, and nobody has changed since. */
 async function leftIn(directory: string, names: readonly string[]): Promise<string[]> {
+  if (!names.includes(movingName)) return [];
   const path = join(directory, movingName);
-  const moving = names.includes(movingName)
-    ? (await onDisk(path, () => readFile(path, 'utf8'))).split('\n')
-    : [];
-  return names.filter((name) => moving.includes(name));
+  return onDisk(directory, async () => {
+    const { mtimeMs } = await lstat(path);
+    const left: string[] = [];
+    for (const name of (await readFile(path, 'utf8')).split('\n'))
+      if (names.includes(name) && !(await isModifiedAfter(join(directory, name), mtimeMs)))
+        left.push(name);
+    return left;
+  });
+}
+
+async function isModifiedAfter(path: string, timeMs: number): Promise<boolean> {
+  const stats = await lstat(path);
+  for (const name of stats.isDirectory() ? await readdir(path) : [])
+    if (await isModifiedAfter(join(path, name), timeMs)) return true;
+  return stats.mtimeMs > timeMs;
 }
 
 /**
@@ -37,11 +50,14 @@ export async function checkEmpty(directory: string): Promise<void> {
   const names = (await exists(directory)) ? await onDisk(directory, () => readdir(directory)) : [];
   const left = await leftIn(directory, names);
   const name = names.find((each) => !isTemporary(each) && !left.includes(each));
-  if (name !== undefined)
-    throw new LockstepError(
-      'usage',
-      `${directory} is not empty (${name}): give --to a directory that is new or empty.`,
-    );
+  if (name !== undefined) refuseFilled(directory, name);
+}
+
+function refuseFilled(directory: string, name: string): never {
+  throw new LockstepError(
+    'usage',
+    `${directory} is not empty (${name}): give --to a directory that is new or empty.`,
+  );
 }
 
 /**
@@ -64,6 +80,9 @@ export async function fillDirectory<T>(
     await remove(join(directory, movingName));
     const written = await write(staging);
     const names = await onDisk(staging, () => readdir(staging));
+    // Writing may take minutes, in which somebody else can use the directory.
+    for (const name of names)
+      if (await exists(join(directory, name))) refuseFilled(directory, name);
     await writeFileAtomically(join(directory, movingName), names.join('\n'));
     for (const name of names.toSorted(
       (one, other) => Number(one === 'index.html') - Number(other === 'index.html'),

@@ -1,7 +1,7 @@
 /** `@lockstep/outputs/predict`: runs a trained model in this process, without workers. */
 export { evaluateTranslation } from './evaluate-translation.ts';
 export { loadModel } from './load-model.ts';
-export { predictAsCsv } from './predict-as-csv.ts';
+export { predictAsCsv, resemblesPredictions } from './predict-as-csv.ts';
 export {
   createImagePredictor,
   createPredictor,

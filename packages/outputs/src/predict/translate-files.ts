@@ -1,15 +1,16 @@
 /** The output of `coordinator predict` for a model that translates images: a file for each. */
-import { realpath, stat } from 'node:fs/promises';
-import { dirname, extname, join, resolve, sep } from 'node:path';
+import { readFile, realpath, stat } from 'node:fs/promises';
+import { extname, join, resolve, sep } from 'node:path';
 import {
   counted,
   encodeJpeg,
   listImages,
   type PixelImage,
   readImageFile,
+  toPixels,
   toRaster,
 } from '@lockstep/data';
-import { LockstepError, type Logger, makeDirectory, writeFileAtomically } from '@lockstep/shared';
+import { LockstepError, type Logger, openResultFiles } from '@lockstep/shared';
 import { PNG } from 'pngjs';
 import type { StoredRun } from '../common/stored-run.ts';
 import type { Translator } from './translator.ts';
@@ -66,6 +67,8 @@ export async function translateFiles(
   log: Logger,
   onProgress: (share: number) => void,
 ): Promise<number> {
+  const results = openResultFiles({ flag: '--to', log, resemblesResult });
+  await results.check(jobs.map(({ to }) => to));
   const { sizeStep, translation } = translator;
   const [height, width] = translation.input.spec.shape;
   if (sizeStep === undefined)
@@ -88,11 +91,7 @@ export async function translateFiles(
     const output = await translator.translate(input, (share) =>
       onProgress((index + share) / jobs.length),
     );
-    await makeDirectory(dirname(to));
-    await writeFileAtomically(
-      to,
-      isJpeg(to) ? await encodeJpeg(toRaster(output)) : encodePng(output),
-    );
+    await results.write(to, isJpeg(to) ? await encodeJpeg(toRaster(output)) : encodePng(output));
   }
   if (failed === jobs.length)
     throw new LockstepError('data-invalid', '--data has no image that can be read.');
@@ -111,6 +110,27 @@ async function findInputHalf(
   const side = files.layout.sides[translation.input.name === reader.fields[0].name ? 0 : 1];
   const isInData = (await realPathOf(path)).startsWith((await realPathOf(dataRequest.path!)) + sep);
   return isInData && 'half' in side ? side.half : undefined;
+}
+
+/** The bytes of a PNG around its compressed pixels. */
+const pngFrameBytes = 57;
+
+/** Whether a file has the encoding of a result: the same bytes for PNG, the same tables for JPEG. */
+async function resemblesResult(path: string): Promise<boolean> {
+  const bytes = await readFile(path);
+  if (!isJpeg(path)) {
+    // A result has one chunk of pixels and no other, which spares decoding most other files.
+    if (bytes.length < pngFrameBytes || bytes.readUInt32BE(33) !== bytes.length - pngFrameBytes)
+      return false;
+    const image = await readImageFile(path).catch(() => undefined);
+    return (
+      image !== undefined &&
+      [3, 1].some((channels) => bytes.equals(encodePng(toPixels(image, channels))))
+    );
+  }
+  const own = Buffer.from(await encodeJpeg({ width: 1, height: 1, rgba: new Uint8Array(4) }));
+  const tablesEnd = own.indexOf(Buffer.of(0xff, 0xc0)) + 2;
+  return bytes.subarray(0, tablesEnd).equals(own.subarray(0, tablesEnd));
 }
 
 function encodePng({ width, height, channels, pixels }: PixelImage): Buffer {

@@ -145,7 +145,7 @@ export async function isDirectory(path: string): Promise<boolean> {
  */
 export async function writeFileAtomically(
   path: string,
-  content: Uint8Array | string | AsyncIterable<string>,
+  content: Uint8Array | string | AsyncIterable<Uint8Array | string>,
 ): Promise<void> {
   await throughTemporary(path, async (temporary) => {
     await write(temporary, content);
@@ -264,7 +264,7 @@ export async function withFile<T>(
  */
 async function write(
   path: string,
-  content: Uint8Array | string | AsyncIterable<string>,
+  content: Uint8Array | string | AsyncIterable<Uint8Array | string>,
 ): Promise<void> {
   await withFile(path, 'w', async (file) => {
     let position = 0;

@@ -1,6 +1,6 @@
 /** `coordinator predict`: a trained model's predictions for new rows or images, as CSV or as images. */
 import { realpath } from 'node:fs/promises';
-import { dirname, resolve } from 'node:path';
+import { resolve } from 'node:path';
 import type { StoredRun } from '@lockstep/outputs';
 import {
   findTask,
@@ -9,6 +9,7 @@ import {
   loadTranslator,
   planImageFiles,
   predictAsCsv,
+  resemblesPredictions,
   translateFiles,
 } from '@lockstep/outputs/predict';
 import {
@@ -19,11 +20,10 @@ import {
   type ValuesOf,
   filePath,
   LockstepError,
-  makeDirectory,
+  openResultFiles,
   type OptionTable,
   readOptions,
   tableOptions,
-  writeFileAtomically,
 } from '@lockstep/shared';
 import { loadTensorFlow } from '@lockstep/tensorflow';
 import { createShareLog } from '../trained/progress-log.ts';
@@ -95,6 +95,8 @@ export async function predict(argv: readonly string[]): Promise<number> {
   const table = await task.source.open(data, sheet);
   if (to !== undefined && (await realpath(to).catch(() => undefined)) === (await realpath(data)))
     throw new LockstepError('usage', `--to ${to} would overwrite the data. Give another file.`);
+  const results = openResultFiles({ flag: '--to', log, resemblesResult: resemblesPredictions });
+  if (to !== undefined) await results.check([to]);
   for (const note of table.notes) log.info(note);
   for (const warning of table.warnings ?? []) log.warn(warning);
   const model = await loadBatchPredictor(await loadTensorFlow({ backend }), task);
@@ -102,8 +104,7 @@ export async function predict(argv: readonly string[]): Promise<number> {
   if (to === undefined) await print(text);
   else {
     const path = resolve(to);
-    await makeDirectory(dirname(path));
-    await writeFileAtomically(path, text);
+    await results.write(path, text);
     log.info(`The predictions are in ${path}.`);
   }
   return 0;

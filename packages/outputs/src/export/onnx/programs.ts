@@ -3,6 +3,7 @@
  * model: example.json has the rest.
  */
 import { readFileSync } from 'node:fs';
+import { resultRecordName } from '@lockstep/shared';
 import { packageFile } from '../package-file.ts';
 import type { ExportedFunction } from './functions.ts';
 
@@ -101,7 +102,7 @@ const readPixels = `def pixels(path):
 
 const translation = `# Translates images, as 'coordinator predict' does, but each in one piece. Writes FOLDER/NAME.png.
 #   pip install onnxruntime pillow && python predict.py FOLDER photos/*.jpg
-import pathlib, sys
+import collections, hashlib, io, json, os, pathlib, sys
 import numpy, onnxruntime
 from PIL import Image, ImageOps
 
@@ -110,14 +111,47 @@ session = onnxruntime.InferenceSession(pathlib.Path(__file__).parent / "model.on
 
 ${readPixels}
 
-folder = pathlib.Path(sys.argv[1])
-folder.mkdir(parents=True, exist_ok=True)
-for path in map(pathlib.Path, sys.argv[2:]):
-    to = folder / f"{path.stem}.png"
-    if to.exists() and to.samefile(path):
-        sys.exit(f"{to} would be overwritten: give another folder.")
+def translate(path):
     output = session.run(None, {given.name: pixels(path)[None]})[0][0]
-    Image.fromarray(output[..., 0] if output.shape[2] == 1 else output).save(to)
+    file = io.BytesIO()
+    Image.fromarray(output[..., 0] if output.shape[2] == 1 else output).save(file, "PNG")
+    return file.getvalue()
+
+if len(sys.argv) < 3 or os.path.isfile(sys.argv[1]):
+    sys.exit("Give the folder for the results first: python predict.py FOLDER photos/*.jpg")
+folder = pathlib.Path(sys.argv[1])
+paths = list(dict.fromkeys(pathlib.Path(os.path.abspath(each)) for each in sys.argv[2:]))
+# Images with the same name keep their folders and endings in it: test-a.jpg.png.
+stems = collections.Counter(path.stem.lower() for path in paths)
+root = os.path.commonpath([path.parent for path in paths])
+jobs = {}
+for path in paths:
+    name = path.stem if stems[path.stem.lower()] == 1 else "-".join(path.relative_to(root).parts)
+    while name.lower() in jobs:
+        name += "_"
+    jobs[name.lower()] = path, folder / f"{name}.png"
+
+# The folder has a record of its results, as 'coordinator predict' keeps it. Other files are never replaced.
+record = folder / "${resultRecordName}"
+lines = record.read_bytes().splitlines() if record.exists() else []
+written = {(each["name"], each["sha256"]) for each in (json.loads(line) for line in lines if line.endswith(b'"}'))}
+sha256 = lambda content: hashlib.sha256(content).hexdigest()
+inputs = {path.resolve() for path in paths}
+for path, to in jobs.values():
+    if to.resolve() in inputs:
+        sys.exit(f"{to} would be overwritten: give another folder.")
+    if to.exists() and (to.name, sha256(to.read_bytes())) not in written and to.read_bytes() != translate(path):
+        sys.exit(f"{to} would be overwritten, and is not an unchanged result: give another folder, or move it away.")
+
+folder.mkdir(parents=True, exist_ok=True)
+for path, to in jobs.values():
+    content = translate(path)
+    if (to.name, sha256(content)) not in written:
+        with record.open("a") as file:
+            file.write("\\n" + json.dumps({"name": to.name, "sha256": sha256(content)}))
+    temporary = to.with_name(f".tmp-{to.name}")
+    temporary.write_bytes(content)
+    temporary.replace(to)
 `;
 
 const images = `# Predicts for images, as 'coordinator predict' does. The model crops and scales them itself.

@@ -1,0 +1,167 @@
+/**
+ * Writes a command's results to paths that the user names, and never over the user's own files.
+ * Each folder has a record with the SHA-256 of every result in it. A line is appended before its
+ * file comes into place, so a kill leaves no unrecorded result, and commands can share a folder.
+ */
+import { createHash } from 'node:crypto';
+import { createReadStream } from 'node:fs';
+import { appendFile, lstat, readFile } from 'node:fs/promises';
+import { basename, dirname, join, resolve } from 'node:path';
+import { LockstepError } from '../program/errors.ts';
+import type { Logger } from '../program/logger.ts';
+import { renamePatiently } from '../program/system.ts';
+import { ignoring, makeDirectory, onDisk, writeFileAtomically } from './files.ts';
+import { objectIn } from './json.ts';
+
+export const resultRecordName = '.lockstep-results.jsonl';
+const backupFolderName = '.lockstep-replaced';
+
+interface ResultOptions {
+  /** The flag that names the destination, such as `--to`. */
+  readonly flag: string;
+  readonly log: Pick<Logger, 'info'>;
+  /**
+   * Whether a file without a record looks like a result, as of a release that kept no records. That
+   * is a guess, so such a file is moved to a backup folder if the new result differs from it.
+   */
+  readonly resemblesResult?: (path: string) => Promise<boolean>;
+}
+
+export interface ResultFiles {
+  /** Throws `usage` if one of these files may not be replaced. Call it before the first `write`. */
+  check(paths: Iterable<string>): Promise<void>;
+  /** Whether the file is an unchanged result that was written with this `source`. */
+  isUpToDate(path: string, source: string): Promise<boolean>;
+  /**
+   * Writes a file atomically, and makes its folder. `source` identifies all that it was computed
+   * from. Throws as `check` does, or `disk`.
+   */
+  write(
+    path: string,
+    content: Uint8Array | string | AsyncIterable<string>,
+    source?: string,
+  ): Promise<void>;
+}
+
+interface Entry {
+  readonly sha256?: unknown;
+  readonly source?: unknown;
+}
+
+const refusals = {
+  foreign: 'which Lockstep has no record of writing',
+  changed: 'which has changed since Lockstep wrote it',
+  special: 'which is not a regular file',
+} as const;
+type FileState = 'replaceable' | 'unrecorded' | keyof typeof refusals;
+
+export function openResultFiles({ flag, log, resemblesResult }: ResultOptions): ResultFiles {
+  const records = new Map<string, Promise<Map<unknown, Entry[]>>>();
+  let hasBackups = false;
+
+  async function entriesOf(path: string): Promise<Entry[]> {
+    const [folder, name] = [dirname(resolve(path)), basename(path)];
+    if (!records.has(folder)) records.set(folder, readRecord(join(folder, resultRecordName)));
+    const record = await records.get(folder)!;
+    if (!record.has(name)) record.set(name, []);
+    return record.get(name)!;
+  }
+
+  async function stateOf(path: string): Promise<FileState> {
+    const stats = await onDisk(path, () => ignoring(lstat(path), 'ENOENT'));
+    if (stats?.isFile() === false) return 'special';
+    // An empty file, as mktemp makes it, holds nothing to lose.
+    if (stats === undefined || stats.size === 0) return 'replaceable';
+    const entries = await entriesOf(path);
+    if (entries.length === 0)
+      return (await onDisk(path, async () => resemblesResult?.(path))) ? 'unrecorded' : 'foreign';
+    const sha256 = await hashFile(path);
+    return entries.some((entry) => entry.sha256 === sha256) ? 'replaceable' : 'changed';
+  }
+
+  async function check(paths: Iterable<string>): Promise<void> {
+    const refused: string[] = [];
+    for (const path of paths) {
+      const state = await stateOf(path);
+      if (state !== 'replaceable' && state !== 'unrecorded')
+        refused.push(`${path}, ${refusals[state]}`);
+    }
+    if (refused.length === 0) return;
+    const [more, them] =
+      refused.length > 1 ? [`, and ${refused.length - 1} more`, 'those files'] : ['', 'that file'];
+    throw new LockstepError(
+      'usage',
+      `The results would overwrite ${refused[0]}${more}. Give ${flag} another path, or move ${them} away.`,
+    );
+  }
+
+  async function backUp(path: string, sha256: string): Promise<void> {
+    const folder = join(dirname(path), backupFolderName);
+    await makeDirectory(folder);
+    await renamePatiently(path, join(folder, `${sha256.slice(0, 8)}-${basename(path)}`));
+    if (!hasBackups)
+      log.info(
+        `${path} looks like an earlier result, but there is no record of it. Such files are moved to ${folder}, which you can delete.`,
+      );
+    hasBackups = true;
+  }
+
+  /** Checks the path again, since computing takes time, and records its next content. */
+  async function claim(path: string, sha256: string, source: string | undefined): Promise<void> {
+    const state = await stateOf(path);
+    if (state === 'unrecorded') {
+      const former = (await hashFile(path))!;
+      if (former !== sha256) await backUp(path, former);
+    } else if (state !== 'replaceable') await check([path]);
+    const entries = await entriesOf(path);
+    if (entries.some((entry) => entry.sha256 === sha256 && entry.source === source)) return;
+    // The line break comes first, to end a line that a full disk has cut off.
+    const line = `\n${JSON.stringify({ name: basename(path), sha256, source })}`;
+    await appendFile(join(dirname(path), resultRecordName), line);
+    entries.push({ sha256, source });
+  }
+
+  return {
+    check,
+    async isUpToDate(path, source) {
+      const entries = (await entriesOf(path)).filter((entry) => entry.source === source);
+      const sha256 = entries.length === 0 ? undefined : await hashFile(path);
+      return entries.some((entry) => entry.sha256 === sha256);
+    },
+    async write(path, content, source) {
+      const isWhole = typeof content === 'string' || content instanceof Uint8Array;
+      async function* recorded(): AsyncGenerator<Uint8Array | string> {
+        const hash = createHash('sha256');
+        for await (const piece of isWhole ? [content] : content) {
+          hash.update(piece);
+          yield piece;
+        }
+        await claim(path, hash.digest('hex'), source);
+      }
+      await makeDirectory(dirname(path));
+      await writeFileAtomically(path, recorded());
+    },
+  };
+}
+
+/** The entries of a record, by the names of their files. */
+async function readRecord(path: string): Promise<Map<unknown, Entry[]>> {
+  const text = (await onDisk(path, () => ignoring(readFile(path, 'utf8'), 'ENOENT'))) ?? '';
+  const record = new Map<unknown, Entry[]>();
+  for (const entry of text.split('\n').map(objectIn)) {
+    if (entry === undefined) continue;
+    if (!record.has(entry['name'])) record.set(entry['name'], []);
+    record.get(entry['name'])!.push(entry);
+  }
+  return record;
+}
+
+/** Undefined if the file is missing. */
+function hashFile(path: string): Promise<string | undefined> {
+  const read = async (): Promise<string> => {
+    const hash = createHash('sha256');
+    for await (const piece of createReadStream(path)) hash.update(piece as Buffer);
+    return hash.digest('hex');
+  };
+  return onDisk(path, () => ignoring(read(), 'ENOENT'));
+}
