@@ -197,3 +197,11 @@ export async function readFirstDevice(directory: string): Promise<string | undef
   }
   return undefined;
 }
+
+/** All events of one kind in a run's events.jsonl. */
+export async function* readEvents(directory: string, kind: string): AsyncGenerator<EventLine> {
+  for await (const line of linesOf(join(directory, eventsName))) {
+    const entry = line.text.includes(kind) ? parseLine(line) : undefined;
+    if (entry?.['event'] === kind) yield entry as EventLine;
+  }
+}
