@@ -103,11 +103,8 @@ describe('mirror', () => {
     await first.train(90);
     await first.mirror.finish(false).then(first.kill);
 
-    const behind = await openMirroredRun(stale, bucket, { keep: 9 });
-    await behind.train(10);
-    await behind.mirror.finish(false).then(behind.kill);
-    assert.deepEqual(stepsIn(bucket), [10, 20, 100]);
-    assert.match(behind.warnings.join(), /has a later checkpoint .*: step-000100/);
+    await assert.rejects(openMirroredRun(stale, bucket), /has a later checkpoint .*: step-000100/);
+    assert.deepEqual(stepsIn(bucket), [10, 100]);
 
     await rm(join(path, 'grids/step-000100.png'));
     const back = await openMirroredRun(path, bucket, { keep: 9, backTo: 10 });

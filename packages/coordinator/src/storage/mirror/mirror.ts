@@ -5,7 +5,8 @@
  * Uploads go in three lanes, so that nothing waits behind what matters less: the newest checkpoint;
  * after it the line files; and all else. A lane that falls behind skips to the newest state.
  */
-import { basename } from 'node:path';
+import { realpath } from 'node:fs/promises';
+import { basename, join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import {
   type Clock,
@@ -18,7 +19,7 @@ import {
 } from '@lockstep/shared';
 import type { CheckpointStore } from '../checkpoint/store.ts';
 import { bytesBelow } from '../disk/disk-space.ts';
-import { configName } from '../run/run-directory.ts';
+import { configName, readRunConfig } from '../run/run-directory.ts';
 import { type Bucket, NoAnswer, openBucket, type StoredObject } from './bucket.ts';
 import { trackContents } from './contents.ts';
 import { createLane } from './lane.ts';
@@ -40,6 +41,7 @@ export async function openMirror(
   log: Logger,
   bases?: RunBases,
 ): Promise<Mirror> {
+  await refuseCopy(url, run);
   const bucket = await openBucket(url);
   const listed = await bucket.list();
   const held = await runIdIn(bucket, listed);
@@ -47,6 +49,22 @@ export async function openMirror(
     return createMirror(run, { bucket, listed, log, bases });
   const sentence = `${url} holds another run, ${held}. Continue that one with --resume and a new --run-dir, or choose another --mirror-to.`;
   throw new LockstepError('run-exists', sentence);
+}
+
+/** Refuses a copy of a run whose original, which wrote its last checkpoint, has this mirror. */
+async function refuseCopy(
+  url: string,
+  { directory: { path, history } }: MirroredRun,
+): Promise<void> {
+  const saved = history.events().entries.findLast(({ event }) => event === 'checkpoint')?.['path'];
+  if (typeof saved !== 'string') return;
+  const original = join(saved, '../..');
+  const config = (await readRunConfig(original).catch(() => ({}))) as { mirrorTo?: string };
+  if (config.mirrorTo === url && (await realpath(original)) !== (await realpath(path)))
+    throw new LockstepError(
+      'run-exists',
+      `${url} is the mirror of ${original}. Choose another --mirror-to.`,
+    );
 }
 
 /**
@@ -129,13 +147,16 @@ export function createMirror(
   };
 
   return {
-    /** Uploads what an earlier coordinator has left undone, and warns if the bucket is ahead. */
+    /** Uploads what an earlier coordinator has left undone, and throws if the bucket is ahead. */
     async start(): Promise<void> {
       const ahead = await uploads.findAhead();
-      if (ahead !== undefined)
-        log.warn(
-          `${bucket.url} has a later checkpoint than ${path}: ${ahead}. To continue from that one, stop this run, and resume with a new --run-dir.`,
+      if (ahead !== undefined) {
+        isFinishing = true;
+        throw new LockstepError(
+          'run-exists',
+          `${bucket.url} has a later checkpoint than ${path}: ${ahead}. Resume with a new --run-dir, or choose another --mirror-to.`,
         );
+      }
       if (uploads.newest() !== undefined) first.run();
     },
     /** The run's store, which also has each checkpoint uploaded, while training goes on. */

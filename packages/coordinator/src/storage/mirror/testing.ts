@@ -81,6 +81,8 @@ export async function openMirroredRun(path: string, bucket: Bucket, options: Run
   const directory = created ?? (await resumeRunDirectory(path, step, {}));
   const term = await directory.recordStart({});
   if (backTo !== undefined) directory.appendEvent({ event: 'went-back', term });
+  await directory.flush();
+  await directory.history.follow(step);
   const warnings: string[] = [];
   const log = { info() {}, warn: (sentence: never) => void warnings.push(printed(sentence)) };
   const mirror = createMirror(
