@@ -246,7 +246,6 @@ export type { Gpu, GpuDetails, GpuListing } from './machine/gpus.ts';
 export {
   chooseGpu,
   describeGpus,
-  freestGpu,
   gpuEnvironment,
   gpuNumber,
   installedGpus,
@@ -257,6 +256,7 @@ export {
   visibleGpus,
 } from './machine/gpus.ts';
 export { type KernelLock, scopeOfLocks, tryKernelLock } from './disk/kernel-lock.ts';
+export { freestGpu } from './machine/gpu-use.ts';
 export { claimGpus, type GpuClaim, type GpuRequest, noteGpuInUse } from './disk/gpu-claims.ts';
 export { findNodeShare, tasksOnNode } from './machine/slurm-step.ts';
 export { killFirst, watchMemoryKills } from './machine/memory-kills.ts';

@@ -59,8 +59,8 @@ function composeScript(directory: string, machine: ReportedMachine): string {
     const healthy = `case $1 in
     -L) echo 'GPU ${index}: ${name} (UUID: ${uuid})' ;;
     --query-gpu=uuid,name,driver_version*) echo '${uuid}, ${name}, ${driver}, ${memoryMebibytes}, Disabled, ${computeCapability}' ;;
-    --query-gpu=uuid,memory.free) echo '${uuid}, ${memoryMebibytes - used}' ;;
-    --query-gpu=uuid,memory.free,memory.total) echo '${uuid}, ${memoryMebibytes - used}, ${memoryMebibytes}' ;;
+    --query-gpu=uuid,memory.free,memory.used,memory.total,utilization.gpu,compute_mode) echo '${uuid}, ${memoryMebibytes - used}, ${used}, ${memoryMebibytes}, 0, Default' ;;
+    --query-compute-apps=gpu_uuid,used_memory,process_name) ${used > 0 ? `echo '${uuid}, ${used}, python'` : ':'} ;;
     --query-gpu=index,uuid,name,utilization.gpu,memory.used,memory.total,temperature.gpu) echo '${index}, ${uuid}, ${name}, 50, ${used}, ${memoryMebibytes}, ${60 + index}' ;;
   esac`;
     return `if [ -z "$3" ] || [ "$3" = --id=${uuid} ]; then

@@ -11,7 +11,13 @@ import { scratchDirectory } from './testing.ts';
 function machineWith(
   t: TestContext,
   used: readonly number[],
-  { models = used.map(() => 'L4'), visible = undefined as string | undefined } = {},
+  {
+    models = used.map(() => 'L4'),
+    visible = undefined as string | undefined,
+    /** The utilization and compute mode of GPU 0, and the memory and name of its process. */
+    first = '0, Default',
+    app = '',
+  } = {},
 ) {
   const folder = scratchDirectory(t);
   const echo = (lineOf: (mebibytes: number, index: number) => string): string =>
@@ -19,7 +25,8 @@ function machineWith(
   const script = `#!/bin/sh
 case $1 in
   -L) ${echo((_, index) => `GPU ${index}: ${models[index]} (UUID: GPU-0${index})`)} ;;
-  --query-gpu=uuid,memory.free,memory.total) ${echo((each, index) => `GPU-0${index}, ${16384 - each}, 16384`)} ;;
+  --query-gpu=uuid,memory.free,memory.used,memory.total,utilization.gpu,compute_mode) ${echo((each, index) => `GPU-0${index}, ${16384 - each}, ${each}, 16384, ${index === 0 ? first : '0, Default'}`)} ;;
+  --query-compute-apps=gpu_uuid,used_memory,process_name) ${app === '' ? 'exit 3' : `echo 'GPU-00, ${app}'`} ;;
 esac`;
   writeFileSync(join(folder, 'nvidia-smi'), script, { mode: 0o755 });
   const environment = { PATH: folder, CUDA_VISIBLE_DEVICES: visible };
@@ -51,6 +58,36 @@ describe(
         said,
         /^Passing over GPU 0 \(other processes hold 15\.6 of its 16 GiB\), GPU 2 \(/,
       );
+    });
+
+    for (const [what, used, reported, isFree] of [
+      ['a small job', 2300, { app: '2290, python' }, false],
+      ['a job outside the container', 2300, { first: '100, Default' }, false],
+      ['a process under WSL', 0, { first: '[N/A], [N/A]', app: '[N/A], [Not Found]' }, true],
+      ['a desktop', 900, {}, true],
+      ['a remote desktop', 300, { app: '258, gnome-remote-desktop-daemon' }, true],
+      ['prohibited compute mode', 0, { first: '0, Prohibited' }, false],
+      ['an exclusive process', 99, { first: '0, Exclusive_Process', app: '99, python' }, false],
+      [
+        'an MPS server',
+        30,
+        { first: '0, Exclusive_Process', app: '30, nvidia-cuda-mps-server' },
+        true,
+      ],
+    ] as const)
+      test(`${isFree ? 'ranks last' : 'skips'} a GPU with ${what}`, async (t) => {
+        const claim = machineWith(t, [used, 4, 1], reported);
+        assert.deepEqual((await claim({ count: 1 })).numbers, [1]);
+        assert.deepEqual((await claim({})).numbers, isFree ? [0, 2] : [2]);
+      });
+
+    test('shares a GPU in use before one whose compute mode keeps it out', async (t) => {
+      const claim = machineWith(t, [0, 9000], { first: '0, Prohibited' });
+      assert.deepEqual((await claim({ count: 1 })).numbers, [1]);
+    });
+
+    test('advises --workers if --gpus is the number of GPUs', async (t) => {
+      await assert.rejects(machineWith(t, [0, 0, 0, 0])({}, [4]), /give --workers 4 instead/);
     });
 
     test('gives runs that start together different GPUs, until one ends', async (t) => {

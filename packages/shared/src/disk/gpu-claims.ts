@@ -1,10 +1,11 @@
 /**
- * Chooses free GPUs on a machine that others use too. Their memory shows other programs. Two runs
- * that start together have filled none yet, so each also holds a lock for every GPU that it takes.
+ * Chooses free GPUs on a machine that others use too. nvidia-smi shows other programs. Two runs
+ * that start together do not show yet, so each also holds a lock for every GPU that it takes.
  * Locks only advise: without enough free GPUs, a run shares one.
  */
 import { type Environment, locateNvidiaSmi } from '../machine/ask-driver.ts';
-import { type Gpu, gpuNumber, queryGpus } from '../machine/gpus.ts';
+import { byRoom, idlestFirst, type Surveyed, surveyGpus } from '../machine/gpu-use.ts';
+import { type Gpu, gpuNumber } from '../machine/gpus.ts';
 import { sha256 } from '../numbers/sha256.ts';
 import type { Logger } from '../program/logger.ts';
 import { type KernelLock, tryKernelLock } from './kernel-lock.ts';
@@ -26,17 +27,8 @@ export interface GpuClaim {
   readonly release: () => Promise<void>;
 }
 
-/** A GPU counts as used from this share of its memory on, or from so much: a desktop takes less. */
-const used = { share: 0.25, mebibytes: 3072 };
 /** With less free memory than this, TensorFlow cannot start. */
 const fullMebibytes = 512;
-
-interface Surveyed {
-  readonly gpu: Gpu;
-  readonly freeMebibytes: number;
-  /** Who else uses the GPU, in words; undefined if it is free. */
-  usedBy: string | undefined;
-}
 
 /** Takes GPUs from a list whose best model comes first, and logs those that others use. */
 export async function claimGpus(
@@ -46,7 +38,7 @@ export async function claimGpus(
   log: Pick<Logger, 'info' | 'warn'>,
 ): Promise<GpuClaim> {
   const { count, isChosen = false } = request;
-  const all = await survey(isChosen ? gpus.slice(0, count) : gpus, environment);
+  const all = await surveyGpus(isChosen ? gpus.slice(0, count) : gpus, environment);
   const groups = isChosen ? [all] : groupByModel(all, request);
   let taken: Surveyed[] = [];
   let locks: KernelLock[] = [];
@@ -87,24 +79,6 @@ export async function noteGpuInUse(gpu: Gpu, environment: Environment): Promise<
   await tryLock(gpu, environment);
 }
 
-async function survey(gpus: readonly Gpu[], environment: Environment): Promise<Surveyed[]> {
-  const fields = ['uuid', 'memory.free', 'memory.total'];
-  const rows = gpus.length === 0 ? [] : await queryGpus(fields, environment).catch(() => []);
-  return gpus.map((gpu) => {
-    // The driver does not report the memory of a MIG instance, so only its lock counts.
-    const [, free = NaN, total = NaN] = rows.find(([uuid]) => uuid === gpu.uuid)?.map(Number) ?? [];
-    const isUsed = total - free >= Math.min(used.share * total, used.mebibytes);
-    const [usedGibibytes, gibibytes] = [total - free, total].map((each) =>
-      Number((each / 1024).toFixed(1)),
-    );
-    return {
-      gpu,
-      freeMebibytes: Number.isNaN(free) ? Infinity : free,
-      usedBy: isUsed ? `other processes hold ${usedGibibytes} of its ${gibibytes} GiB` : undefined,
-    };
-  });
-}
-
 function groupByModel(all: readonly Surveyed[], request: GpuRequest): (readonly Surveyed[])[] {
   if (request.mixesModels === true) return [all];
   const models = [...new Set(all.map(({ gpu }) => gpu.name))];
@@ -113,14 +87,14 @@ function groupByModel(all: readonly Surveyed[], request: GpuRequest): (readonly 
     .map((model) => all.filter(({ gpu }) => gpu.name === model));
 }
 
-/** Locks up to `count` free GPUs, and notes those that another run has locked. */
+/** Locks up to `count` free GPUs, the idlest first, and notes those that another run has locked. */
 async function takeFree(
   group: readonly Surveyed[],
   count: number,
   environment: Environment,
 ): Promise<[Surveyed[], KernelLock[]]> {
   const [taken, locks]: [Surveyed[], KernelLock[]] = [[], []];
-  for (const each of group) {
+  for (const each of idlestFirst(group)) {
     if (taken.length === count || each.usedBy !== undefined) continue;
     const tried = await tryLock(each.gpu, environment);
     if ('release' in tried) {
@@ -131,18 +105,15 @@ async function takeFree(
       each.usedBy = `another run${pid} has taken it`;
     }
   }
-  return [taken, locks];
+  return [group.filter((each) => taken.includes(each)), locks];
 }
 
 function tryLock({ uuid }: Gpu, environment: Environment): ReturnType<typeof tryKernelLock> {
   // A UUID means something only to the driver that lists it.
   const name = `lockstep-gpu-${sha256(`${locateNvidiaSmi(environment)}\0${uuid}`)}`;
-  // Where no lock can be taken, memory alone decides.
+  // Where no lock can be taken, nvidia-smi alone decides.
   return tryKernelLock(name, String(process.pid)).catch(() => ({ release: async () => {} }));
 }
-
-const byRoom = (gpus: readonly Surveyed[]): Surveyed[] =>
-  gpus.toSorted((one, other) => other.freeMebibytes - one.freeMebibytes || 0);
 
 const describeUse = (gpus: readonly Surveyed[]): string =>
   gpus.map(({ gpu, usedBy }) => `GPU ${gpuNumber(gpu)} (${usedBy!})`).join(', ');

@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, describe, test } from 'node:test';
 import { LockstepError, type Logger, printed, type UserMessage } from '@lockstep/shared';
-import { gpusForWorkers, gpusOfOneModel } from './gpus.ts';
+import { gpusForWorkers, gpusOfOneModel, takeGpus } from './gpus.ts';
 
 const folder = await mkdtemp(join(tmpdir(), 'lockstep-gpus-'));
 after(() => rm(folder, { recursive: true }));
@@ -107,3 +107,15 @@ describe(
     });
   },
 );
+
+test('takeGpus says that --gpus 2 is one GPU, and how to get two', async () => {
+  const said: string[] = [];
+  const info = (sentence: UserMessage | string): void => void said.push(printed(sentence));
+  const log = { debug: info, info, warn() {}, error: info };
+  const found = [{ index: 2, uuid: 'GPU-0c', name: 'L4' }];
+  const take = (workers: number | undefined) =>
+    takeGpus({ workers, gpus: [2], allowMixedNumerics: false }, found, undefined, log);
+  await (await take(undefined)).release();
+  assert.deepEqual(said, ['--gpus names only GPU 2. To use 2 GPUs, give --workers 2 instead.']);
+  await assert.rejects(take(2), { code: 'gpu-unavailable', message: /only GPU 2\..*--gpus auto/ });
+});

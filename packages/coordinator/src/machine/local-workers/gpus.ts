@@ -4,6 +4,7 @@ import {
   type Gpu,
   type GpuClaim,
   gpuNumber,
+  LockstepError,
   type Logger,
   type UserMessage,
   msg,
@@ -60,6 +61,7 @@ export async function takeGpus(
   log: Logger,
 ): Promise<GpuClaim> {
   const isChosen = typeof wanted === 'object';
+  if (isChosen && found.length > 0) checkChosen(wanted, workers, log);
   const preferred = preferModelOf(device, found);
   const keepsModel = found.some(({ name }) => device?.includes(`${name} (`));
   const request = { count: workers, mixesModels: allowMixedNumerics, keepsModel, isChosen };
@@ -68,6 +70,25 @@ export async function takeGpus(
   // `findDevices` names the GPUs of other models, which stay idle.
   const idle = isChosen ? [] : found.filter(({ name }) => name !== claim.gpus[0]?.name);
   return { ...claim, gpus: [...claim.gpus, ...idle] };
+}
+
+/** Other programs take `--gpus 2` as a count. Throws if there are more workers than GPUs. */
+function checkChosen(
+  wanted: readonly (number | string)[],
+  workers: number | undefined,
+  log: Logger,
+): void {
+  const [first] = wanted;
+  const named = wanted.length === 1 ? `only GPU ${first}` : `only the GPUs ${wanted.join(', ')}`;
+  if (workers !== undefined && workers > wanted.length)
+    throw new LockstepError(
+      'gpu-unavailable',
+      msg`${option({ workers })} needs ${workers} GPUs, and ${option('gpus')} names ${named}. Name a GPU for each worker, or give ${option({ gpus: 'auto' })} for any ${workers} that are free.`,
+    );
+  if (workers === undefined && wanted.length === 1 && typeof first === 'number' && first > 1)
+    log.info(
+      msg`${option('gpus')} names ${named}. To use ${first} GPUs, give ${option({ workers: first })} instead.`,
+    );
 }
 
 /**
