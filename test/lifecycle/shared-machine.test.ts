@@ -1,12 +1,16 @@
 /** Several runs on one machine, side by side and one after the other. */
 import assert from 'node:assert/strict';
+import { readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { describe, test } from 'node:test';
+import { fewDigits } from '../support/few-digits.ts';
 import {
   bins,
   eventually,
+  filesOf,
   launch,
   type Program,
+  root,
   startRun,
   startWorker,
   temporaryDirectory,
@@ -63,4 +67,53 @@ describe('worker --persistent', () => {
     assert.notDeepEqual(kept!.weightsSha256, before.weightsSha256);
     assert.equal(worker.child.exitCode, null);
   });
+
+  test('outlives a loss that throws and another recipe, whose runs end at once', async (t) => {
+    const recipe = join(await temporaryDirectory(t), 'pairs.mjs');
+    const source = await readFile(tinyRecipe, 'utf8');
+    await writeFile(
+      recipe,
+      source.replace('softplus(logits)', 'softplus(logits.reshape([-1, 2]))'),
+    );
+    const args = (size: string): string[] => [
+      ...short,
+      ...'--workers 1 --shards 1 --batch-size'.split(' '),
+      size,
+      '--recipe',
+      recipe,
+    ];
+    const odd = await startRun(t, { args: args('5') });
+    const bind = await odd.endpoint();
+    const worker = await startWorker(t, odd, ['--persistent', '--recipe', recipe]);
+    assert.equal((await within(odd, 'its end', odd.exited)).code, 5);
+    const other = await startRun(t, { args: [...short, '--workers', '1'], bind });
+    assert.equal((await within(other, 'its end', other.exited)).code, 17);
+    await (await startRun(t, { args: args('8'), bind })).completed();
+    assert.equal(worker.output().match(/skips the run/g)?.length, 2);
+  });
+});
+
+test("the guide's sweep with train() outlives a rate that diverges", async (t) => {
+  const directory = await temporaryDirectory(t);
+  const guide = await readFile(join(root, 'docs/guides/gpus.md'), 'utf8');
+  const small = {
+    recipe: join(root, 'test/fixtures/fragile.mjs'),
+    data: fewDigits[1],
+    steps: 3,
+    backend: 'wasm',
+    workers: 1,
+    bind: 'tcp://127.0.0.1:0',
+    metricsPort: 0,
+  };
+  const script = /```js\n(import \{ train \}[^]*?)```/
+    .exec(guide)![1]!
+    .replace('[0.0001,', '[1000,')
+    .replace("'lockstep'", "'@lockstep/coordinator'")
+    .replace(' gpus,', () => ` ...${JSON.stringify(small)},`)
+    .replace('`runs/', () => `${JSON.stringify(directory)} + \`/`);
+  const sweep = launch(t, [process.execPath, '--input-type=module', '--eval', script]);
+  assert.equal((await within(sweep, 'its end', sweep.exited, 240_000)).code, 0);
+  assert.match(sweep.output(), /^Rate 1000 failed: The loss of step/m);
+  for (const rate of [0.0003, 0.001, 0.003])
+    assert.equal((await filesOf(join(directory, `rate-${rate}`)).summary()).steps, 3);
 });

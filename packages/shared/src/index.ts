@@ -95,7 +95,7 @@ export {
 } from './program/user-message.ts';
 export { fromReason, type Reason, toReason } from './program/reason.ts';
 export { memoryError } from './program/memory.ts';
-export { errorTable, isErrorCode, LockstepError } from './program/errors.ts';
+export { errorTable, isErrorCode, isRunError, LockstepError } from './program/errors.ts';
 export {
   coordinatorKeyText,
   faultOf as faultOfKeyFile,
@@ -508,7 +508,7 @@ export {
   uniform,
 } from './numbers/rng.ts';
 export { createIdStream } from './numbers/id-stream.ts';
-export { replaceProcess } from './program/replace-process.ts';
+export { canReplaceProcess, replaceProcess } from './program/replace-process.ts';
 export { type Stop, stopSignals } from './program/signals.ts';
 export type { Failure } from './program/spawned.ts';
 export { failureOf, reportToParent } from './program/spawned.ts';

@@ -67,10 +67,12 @@ async function main(): Promise<number> {
       ...(card !== undefined && { card }),
       startedMs,
       ...(options.data !== undefined && { readsData: true }),
+      ...(options.persistent && { isPersistent: true }),
       ...metrics?.identity,
     },
     reconnectTimeoutMs: options.reconnectTimeout * 1000,
     isPersistent: options.persistent,
+    onFailure: options.persistent ? restart.noteFailure : undefined,
     stopTimeoutMs: options.stopTimeout * 1000,
     sharing: createSharing(() => pinsOnlyWritable),
     async createCompute(run) {

@@ -116,7 +116,7 @@ export async function runWorker(options: RuntimeOptions): Promise<Outcome> {
     else if (effect.do === 'train') jobs.takeRound(effect.round);
     else if (effect.do === 'recall') jobs.recall(effect.why, effect.abandonsFrom);
     else if (effect.do === 'end-loan') jobs.endLoan();
-    else if (effect.do === 'log') log.info(effect.sentence);
+    else if (effect.do === 'log') log[effect.level ?? 'info'](effect.sentence);
     else {
       const { do: _, ...outcome } = effect;
       end(outcome);

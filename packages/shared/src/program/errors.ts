@@ -113,6 +113,25 @@ export function isErrorCode(code: string): code is ErrorCode {
   return Object.hasOwn(errorTable, code);
 }
 
+const runErrors: ReadonlySet<ErrorCode> = new Set([
+  'usage',
+  'data-invalid',
+  'recipe-invalid',
+  'backend-unavailable',
+  'gpu-unavailable',
+  'recipe-mismatch',
+  'numerics-mismatch',
+  'init-invalid',
+] as const);
+
+/**
+ * Whether the error of a worker that has loaded its backend comes from the run, such as from its
+ * recipe or its size, so that the worker may still train another run.
+ */
+export function isRunError(code: ErrorCode): boolean {
+  return runErrors.has(code);
+}
+
 /**
  * An error for people: says what is wrong, where, and what to do. Printed without a stack.
  *

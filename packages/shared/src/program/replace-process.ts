@@ -1,8 +1,11 @@
 import { loadKoffi } from './koffi.ts';
 
-/** Command of fcntl that sets the flags of a file descriptor, from <fcntl.h>. */
+/** Command of fcntl that sets the flags of a file descriptor, from <fcntl.h>. */ import { system } from './system.ts';
+
 const F_SETFD = 2;
 const standardStreams = [0, 1, 2];
+
+export const canReplaceProcess = (): boolean => system.api !== 'win32' && loadKoffi() !== undefined;
 
 /**
  * Starts this program again in the same process, with other environment variables, for libraries

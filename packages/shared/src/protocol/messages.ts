@@ -53,6 +53,8 @@ const hello = z.object({
   region: region.exactOptional(),
   /** Whether the worker has a copy of the data, and so wants `dataSpec` in its WELCOME. */
   readsData: flag,
+  /** Whether the worker outlives a run that it cannot train: nobody starts another in its place. */
+  isPersistent: flag,
   /** HOST:PORT where the worker serves its own metrics. */
   metricsAddress: z
     .string()
@@ -218,7 +220,14 @@ const welcome = z.object({
 });
 
 /** REFUSE, from the coordinator: you cannot take part. The worker prints the sentence and ends. */
-const refuse = z.object({ type: z.literal('refuse'), ...fence, code: name, reason: sentence });
+const refuse = z.object({
+  type: z.literal('refuse'),
+  ...fence,
+  code: name,
+  reason: sentence,
+  /** Whether the worker only differs from this run: a persistent one waits for the next. */
+  isMismatch: flag,
+});
 
 /**
  * FETCH, from the coordinator after a RESULT whose arrays the worker keeps: send these bytes of one

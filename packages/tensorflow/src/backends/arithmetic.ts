@@ -1,13 +1,15 @@
 /**
  * The arithmetic of a run (`shared/src/protocol/arithmetic.ts`) decides which kernels TensorFlow
  * and XLA use, and they read that once, while it loads. A worker loads it before it knows the run:
- * it loads it for new runs, and starts itself again for an older one.
+ * it loads it for new runs, and starts itself again for an older one. A persistent worker also does
+ * so after a failure, which may have left tensors and graphs behind.
  */
 import {
   arithmeticHas,
   type ArithmeticSwitch,
   arithmeticVariable,
   type BackendName,
+  canReplaceProcess,
   LockstepError,
   newestArithmetic,
   replaceProcess,
@@ -59,6 +61,8 @@ export interface Restart {
    * `backend-unavailable` if it cannot.
    */
   after(reason: string): void;
+  /** Makes the next `check` ask for a restart, if this program is able to restart itself. */
+  noteFailure(): void;
 }
 
 /**
@@ -67,8 +71,14 @@ export interface Restart {
  */
 export function createRestart(backend: string, isRepeatable: boolean): Restart {
   let wanted = loadedArithmetic;
-  const reason = (): string => `it starts again, for the arithmetic ${wanted} of this run`;
+  let hasFailed = false;
+  const isDue = (): boolean => hasFailed || wanted !== loadedArithmetic;
+  const reason = (): string =>
+    wanted === loadedArithmetic
+      ? 'it starts again, to free the memory of the run that failed'
+      : `it starts again, for the arithmetic ${wanted} of this run`;
   return {
+    noteFailure: () => void (hasFailed = isRepeatable && canReplaceProcess()),
     check({ arithmetic = 1, execution }) {
       const differs = (name: ArithmeticSwitch): boolean =>
         arithmeticHas(arithmetic, name) !== arithmeticHas(loadedArithmetic, name);
@@ -79,11 +89,16 @@ export function createRestart(backend: string, isRepeatable: boolean): Restart {
         backend === ('cuda' satisfies BackendName) &&
         (differs('pinsCudnnEngine') || (execution === 'xla' && differs('tunesXla')));
       wanted = hasOtherKernels || hasOtherFlags ? arithmetic : loadedArithmetic;
-      if (wanted !== loadedArithmetic) throw new LockstepError('stopped', reason());
+      if (isDue()) throw new LockstepError('stopped', reason());
     },
     after(why) {
-      if (wanted === loadedArithmetic || why !== reason()) return;
+      if (!isDue() || why !== reason()) return;
       if (isRepeatable) replaceProcess({ ...environment, [arithmeticVariable]: String(wanted) });
+      if (wanted === loadedArithmetic)
+        throw new LockstepError(
+          'backend-unavailable',
+          `This worker could not restart ${process.execPath} after a failed run. Start the worker again.`,
+        );
       const cure = `start the worker with ${arithmeticVariable}=${wanted} in its environment`;
       const sentence = `The run uses --arithmetic ${wanted}, which needs a restart of this worker, and the worker cannot restart itself: ${cure}.`;
       throw new LockstepError('backend-unavailable', sentence);

@@ -40,6 +40,8 @@ export interface JobsOptions {
   readonly log: Logger;
   readonly observer: Observer;
   readonly emit: (event: Event) => void;
+  /** Called when a job has failed, before the next one begins. */
+  readonly onFailure?: (() => void) | undefined;
 }
 
 /** The objects that the worker has built for a run. */
@@ -174,11 +176,12 @@ export function createJobs(given: JobsOptions) {
 }
 
 /** Creates the function that runs jobs one after the other, and reports their failures. */
-function createQueue({ log, emit }: Pick<JobsOptions, 'log' | 'emit'>) {
+function createQueue({ log, emit, onFailure }: Pick<JobsOptions, 'log' | 'emit' | 'onFailure'>) {
   let queue: Promise<void> = Promise.resolve();
   return (job: () => Promise<void>, run?: Run): void => {
     queue = queue.then(job).catch((error: unknown) => {
       if (!(error instanceof LockstepError)) log.error(stackOf(error));
+      onFailure?.();
       emit({ ...failure(error), ...(run === undefined ? {} : { run }) });
     });
   };

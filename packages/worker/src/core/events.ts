@@ -150,5 +150,5 @@ export type Effect =
       readonly isLast: boolean;
       readonly isPosted?: true;
     }
-  | { readonly do: 'log'; readonly sentence: string }
+  | { readonly do: 'log'; readonly sentence: string; readonly level?: 'error' }
   | { readonly do: 'exit'; readonly code?: ErrorCode; readonly reason: string };

@@ -2,6 +2,8 @@
 import {
   type ErrorCode,
   type Fence,
+  isErrorCode,
+  isRunError,
   maximumSentence,
   readRunSettings,
   type Reason,
@@ -51,7 +53,10 @@ export function seekAgain(state: State, reason: string, nowMs: number): Effect[]
  */
 export function takeEndOfRun(state: State, reason: string, nowMs: number): Effect[] {
   if (state.options.isPersistent !== true) return exit(state, reason);
-  if (state.isBetweenRuns) return [];
+  return state.isBetweenRuns ? [] : awaitNextRun(state, reason, nowMs);
+}
+
+function awaitNextRun(state: State, reason: string, nowMs: number): Effect[] {
   state.isBetweenRuns = true;
   const sentence = `${reason.replace(/\.$/, '')}. Waiting for the next run at ${state.options.endpoint} for ${seconds(state)} s.`;
   return seek(state, nowMs, [{ do: 'log', sentence }]);
@@ -137,7 +142,7 @@ function same(a: Run, b: Run): boolean {
  * Whether the networks of this run are being built. False for a run that a later WELCOME has
  * replaced.
  */
-export function isPreparing(state: State, run: Run): boolean {
+function isPreparing(state: State, run: Run): boolean {
   return state.preparing !== undefined && same(state.preparing, run);
 }
 
@@ -178,6 +183,49 @@ export function withVariant(state: State, id: number | undefined, job: Effect): 
   return [{ do: 'prepare', run }, job];
 }
 
+/** Ends the worker after a failed job, unless it is persistent and the error comes from the run. */
+export function takeFailure(
+  state: State,
+  { run, reason, code, parts }: Extract<Event, { type: 'failed' }>,
+): Effect[] {
+  if (run !== undefined && !isPreparing(state, run)) return [];
+  if (state.options.isPersistent !== true || !isRunError(code))
+    return leave(state, reason, code, parts);
+  // This run has handed out no work yet, so the job was one of the previous run.
+  if (run === undefined && state.stage === 'preparing') return [];
+  return [...sendLeave(state, reason, code, parts), ...skipRun(state, reason)];
+}
+
+export function takeRefusal(
+  state: State,
+  { code, reason, isMismatch }: Extract<Event, { type: 'refuse' }>,
+): Effect[] {
+  const sentence = `The coordinator refused this worker: ${reason}`;
+  if (state.options.isPersistent === true && isMismatch) return skipRun(state, sentence);
+  return leave(state, sentence, isErrorCode(code) ? code : 'refused');
+}
+
+function skipRun(state: State, reason: string): Effect[] {
+  // A worker that is seeking has seen the run end already.
+  if (state.stage !== 'seeking') state.stage = 'skipping';
+  state.isBetweenRuns = true;
+  state.prepared = undefined;
+  state.preparing = undefined;
+  state.loan = undefined;
+  const sentence = `${reason.replace(/\.$/, '')}. This worker skips the run, and stays for the next one.`;
+  return [{ do: 'end-loan' }, { do: 'log', level: 'error', sentence }];
+}
+
+/**
+ * Handles the events of a worker that skips a run. Other workers may train that for days, so
+ * --reconnect-timeout counts only from the end of the connection.
+ */
+export function whileSkipping(state: State, event: Event, nowMs: number): Effect[] {
+  if (event.type === 'stop') return exit(state, event.reason, event.code);
+  if (event.type === 'up') return seek(state, nowMs, [{ do: 'hello' }]);
+  return event.type === 'down' ? awaitNextRun(state, 'The coordinator has gone', nowMs) : [];
+}
+
 /** Ends the worker, and tells the coordinator if there is one. */
 export function leave(
   state: State,
@@ -185,9 +233,16 @@ export function leave(
   code?: ErrorCode,
   parts?: Reason['parts'],
 ): Effect[] {
-  const hasJoined = state.stage === 'member' || state.stage === 'preparing';
-  const effects = exit(state, reason, code);
-  if (!hasJoined) return effects;
+  return [...sendLeave(state, reason, code, parts), ...exit(state, reason, code)];
+}
+
+function sendLeave(
+  state: State,
+  reason: string,
+  code?: ErrorCode,
+  parts?: Reason['parts'],
+): Effect[] {
+  if (state.stage !== 'member' && state.stage !== 'preparing') return [];
   const message = {
     type: 'leave',
     ...state.fence!,
@@ -195,7 +250,7 @@ export function leave(
     reason: reason.slice(0, maximumSentence),
     ...(parts && { parts }),
   } as const;
-  return [{ do: 'send', message }, ...effects];
+  return [{ do: 'send', message }];
 }
 
 export function exit(state: State, reason: string, code?: ErrorCode): Effect[] {

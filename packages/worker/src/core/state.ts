@@ -14,9 +14,10 @@ export interface State {
   readonly options: Options;
   /**
    * Stage of the worker. `seeking`: no coordinator has answered. `preparing`: building networks.
-   * `member`: may be given work. `ended`: shutting down.
+   * `member`: may be given work. `skipping`: waits for the end of a run that it cannot train.
+   * `ended`: shutting down.
    */
-  stage: 'seeking' | 'preparing' | 'member' | 'ended';
+  stage: 'seeking' | 'preparing' | 'member' | 'skipping' | 'ended';
   seekDeadlineMs: number;
   /** Whether the last run is over, and no other has welcomed this worker since. */
   isBetweenRuns: boolean;

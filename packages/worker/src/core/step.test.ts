@@ -417,6 +417,53 @@ describe('a persistent worker', () => {
     ]);
   });
 
+  const welcome: Event = { type: 'welcome', ...fence(), run };
+  const full: Event = { type: 'failed', code: 'gpu-unavailable', reason: 'Full.' };
+  const refusal = { type: 'refuse', ...fence(), code: 'numerics-mismatch', reason: 'No.' } as const;
+
+  function inRun(): State {
+    const state = afterRun();
+    give(state, { type: 'up' }, welcome, order);
+    return state;
+  }
+
+  test('skips a run that it cannot train, however long that lasts', () => {
+    for (const event of [full, { ...refusal, isMismatch: true } as const]) {
+      const state = inRun();
+      assert.equal(give(state, event)[0]!.includes('leave'), event === full);
+      assert.equal(nextDeadlineMs(state), undefined);
+      assert.deepEqual(give(state, order, full, { ...bye, ended: false }).flat(), []);
+      step(state, { type: 'down' }, 5000);
+      assert.equal(nextDeadlineMs(state), 6000);
+      assert.deepEqual(give(state, { type: 'up' }, welcome), [['hello'], ['prepare']]);
+    }
+  });
+
+  test('does not blame the next run for a late failure of the previous one', () => {
+    const next = { ...run, seed: 2 };
+    const joining: Event[] = [{ type: 'up' }, { ...welcome, run: next }];
+    for (const events of [
+      [full, ...joining],
+      [...joining, full],
+    ])
+      assert.deepEqual(give(inRun(), bye, ...events, { ...prepared, run: next }).at(-1), ['ready']);
+  });
+
+  test('exits if its device fails, an audit expels it, or it is stopped', () => {
+    const endings: Event[][] = [
+      [{ ...full, code: 'compute-failed' }],
+      [refusal],
+      [full, { type: 'stop', reason: 'SIGINT' }],
+    ];
+    for (const events of endings)
+      assert.equal(
+        give(inRun(), ...events)
+          .flat()
+          .at(-1),
+        'exit',
+      );
+  });
+
   test('ends without an error if no further run begins', () => {
     assert.deepEqual(step(afterRun(), { type: 'tick' }, 1000), [
       { do: 'exit', reason: 'no further run began within 1 s (--reconnect-timeout).' },

@@ -2,7 +2,7 @@
  * The worker's core: one event in, effects out. No sockets, timers or tensors; time comes in as
  * `nowMs`.
  */
-import { isErrorCode, maximumSentence, splitFence } from '@lockstep/shared';
+import { maximumSentence, splitFence } from '@lockstep/shared';
 import { nextRoundOf } from './ahead.ts';
 import type { Answer, Effect, Event, Order, StartOrder } from './events.ts';
 import { inLoan, takeLoan } from './loan.ts';
@@ -10,7 +10,6 @@ import {
   exit,
   finishPreparing,
   isCurrent,
-  isPreparing,
   join,
   leave,
   lose,
@@ -18,6 +17,9 @@ import {
   seekAgain,
   seekInVain,
   takeEndOfRun,
+  takeFailure,
+  takeRefusal,
+  whileSkipping,
   withVariant,
 } from './membership.ts';
 import type { State } from './state.ts';
@@ -25,6 +27,7 @@ import type { State } from './state.ts';
 export function step(state: State, event: Event, nowMs: number): Effect[] {
   if (state.stage === 'ended') return [];
   if (state.stopping !== undefined) return drain(state, state.stopping, event, nowMs);
+  if (state.stage === 'skipping') return whileSkipping(state, event, nowMs);
   switch (event.type) {
     case 'up':
       return seek(state, nowMs, [{ do: 'hello' }]);
@@ -55,15 +58,9 @@ export function step(state: State, event: Event, nowMs: number): Effect[] {
     case 'bye':
       return (event.ended ? takeEndOfRun : seekAgain)(state, event.reason, nowMs);
     case 'refuse':
-      return leave(
-        state,
-        `The coordinator refused this worker: ${event.reason}`,
-        isErrorCode(event.code) ? event.code : 'refused',
-      );
+      return takeRefusal(state, event);
     case 'failed':
-      return event.run === undefined || isPreparing(state, event.run)
-        ? leave(state, event.reason, event.code, event.parts)
-        : [];
+      return takeFailure(state, event);
     case 'stop':
       return stop(state, event, nowMs);
     case 'tick':

@@ -1,8 +1,10 @@
 /** Set up a state, give it one event, look at the effects. No sockets, no clocks. */
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
+import type { Effect, Event } from './events.ts';
+import type { State } from './state.ts';
 import { step } from './step.ts';
-import { create, hello, join, kinds, ready, refusals } from './testing.ts';
+import { create, fence, hello, join, kinds, ready, refusals } from './testing.ts';
 
 describe('worker admission', () => {
   test('refuses different parameter manifests, and different numerics unless allowed', () => {
@@ -75,5 +77,47 @@ describe('worker admission', () => {
       ).filter((kind) => kind === 'recipe-remark');
     });
     assert.deepEqual(remarks, ['recipe-remark']);
+  });
+});
+
+describe('a run with persistent workers', () => {
+  const persistent = (peer: string): Event => ({ ...hello(peer), isPersistent: true }) as Event;
+  const failure = { code: 'gpu-unavailable', reason: 'Full.' };
+  function fail(state: State, peer: string, code = failure.code): Effect[] {
+    step(state, persistent(peer), 0);
+    return step(state, { type: 'leave', from: peer, ...fence(state, peer), ...failure, code }, 0);
+  }
+
+  test('ends with their error as soon as all have failed', () => {
+    const state = create({ workersWanted: 2 });
+    fail(state, 'a');
+    assert.equal(state.stage, 'gathering');
+    assert.deepEqual(fail(state, 'b').at(-1), { do: 'finish', outcome: 'failed', ...failure });
+  });
+
+  test('starts without those that have failed or differ from it', () => {
+    const state = create({ workersWanted: 3 });
+    fail(state, 'a');
+    join(state, 'b');
+    step(state, persistent('c'), 0);
+    const effects = step(state, ready(state, 'c', { fingerprint: 'other' }), 0);
+    assert.match(JSON.stringify(effects[0]), /"isMismatch":true/);
+    assert.equal(state.stage, 'training');
+  });
+
+  test('waits for the replacement of one whose device has failed', () => {
+    const state = create({ workersWanted: 1 });
+    fail(state, 'a', 'compute-failed');
+    assert.equal(state.stage, 'gathering');
+  });
+
+  test('still waits for a lost worker after a spare one has failed', () => {
+    const state = create({ workersWanted: 1 });
+    step(state, hello('a'), 0);
+    fail(state, 'early');
+    step(state, ready(state, 'a'), 0);
+    fail(state, 'late');
+    step(state, { type: 'down', peer: 'a' }, 0);
+    assert.equal(state.stage, 'starved');
   });
 });

@@ -1,10 +1,12 @@
 /** Which workers take part. Only this file changes `state.workers`. */
 import {
   deviceKindOf,
+  type Failure,
   type Fence,
   fromReason,
   hasThreads,
   isErrorCode,
+  isRunError,
   maximumSentence,
   msg,
   option,
@@ -18,7 +20,14 @@ import { isOwed } from './pace.ts';
 import { joinTimeoutsForData, needsMesh, type Plan } from './plan.ts';
 import type { LeaveReason, RefusalCode } from './reports.ts';
 import { recordOf } from './reports.ts';
-import { isIdle, shardsOwed, type State, type Worker } from './state.ts';
+import {
+  expectedWorkers,
+  isIdle,
+  readyWorkers,
+  shardsOwed,
+  type State,
+  type Worker,
+} from './state.ts';
 import { noteJoin } from './verdicts.ts';
 
 /**
@@ -225,15 +234,15 @@ export function admit(
   if (manifestKey !== state.manifestKey) {
     const reason =
       "The worker's networks have different parameters from those of the run. Install the same Lockstep version and recipe everywhere.";
-    return refuse(state, peer, 'recipe-mismatch', reason);
+    return refuseMismatch(state, worker, 'recipe-mismatch', reason);
   }
   if (fingerprint !== state.fingerprint && !state.plan.allowMixedNumerics) {
     const reason = msg`The worker's results differ in their last bits from those of the run (backend ${backend}, ${card ?? device}; fingerprint ${fingerprint.slice(0, 12)}, the run has ${state.fingerprint.slice(0, 12)}). Use the same backend and kind of device everywhere, or give the coordinator ${option('allowMixedNumerics')} and give up reproducible results.`;
-    return refuse(state, peer, 'numerics-mismatch', reason);
+    return refuseMismatch(state, worker, 'numerics-mismatch', reason);
   }
   if (dataSha256 !== undefined && dataSha256 !== state.plan.dataSha256) {
     const reason = `The worker's --data is not the data of the run (SHA-256 ${dataSha256.slice(0, 12)}, the run has ${state.plan.dataSha256?.slice(0, 12)}). Give the worker a copy of the coordinator's data, and for text the run's --tokenizer, or leave --data out.`;
-    return refuse(state, peer, 'data-invalid', reason);
+    return refuseMismatch(state, worker, 'data-invalid', reason);
   }
   worker.isReady = true;
   worker.contact = event.contact;
@@ -243,6 +252,7 @@ export function admit(
   worker.hasDeviceReplica = event.hasDeviceReplica === true && state.isNormInBlocks;
   worker.replicaFault = replicaFault;
   state.failure = undefined;
+  forgetReplaced(state);
   const hasJoined = worker.variants.size > 0;
   const { hasDeviceReplica } = worker;
   if (variant !== undefined)
@@ -274,18 +284,48 @@ export function admit(
     });
 }
 
+/** Refuses a worker that differs from this run, and may well suit another. */
+function refuseMismatch(
+  state: State,
+  worker: Worker,
+  code: RefusalCode,
+  why: UserMessage | string,
+): void {
+  refuse(state, worker.peer, code, why, { isMismatch: true });
+  stopExpecting(state, worker, { code, ...toReason(why) });
+}
+
+/**
+ * Stops waiting for a persistent worker that cannot train this run, and has been removed. Any other
+ * worker exits, and may be started again with other flags or on another machine.
+ */
+function stopExpecting(state: State, { isPersistent }: Worker, failure: Failure): void {
+  // With --spawn, the run counts only on its own workers.
+  if (isPersistent !== true || state.plan.hasLocalWorkers === true) return;
+  state.failure = failure;
+  state.givenUp.push(failure);
+  forgetReplaced(state);
+}
+
+/** Forgets a persistent worker's failure if the run has another worker in its place. */
+function forgetReplaced(state: State): void {
+  if (state.plan.hasLocalWorkers !== true && readyWorkers(state).length > expectedWorkers(state))
+    state.givenUp.shift();
+}
+
 /** Sends a worker away: its process ends. `why` may quote what the worker sent, at any length. */
 export function refuse(
   state: State,
   peer: PeerId,
   code: RefusalCode,
   why: UserMessage | string,
+  fields: { readonly isMismatch?: true } = {},
 ): void {
   const { reason: whole, ...parts } = toReason(why);
   const reason = whole.slice(0, maximumSentence);
   state.effects.push({
     do: 'send',
-    message: { type: 'refuse', ...fenceOf(state, peer), code, reason },
+    message: { type: 'refuse', ...fenceOf(state, peer), code, reason, ...fields },
   });
   const worker = state.workers.get(peer)?.name ?? peer;
   state.refusals += 1;
@@ -332,6 +372,7 @@ export function takeLeave(
     ...(parts && { parts }),
   });
   removeWorker(state, peer, 'left', 'it failed');
+  if (isRunError(code)) stopExpecting(state, worker, state.failure);
 }
 
 export function removeLateWorkers(state: State): void {

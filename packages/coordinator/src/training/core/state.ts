@@ -349,8 +349,8 @@ export class State {
   /** Why no local worker will be started again; undefined once another worker joins. */
   spawnGaveUp: Failure | undefined;
   /**
-   * The last error of each local worker that will not be restarted. The run does not wait for these
-   * workers.
+   * The last error of each local worker that will not be restarted, or of each persistent worker
+   * that skips this run. The run does not wait for these workers.
    */
   readonly givenUp: Failure[] = [];
 
