@@ -94,7 +94,7 @@ describe('--mirror-to', { concurrency: false }, () => {
     assert.equal(code, 10, output);
     assert.match(
       output,
-      /s3:\/\/nowhere cannot be used: .*bucket does not exist.* Check the bucket/,
+      /Cannot list s3:\/\/nowhere\/: .*bucket does not exist.* Check the bucket/,
     );
   });
 });

@@ -3,6 +3,7 @@
  * Amazon's own file alone.
  */
 import assert from 'node:assert/strict';
+import { createHash } from 'node:crypto';
 import { once } from 'node:events';
 import { mkdir, readFile, writeFile } from 'node:fs/promises';
 import { createServer, type IncomingMessage, type Server } from 'node:http';
@@ -36,6 +37,12 @@ function startStore(objects: Map<string, Buffer>): Server {
     const [, bucket, key] = /^\/([^/]*)\/?(.*)$/.exec(decodeURIComponent(pathname))!;
     assert.equal(bucket, 'runs');
     assert.match(request.headers.authorization!, /\/elsewhere\/s3\//);
+    // As a bucket with Object Lock does.
+    if (
+      request.method === 'PUT' &&
+      request.headers['content-md5'] !== createHash('md5').update(body).digest('base64')
+    )
+      return { status: 400 };
     const upload = query.get('uploadId');
     if (request.method === 'POST' && upload === null)
       return { body: '<R><UploadId>one</UploadId></R>' };
@@ -121,6 +128,39 @@ describe('object store client', () => {
       assert.equal(await readFile(join(back, name), 'utf8'), content, name);
   });
 
+  test('reads renewed credentials, even after their file was empty for a while', async (t) => {
+    let valid = 'a';
+    await configure(
+      t,
+      createServer(({ headers }, response) => {
+        if (headers.authorization!.includes(`Credential=${valid}/`)) response.end();
+        else response.writeHead(400).end('<Error><Code>ExpiredToken</Code></Error>');
+      }),
+    );
+    const file = process.env['AWS_CONFIG_FILE']!;
+    const config = await readFile(file, 'utf8');
+    const bucket = await openBucket('s3://runs/mine');
+    await bucket.remove('old');
+    valid = 'renewed';
+    await writeFile(file, config.replaceAll(/^aws_.*/gm, ''));
+    await assert.rejects(bucket.remove('old'), /ExpiredToken.*Renew the credentials/);
+    await writeFile(file, config.replace('id = a', 'id = renewed'));
+    await Promise.all([bucket.remove('old'), bucket.put('new', file, 0, 1)]);
+  });
+
+  test('names the operation, the object and the remedy of a refusal', async (t) => {
+    await configure(
+      t,
+      createServer(({ method }, response) => {
+        const code = method === 'GET' ? 'InvalidObjectState' : 'AccessDenied';
+        response.writeHead(403).end(`<Error><Code>${code}</Code></Error>`);
+      }),
+    );
+    const bucket = await openBucket('s3://runs/mine');
+    await assert.rejects(bucket.remove('a'), /Cannot delete s3:..runs.mine.a: .*s3:DeleteObject/);
+    await assert.rejects(bucket.get('b'), /Cannot download s3:..runs.mine.b: .*is archived/);
+  });
+
   test('times out on a silent store, before or during its response', async (t) => {
     await configure(
       t,
@@ -133,7 +173,7 @@ describe('object store client', () => {
     const bucket = await openBucket('s3://runs/mine', 1000, 100);
     const silence = {
       code: 'disk',
-      message: /^s3:\/\/runs\/mine cannot be used: the store sent nothing for 0\.1 s\./,
+      message: /^Cannot \w+ s3:\/\/runs\/mine\/\w*: the store sent nothing for 0\.1 s\./,
     };
     await assert.rejects(bucket.list(), silence);
     await assert.rejects(bucket.get('half').then(text), silence);

@@ -68,6 +68,15 @@ export class NoAnswer extends Error {
   override readonly name = 'NoAnswer';
 }
 
+/** The permission that each operation needs, as policies name it. */
+const permissions = {
+  list: 's3:ListBucket',
+  download: 's3:GetObject',
+  upload: 's3:PutObject',
+  delete: 's3:DeleteObject',
+} as const;
+type Operation = keyof typeof permissions;
+
 export async function openBucket(
   url: string,
   partBytes = defaultPartBytes,
@@ -78,26 +87,27 @@ export async function openBucket(
   const aws = await loadClient(url);
   const client = await createClient(aws, bucketName, silenceMs);
   const at = (name: string) => ({ Bucket: bucketName, Key: prefix + name });
-  const unusable = (error: unknown) =>
-    new LockstepError('disk', `${url} cannot be used: ${reasonOf(error)}`, { cause: error });
-  const asking = async <T>(work: () => Promise<T>): Promise<T> => {
-    try {
-      return await work();
-    } catch (error) {
-      throw unusable(error);
-    }
-  };
-  async function* download(body: Readable): AsyncGenerator<Uint8Array> {
+  const failure = (operation: Operation, name: string, error: unknown): LockstepError =>
+    new LockstepError(
+      'disk',
+      `Cannot ${operation} s3://${bucketName}/${prefix}${name}: ${reasonOf(error, operation)}`,
+      { cause: error },
+    );
+  const asking = <T>(operation: Operation, name: string, work: () => Promise<T>): Promise<T> =>
+    work().catch((error: unknown) => {
+      throw failure(operation, name, error);
+    });
+  async function* download(name: string, body: Readable): AsyncGenerator<Uint8Array> {
     try {
       yield* body;
     } catch (error) {
-      throw unusable(isSilence(error) ? noAnswer(silenceMs) : error);
+      throw failure('download', name, isSilence(error) ? noAnswer(silenceMs) : error);
     }
   }
   return {
     url,
     list: () =>
-      asking(async () => {
+      asking('list', '', async () => {
         const objects: StoredObject[] = [];
         const pages = aws.paginateListObjectsV2({ client }, { Bucket: bucketName, Prefix: prefix });
         for await (const { Contents = [] } of pages)
@@ -108,7 +118,7 @@ export async function openBucket(
     put: (name, path, start, end) =>
       withFile(path, 'r', async (file) => {
         const content = { file, start, end: Math.min(end, (await file.stat()).size), partBytes };
-        await asking(() => upload(aws, client, at(name), content));
+        await asking('upload', name, () => upload(aws, client, at(name), content));
       }),
     holds: ({ bytes, tag }, path, start) =>
       withFile(
@@ -118,13 +128,17 @@ export async function openBucket(
           tag.replaceAll('"', '') === (await tagOf({ file, start, end: start + bytes, partBytes })),
       ),
     get: (name) =>
-      asking(async () =>
+      asking('download', name, async () =>
         Readable.from(
-          download((await client.send(new aws.GetObjectCommand(at(name)))).Body as Readable),
+          download(name, (await client.send(new aws.GetObjectCommand(at(name)))).Body as Readable),
         ),
       ),
     remove: (name) =>
-      asking(async () => void (await client.send(new aws.DeleteObjectCommand(at(name))))),
+      asking(
+        'delete',
+        name,
+        async () => void (await client.send(new aws.DeleteObjectCommand(at(name)))),
+      ),
   };
 }
 
@@ -138,10 +152,17 @@ interface Content {
 const partLength = ({ start, end, partBytes }: Content): number =>
   Math.max(partBytes, Math.ceil((end - start) / maximumParts));
 
+const md5 = (bytes: Uint8Array): Buffer => createHash('md5').update(bytes).digest();
+
+/** A bucket with Object Lock demands a checksum, and this is the one that all stores know. */
+const withChecksum = (Body: Uint8Array): { Body: Uint8Array; ContentMD5: string } => ({
+  Body,
+  ContentMD5: md5(Body).toString('base64'),
+});
+
 /** The ETag that `upload` gets: the MD5 of the content, or that of the MD5s of its parts. */
 async function tagOf(content: Content): Promise<string> {
   const { file, start, end, partBytes } = content;
-  const md5 = (bytes: Uint8Array): Buffer => createHash('md5').update(bytes).digest();
   if (end - start <= partBytes) return md5(await readAt(file, start, end)).toString('hex');
   const parts: Buffer[] = [];
   for (let from = start; from < end; from += partLength(content))
@@ -159,7 +180,7 @@ async function upload(
   const { file, start, end, partBytes } = content;
   if (end - start <= partBytes)
     return void (await client.send(
-      new aws.PutObjectCommand({ ...object, Body: await readAt(file, start, end) }),
+      new aws.PutObjectCommand({ ...object, ...withChecksum(await readAt(file, start, end)) }),
     ));
   const step = partLength(content);
   const { UploadId } = await client.send(new aws.CreateMultipartUploadCommand(object));
@@ -167,9 +188,9 @@ async function upload(
     const Parts: Aws.CompletedPart[] = [];
     for (let from = start; from < end; from += step) {
       const PartNumber = Parts.length + 1;
-      const Body = await readAt(file, from, Math.min(end, from + step));
+      const part = withChecksum(await readAt(file, from, Math.min(end, from + step)));
       const { ETag } = await client.send(
-        new aws.UploadPartCommand({ ...object, UploadId, PartNumber, Body }),
+        new aws.UploadPartCommand({ ...object, UploadId, PartNumber, ...part }),
       );
       Parts.push({ PartNumber, ETag });
     }
@@ -193,6 +214,9 @@ async function loadClient(url: string): Promise<typeof Aws> {
   }
 }
 
+/** An option that a client passes on to its providers of credentials. */
+const rereadsFiles = { ignoreCache: true };
+
 async function createClient(
   { S3Client: Client }: typeof Aws,
   bucket: string,
@@ -200,12 +224,15 @@ async function createClient(
 ): Promise<Aws.S3Client> {
   // The default of Amazon's command line. Other stores know no regions.
   const region = await new Client().config.region().catch(() => 'us-east-1');
+  // By default a client waits for ever.
+  const requestHandler = { connectionTimeout: silenceMs, socketTimeout: silenceMs };
   const client = new Client({
     region,
+    // A client's own provider reads its files once, and never recovers from a failed refresh.
+    credentials: () => new Client({ region, requestHandler, ...rereadsFiles }).config.credentials(),
     followRegionRedirects: true,
     maxAttempts: maximumAttempts,
-    // By default the client waits for ever.
-    requestHandler: { connectionTimeout: silenceMs, socketTimeout: silenceMs },
+    requestHandler,
     // Other stores know no trailing checksums.
     requestChecksumCalculation: 'WHEN_REQUIRED',
     responseChecksumValidation: 'WHEN_REQUIRED',
@@ -237,7 +264,36 @@ async function createClient(
       }),
     { step: 'deserialize', name: 'fewSilences', priority: 'high' },
   );
+  followRenewals(client);
   return client;
+}
+
+/**
+ * Repeats a refused request if the credentials have changed. Those in a file do not say when they
+ * expire, so the client would keep them for ever.
+ */
+function followRenewals({ config, middlewareStack }: Aws.S3Client): void {
+  middlewareStack.add(
+    (next) => async (args) => {
+      const used = await config.credentials();
+      try {
+        return await next(args);
+      } catch (error) {
+        if (!isRefusal(error)) throw error;
+        const renewed = await config.credentials({ forceRefresh: true }).catch(() => used);
+        const fields = ['accessKeyId', 'secretAccessKey', 'sessionToken'] as const;
+        if (fields.every((field) => renewed[field] === used[field])) throw error;
+        return next(args);
+      }
+    },
+    { step: 'initialize', name: 'followRenewals' },
+  );
+}
+
+/** Whether the store has refused a request. Amazon answers an expired token with 400. */
+function isRefusal(error: unknown): boolean {
+  const status = (error as Partial<Aws.S3ServiceException> | undefined)?.$metadata?.httpStatusCode;
+  return status === 400 || status === 401 || status === 403;
 }
 
 /**
@@ -256,13 +312,26 @@ function noAnswer(silenceMs: number): NoAnswer {
 }
 
 /**
- * Says why the store cannot be used, and what to check. Half of the errors have no useful message,
+ * Says why an operation has failed, and what to check. Half of the errors have no useful message,
  * so their names are given too.
  */
-function reasonOf(error: unknown): string {
+function reasonOf(error: unknown, operation: Operation): string {
   if (error instanceof NoAnswer) return error.message;
   const { name, message } = error as Error;
   const reason =
     message === '' || message === 'UnknownError' ? name : `${message.replace(/\.$/, '')} (${name})`;
-  return `${reason}. Check the bucket, the credentials (AWS_ACCESS_KEY_ID, or those of AWS_PROFILE) and, for a store that is not Amazon's, AWS_ENDPOINT_URL.`;
+  return `${reason}. ${adviceOn(name, operation)}`;
+}
+
+function adviceOn(errorName: string, operation: Operation): string {
+  switch (errorName) {
+    case 'AccessDenied':
+      return `Check that the credentials have the permission ${permissions[operation]}.`;
+    case 'InvalidObjectState':
+      return "The object is archived: 'aws s3api restore-object' makes it readable again.";
+    case 'ExpiredToken':
+      return 'Renew the credentials. Their file is read again, but new environment variables need a restart.';
+    default:
+      return "Check the bucket, the credentials (AWS_ACCESS_KEY_ID, or those of AWS_PROFILE) and, for a store that is not Amazon's, AWS_ENDPOINT_URL.";
+  }
 }
