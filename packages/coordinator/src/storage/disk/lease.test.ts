@@ -1,6 +1,8 @@
 import assert from 'node:assert/strict';
 import {
+  copyFileSync,
   existsSync,
+  linkSync,
   mkdirSync,
   readdirSync,
   readFileSync,
@@ -15,7 +17,7 @@ import { hostname } from 'node:os';
 import { join } from 'node:path';
 import { after, before, describe, test, type TestContext } from 'node:test';
 import { type Clock, LockstepError, systemClock } from '@lockstep/shared';
-import { acquireLease, leaseName, type Lease } from './lease.ts';
+import { acquireLease, findLeaseHolder, leaseName, type Lease } from './lease.ts';
 import { scratchDirectory } from '../../../../shared/src/disk/testing.ts';
 
 /** Runs its timers when it is told to, and sees no time pass otherwise. */
@@ -242,3 +244,26 @@ for (const hasLinks of [true, false])
       assert.deepEqual(readdirSync(directory), []);
     });
   });
+
+test('findLeaseHolder tells a copy of a live run from another mount of it', async (t) => {
+  const [original, copy, mount] = [scratchDirectory(t), scratchDirectory(t), scratchDirectory(t)];
+  const lease = await acquireLease(original, {
+    clock: { ...systemClock, after: (_, callback) => systemClock.after(50, callback) },
+    warn() {},
+  });
+  try {
+    copyFileSync(join(original, leaseName), join(copy, leaseName));
+    linkSync(join(original, leaseName), join(mount, leaseName));
+    const found = await Promise.all([
+      findLeaseHolder(original, 0),
+      findLeaseHolder(copy, 1),
+      findLeaseHolder(mount, 60_000),
+    ]);
+    assert.deepEqual(
+      found.map((holder) => holder?.pid),
+      [process.pid, undefined, process.pid],
+    );
+  } finally {
+    await lease.release();
+  }
+});

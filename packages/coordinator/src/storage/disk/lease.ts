@@ -11,6 +11,7 @@ import { randomBytes } from 'node:crypto';
 import { link, readFile, rm, stat, writeFile } from 'node:fs/promises';
 import { hostname } from 'node:os';
 import { dirname, join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
 import {
   type Clock,
   ignoring,
@@ -33,6 +34,8 @@ const leaseSchema = z.object({
   pid: z.int().min(1),
   /** Processes with the same scope see one another's locks (`kernel-lock.ts`). */
   scope: z.string().max(256),
+  /** The inode of the run directory, which a copy of it does not have. */
+  inode: z.string().max(64).optional(),
   renewals: z.int().min(0),
 });
 type LeaseFile = z.infer<typeof leaseSchema>;
@@ -71,6 +74,7 @@ export async function acquireLease(directory: string, { clock, warn, scope }: Le
     host,
     pid: process.pid,
     scope: scope ?? (await scopeOfLocks()) ?? token,
+    inode: await inodeOf(directory),
     renewals: 0,
   };
   await onDisk(path, async () => {
@@ -88,10 +92,12 @@ export async function acquireLease(directory: string, { clock, warn, scope }: Le
 
 /**
  * The process that holds a run's lease now, for a report. A holder on another host is judged by the
- * lease's time, so by two clocks: nothing but a report may depend on this.
+ * lease's time, so by two clocks: nothing but a report may depend on this. A lease that may have
+ * been copied with its directory must be renewed within `watchMs`.
  */
 export async function findLeaseHolder(
   directory: string,
+  watchMs = 2.5 * renewEveryMs,
 ): Promise<Pick<LeaseFile, 'host' | 'pid'> | undefined> {
   const path = join(directory, leaseName);
   const found = await stat(path).catch(() => undefined);
@@ -100,7 +106,30 @@ export async function findLeaseHolder(
   // A holder in a container may have this host's scope, and still no process id here.
   const mayBeDead = holder.scope === (await scopeOfLocks()) && !processExists(holder.pid);
   const limitMs = mayBeDead ? 2 * renewEveryMs : toleratedSkewMs + expiresAfterMs;
-  return Date.now() - found.mtimeMs < limitMs ? { host: holder.host, pid: holder.pid } : undefined;
+  if (Date.now() - found.mtimeMs >= limitMs) return undefined;
+  // Some shared disks give each host other inodes, so only a missing renewal proves a copy.
+  const mayBeCopy = holder.inode !== undefined && holder.inode !== (await inodeOf(directory));
+  if (mayBeCopy && !(await isRenewed(path, holder, watchMs))) return undefined;
+  return { host: holder.host, pid: holder.pid };
+}
+
+const inodeOf = (directory: string): Promise<string | undefined> =>
+  stat(directory, { bigint: true }).then(
+    ({ ino }) => String(ino),
+    () => undefined,
+  );
+
+async function isRenewed(
+  path: string,
+  { renewals }: LeaseFile,
+  withinMs: number,
+): Promise<boolean> {
+  for (let waitedMs = 0; waitedMs < withinMs; waitedMs += lookEveryMs) {
+    await sleep(lookEveryMs);
+    const now = parse((await readIfThere(path)) ?? '');
+    if (now !== undefined && now.renewals !== renewals) return true;
+  }
+  return false;
 }
 
 function processExists(pid: number): boolean {
