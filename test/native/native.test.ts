@@ -134,7 +134,7 @@ describe('lockstep-native installer', () => {
     const machine = emptyMachine(context);
     addEarlierBuild(machine);
     const preload = `import fs from 'node:fs'; import { syncBuiltinESMExports } from 'node:module';
-    fs.promises.statfs = async () => ({ bavail: 1000, bsize: 500_000 }); syncBuiltinESMExports();`;
+    fs.promises.statfs = async () => ({ bavail: 500_000, bsize: 1000 }); syncBuiltinESMExports();`;
     assertRefused(
       machine,
       runNative(machine, [], { preload }),

@@ -256,6 +256,7 @@ export {
   visibleGpus,
 } from './machine/gpus.ts';
 export { type KernelLock, scopeOfLocks, tryKernelLock } from './disk/kernel-lock.ts';
+export { freeBytesAt } from './disk/free-bytes.ts';
 export { freestGpu } from './machine/gpu-use.ts';
 export { claimGpus, type GpuClaim, type GpuRequest, noteGpuInUse } from './disk/gpu-claims.ts';
 export { findNodeShare, tasksOnNode } from './machine/slurm-step.ts';

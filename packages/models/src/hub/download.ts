@@ -2,9 +2,10 @@
  * Downloads one file of the hub into a partial file, which one process holds at a time, and puts it
  * in place only when whole.
  */
-import { type FileHandle, rm, statfs } from 'node:fs/promises';
+import { type FileHandle, rm } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import {
+  freeBytesAt,
   createProgressBar,
   type DownloadFailure,
   type DownloadPart,
@@ -134,11 +135,11 @@ async function* piecesOf(
 ): AsyncIterable<Uint8Array> {
   const reader = body.getReader();
   try {
-    const { bavail, bsize } = await statfs(dirname(destination));
-    if (bytes !== undefined && bytes - start > bavail * bsize)
+    const freeBytes = await freeBytesAt(dirname(destination));
+    if (bytes !== undefined && bytes - start > freeBytes)
       throw new LockstepError(
         'disk',
-        `${sizeText(bytes - start)} are needed, and ${sizeText(bavail * bsize)} free`,
+        `${sizeText(bytes - start)} are needed, and ${sizeText(freeBytes)} free`,
       );
     for (let done = start; ;) {
       const read = await reader.read().catch(() => undefined);

@@ -12,11 +12,11 @@ import {
   readlink,
   rm,
   stat,
-  statfs,
   writeFile,
 } from 'node:fs/promises';
 import { basename, isAbsolute, join, relative, resolve } from 'node:path';
 import {
+  freeBytesAt,
   portablePath,
   renamePatiently,
   sizeText,
@@ -153,8 +153,8 @@ async function swap(next: string, current: string): Promise<void> {
 }
 
 export async function checkSpace(bytes: number): Promise<void> {
-  const { bavail, bsize } = await statfs(storeDirectory());
-  if (bavail * bsize >= bytes) return;
-  const problem = `${storeDirectory()} has ${sizeText(bavail * bsize)} free and ${sizeText(bytes)} are needed`;
+  const freeBytes = await freeBytesAt(storeDirectory());
+  if (freeBytes >= bytes) return;
+  const problem = `${storeDirectory()} has ${sizeText(freeBytes)} free and ${sizeText(bytes)} are needed`;
   throw new Failure(`${problem}; free some space, or set LOCKSTEP_NATIVE_DIR to another disk.`);
 }

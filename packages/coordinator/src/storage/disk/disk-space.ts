@@ -1,13 +1,9 @@
 /** How much room files take, and how much a disk has left. */
-import { lstat, readdir, statfs } from 'node:fs/promises';
+import { lstat, readdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import { ignoring, onDisk, portablePath } from '@lockstep/shared';
 
-/** The bytes that this user can still write to the disk of `path`; Infinity if it does not say. */
-export async function freeBytesAt(path: string): Promise<number> {
-  const disk = await statfs(path).catch(() => undefined);
-  return disk === undefined || disk.blocks === 0 ? Infinity : disk.bavail * disk.bsize;
-}
+export { freeBytesAt } from '@lockstep/shared';
 
 /**
  * Paths of the plain files below a directory that may change meanwhile, relative to it and sorted.
