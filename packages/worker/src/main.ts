@@ -36,10 +36,8 @@ async function main(): Promise<number> {
   const log = createLogger({ level: options.logLevel });
   for (const warning of warnings) log.warn(warning);
   const stopRequested = Promise.race([stopSignals(log), coordinatorProcessGone()]);
-  const { backend, device, card, pinsOnlyWritable, dataSha256, createCompute } = await openBackend(
-    options,
-    log,
-  );
+  const { backend, device, card, pinsOnlyWritable, dataSha256, createCompute, close } =
+    await openBackend(options, log);
   log.info(
     `Backend ${backend} on ${card ?? device}. Looking for a coordinator at ${options.connect}.`,
   );
@@ -95,6 +93,7 @@ async function main(): Promise<number> {
   log.info(
     `${outcome.reason.replace(/^./, (first) => first.toUpperCase()).replace(/\.?$/, '.')} Exiting.`,
   );
+  if (options.persistent) await close?.();
   restart.after(outcome.reason);
   return outcome.code === undefined ? 0 : errorTable[outcome.code].exitCode;
 }

@@ -30,6 +30,8 @@ export interface WorkerBackend {
    */
   readonly dataSha256: () => string | undefined;
   createCompute(run: Run): Promise<Compute>;
+  /** Ends the processes of a team, which would outlast a restart of this program. */
+  readonly close: (() => Promise<unknown>) | undefined;
 }
 
 /**
@@ -80,6 +82,7 @@ export async function openBackend(workerOptions: Options, log: Logger): Promise<
     card: loaded.card && `${times}${loaded.card}`,
     pinsOnlyWritable: 'pinsOnlyWritable' in loaded && loaded.pinsOnlyWritable,
     dataSha256: () => own?.sha256,
+    close: 'close' in opened ? opened.close : undefined,
     async createCompute(run) {
       const recipe = await loadRecipe(run);
       own = await data?.openOwnData(request!, run, recipe, log);

@@ -248,6 +248,14 @@ function createLives({ index, load, recipeFile, start, carriers, log }: MemberOp
     prepare: (run: Run) => restarted.then(() => explained(prepare(run))),
     /** Resolves when the member's process can compute; rejects if none ever can. */
     whenReady: () => restarted,
+    /** Ends the process for good. Jobs that wait for it stay unanswered. */
+    close(): Promise<unknown> {
+      isReady = false;
+      fruitless = maximumFruitless;
+      restarted = new Promise(() => {});
+      life.process.kill();
+      return life.process.ended;
+    },
     /** The member's process, if it can compute. */
     current: () => (isReady ? life : undefined),
   };

@@ -39,6 +39,8 @@ export interface TeamOptions extends Devices {
   readonly log: Logger;
 }
 
+const closeTimeoutMs = 10_000;
+
 /** Starts the processes of a team, each of which loads its backend. */
 export async function openTeam({ gpus, backend, recipeFile, start, clock, log }: TeamOptions) {
   // One region for all: what several processes need lies in shared memory once.
@@ -55,6 +57,14 @@ export async function openTeam({ gpus, backend, recipeFile, start, clock, log }:
   return {
     /** Backend and device that the first process has loaded. */
     loaded: loaded!,
+    /** Ends the processes, and waits until they have released their GPUs. */
+    close: (): Promise<unknown> =>
+      new Promise((resolve) => {
+        const timer = clock.after(closeTimeoutMs, () => resolve(undefined));
+        void Promise.all(members.map((member) => member.close()))
+          .then(resolve)
+          .finally(() => timer.cancel());
+      }),
     /** Builds the run's networks in every process. */
     async createCompute(run: Run): Promise<Compute> {
       const [prepared, ...others] = await Promise.all(members.map((member) => member.prepare(run)));
