@@ -42,6 +42,7 @@ export function reportProgress(
   let state: State | undefined;
   // The core changes the state in place.
   let stage: State['stage'] | undefined;
+  let awaitsSamples = false;
   const stats = {
     losses: {} as Record<string, number>,
     epsilon: undefined as number | undefined,
@@ -71,7 +72,10 @@ export function reportProgress(
       ...stats,
       workersLive: readyWorkers(state!).length,
       workersWanted: plan.workersWanted,
-      waiting: stalledMs === undefined ? undefined : describeStall(state!, stalledMs, typicalMs),
+      waiting:
+        stalledMs === undefined
+          ? undefined
+          : describeStall(state!, stalledMs, typicalMs, awaitsSamples),
     };
   }
   function show(): void {
@@ -84,6 +88,11 @@ export function reportProgress(
   };
   const onEvent = handleEvents({
     begin: moved,
+    'await-samples': () => void (awaitsSamples = true),
+    'receive-samples'() {
+      awaitsSamples = false;
+      moved();
+    },
     measure({ task, phase, computeSeconds, counts }) {
       if (task === 'gradient' && counts) computeMs.set(phase, 1000 * computeSeconds);
       moved();

@@ -112,6 +112,9 @@ describe('stall indicator', () => {
     time.advance(100);
     emit({ do: 'change-state', state });
     assert.doesNotMatch(last(), /waiting/);
+    emit({ do: 'await-samples', atMs: 0 });
+    time.advance(5000);
+    assert.match(last(), /waiting for samples \(5 s\)/);
     emit({ do: 'change-state', state: Object.assign(state, { stage: 'ended' }) });
     assert.equal(time.pending(), 0);
   });

@@ -58,9 +58,11 @@ export function describeStall(
   state: State,
   stalledMs: number,
   typicalMs: number | undefined,
+  awaitsSamples = false,
 ): string | undefined {
   const since = `(${formatDuration(stalledMs / 1000)})`;
   if (state.stage === 'starved') return `waiting for workers ${since}`;
+  if (awaitsSamples) return `waiting for samples ${since}`;
   const names = awaitedWorkers(state);
   if (names.length === 0) return undefined;
   const task = state.task?.kind ?? 'gradient';

@@ -297,7 +297,7 @@ export class Runtime {
     const startMs = nowMs();
     if (event.type === 'tallied') {
       const reading = this.trainer.untilAfter(evaluation!);
-      if (reading !== undefined) yield reading;
+      if (reading !== undefined) yield* this.awaitSamples(reading);
     } else if (
       event.type === 'loan-ended' ||
       event.type === 'committed' ||
@@ -307,10 +307,18 @@ export class Runtime {
         event.type === 'loan-ended' ? cursor : advance(plan, cursor),
       );
       if (reading === undefined) return event;
-      yield reading;
+      yield* this.awaitSamples(reading);
       this.spent('data', nowMs() - startMs);
     }
     return event;
+  }
+
+  /** Its events pass the buffer, which may be held during the whole wait. */
+  private *awaitSamples(reading: Promise<void>): Turns {
+    const { emit, clock } = this.options;
+    emit({ do: 'await-samples', atMs: clock.nowMs() });
+    yield reading;
+    emit({ do: 'receive-samples', atMs: clock.nowMs() });
   }
 
   private *perform(effect: Effect): Turns<Event | undefined> {
@@ -462,7 +470,7 @@ export class Runtime {
   private *feed(effect: Do<'feed'>): Turns {
     const { plan, batches, carriers, clock } = this.options;
     const reading = batches.until(effect.cursor);
-    if (reading !== undefined) yield reading;
+    if (reading !== undefined) yield* this.awaitSamples(reading);
     this.sending(clock.nowMs());
     for (const share of effect.shares) {
       const parts = {

@@ -23,6 +23,9 @@ export type TrainingEvent =
    * next.
    */
   | { readonly do: 'spend-time'; readonly part: TimedPart; readonly seconds: number }
+  /** The coordinator can do nothing until samples have been read, and then they have been. */
+  | { readonly do: 'await-samples'; readonly atMs: number }
+  | { readonly do: 'receive-samples'; readonly atMs: number }
   | {
       readonly do: 'move-bytes';
       readonly carrier: CarrierName;

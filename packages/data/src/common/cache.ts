@@ -2,7 +2,16 @@
  * The user's cache folder, which keeps results that take long to compute. Without it, they are
  * computed again.
  */
-import { existsSync, mkdirSync, readFileSync, renameSync, writeFileSync } from 'node:fs';
+import {
+  accessSync,
+  constants,
+  existsSync,
+  mkdirSync,
+  readFileSync,
+  renameSync,
+  statfsSync,
+  writeFileSync,
+} from 'node:fs';
 import { basename, dirname, join } from 'node:path';
 import { cacheFolderOfUser, LockstepError, sha256, shellWord } from '@lockstep/shared';
 import type { Dataset } from './dataset.ts';
@@ -24,6 +33,21 @@ export function makeCacheFolder(folder: string): void {
   // Not `recursive`: below /proc, Node would try forever.
   for (const each of [dirname(dirname(folder)), dirname(folder), folder])
     if (!existsSync(each)) mkdirSync(each);
+}
+
+/**
+ * The bytes that optional files may still take in a cache folder; 0 if it cannot be written. A tenth
+ * of the disk stays free for checkpoints, or 10 GB if that is less.
+ */
+export function roomInCache(folder: string): number {
+  try {
+    makeCacheFolder(folder);
+    accessSync(folder, constants.W_OK);
+    const { bavail, blocks, bsize } = statfsSync(folder);
+    return Math.max(0, bavail * bsize - Math.min(1e10, (blocks * bsize) / 10));
+  } catch {
+    return 0;
+  }
 }
 
 /**

@@ -16,6 +16,7 @@ import {
   writeSync,
 } from 'node:fs';
 import { dirname, join } from 'node:path';
+import { threadId } from 'node:worker_threads';
 import { makeCacheFolder, writingToCache } from './cache.ts';
 import { type DataFile, maximumResidentBytes, openByPosition, residentFile } from './data-file.ts';
 
@@ -34,6 +35,23 @@ export function openCached(path: string, stamp: string): DataFile | undefined {
       : residentFile(path, readFileSync(path), stamp);
   } catch {
     return undefined;
+  }
+}
+
+/** Writes one of many files, and leaves the tidying to the caller. Returns whether it could. */
+export function writeCached(path: string, pieces: Iterable<Uint8Array>): boolean {
+  const file = createUnfinishedFile(path, makeCacheFolder);
+  try {
+    let size = 0;
+    for (const piece of pieces) {
+      file.write(piece, size);
+      size += piece.length;
+    }
+    file.finish(size);
+    return true;
+  } catch {
+    if (file.isOpen()) file.discard();
+    return false;
   }
 }
 
@@ -121,8 +139,8 @@ interface UnfinishedFile {
  * A file that is created by its first write, and appears at `path` when it is whole. It stays open:
  * if someone removes it, appending by its name would begin another one without the first bytes.
  */
-function createUnfinishedFile(path: string): UnfinishedFile {
-  const unfinished = `${path}.${process.pid}`;
+function createUnfinishedFile(path: string, prepareFolder = tidyCacheFolder): UnfinishedFile {
+  const unfinished = `${path}.${process.pid}${threadId === 0 ? '' : `-${threadId}`}`;
   let descriptor: number | undefined;
   const close = (): void => {
     if (descriptor !== undefined) closeSync(descriptor);
@@ -132,8 +150,7 @@ function createUnfinishedFile(path: string): UnfinishedFile {
     isOpen: () => descriptor !== undefined,
     write(bytes, position) {
       if (descriptor === undefined) {
-        makeCacheFolder(dirname(path));
-        removeOld(dirname(path));
+        prepareFolder(dirname(path));
         descriptor = openSync(unfinished, 'w');
       }
       for (let at = 0; at < bytes.length;)
@@ -156,7 +173,9 @@ function onDisk(path: string, what: string, work: () => void): void {
   writingToCache(`${what} do not fit into memory, and cannot be written to ${dirname(path)}`, work);
 }
 
-function removeOld(folder: string): void {
+/** Makes a folder of the cache, and removes its old files. */
+export function tidyCacheFolder(folder: string): void {
+  makeCacheFolder(folder);
   for (const name of readdirSync(folder)) {
     const path = join(folder, name);
     // Unfinished files have a dot in their names. Their time changes as long as someone writes

@@ -3,8 +3,8 @@
  * classes and captions.
  */
 import { createHash } from 'node:crypto';
-import { maximumResidentBytes, readWhole } from '../common/data-file.ts';
-import { type Dataset, type Field, fieldBytes } from '../common/dataset.ts';
+import { readWhole } from '../common/data-file.ts';
+import { type Dataset, type Field, fieldBytes, type PixelImage } from '../common/dataset.ts';
 import { checkedField } from '../common/file-dataset.ts';
 import type { Listings } from '../common/listings.ts';
 import { shortList } from '../common/refuse-data.ts';
@@ -21,7 +21,8 @@ import { withCaptions } from './caption-field.ts';
 import { type HeaderSummary, readHeaders, summarizeHeaders } from './headers.ts';
 import { withLabels } from './label-field.ts';
 import { commonSize } from './image-size.ts';
-import { createDecoder, type DecodeImage, formatWithEnding } from './images.ts';
+import { createDecoder, type DecodedImage, type DecodeImage, formatWithEnding } from './images.ts';
+import { type CachedImage, createPixelCache, type PixelCache } from './pixel-cache.ts';
 import { scaleInto } from './resize.ts';
 import type { ImagesSpec } from './spec.ts';
 
@@ -71,29 +72,40 @@ export async function openImages(
   const isGrey = trainingHeaders.areGrey && headers.areGrey;
   const { image, isCropped, variant, notes } = scalingOf(spec, headers, isGrey);
   const decode = await createDecoder(headers.formats.map(formatWithEnding), !spec.adjustsPixels);
-  const read = createImageReader(set, image, isCropped, decode);
+  const cache = createPixelCache({
+    count: files.length,
+    filePixels: headers.sizes.reduce((sum, each) => sum + each.count * each.width * each.height, 0),
+    bytes: files.length * fieldBytes(image),
+  });
+  const reading = spec.adjustsPixels ? decoding : 'as stored';
+  const { read, decodeAnew } = createImageReader(set, { image, isCropped, reading }, decode, cache);
   const images: Dataset = {
     source: `images in ${directory}${classes === undefined ? '' : ` (${classes.length} classes: ${shortList(classes)})`}`,
     decisions: describeUnusable(spec.unusable, 'image'),
-    notes: [...set.notes, ...onAnimations(headers.animated, files.length), ...notes],
+    notes: [
+      ...set.notes,
+      ...onAnimations(headers.animated, files.length),
+      ...notes,
+      ...cache.notes,
+    ],
     ...(spec.isSizeChosen === true && { pictureSize: String(spec.size!.width) }),
     count: files.length,
     fields: [image],
     isResident: false,
     nameOf: (id) => set.prefix + files[id]!.name,
     stamp: [
-      spec.adjustsPixels ? decoding : 'as stored',
+      reading,
       directory,
       image.shape.join(),
       ...variant,
       ...files.map((file) => `${file.name} ${file.size} ${file.mtimeMs}`),
     ].join('\n'),
     computeSha256: (logLine) =>
-      hashImages(set, image, [image.shape.join(), ...variant].join(' '), read, excluded, logLine),
+      hashImages(set, [image.shape.join(), ...variant].join(' '), decodeAnew, excluded, logLine),
     read(name, ids, out) {
       checkedField({ fields: [image], count: files.length }, name, ids, out);
       const bytes = fieldBytes(image);
-      ids.forEach((id, row) => read(id, out.subarray(row * bytes, (row + 1) * bytes)));
+      ids.forEach((id, row) => out.set(read(id), row * bytes));
     },
     close() {},
   };
@@ -151,20 +163,18 @@ const progressMs = 10_000;
  */
 function hashImages(
   set: SampleSet,
-  image: Field,
   variant: string,
-  read: ReadImage,
+  decodeAnew: ImageReader['decodeAnew'],
   excluded: string | undefined,
   logLine?: (sentence: string) => void,
 ): string {
   const hash = createHash('sha256').update(`${variant}\n`);
-  const out = new Uint8Array(fieldBytes(image));
   const problems = new Map<string, string>();
   let toldAt = performance.now();
   const { files } = set;
   files.forEach(({ name, path }, id) => {
     hash.update(`${name}\n`).update(readWhole(path));
-    if (collecting(problems, () => read(id, out)) === true) hash.update(adjusted);
+    if (collecting(problems, () => decodeAnew(id)) === true) hash.update(adjusted);
     if (performance.now() - toldAt < progressMs) return;
     toldAt = performance.now();
     logLine?.(
@@ -175,31 +185,45 @@ function hashImages(
   return hash.digest('hex');
 }
 
-/**
- * Decodes an image and writes its scaled pixels to `out`. Returns whether it was turned or laid
- * over white.
- */
-type ReadImage = (id: number, out: Uint8Array) => boolean;
+interface ImageReader {
+  /** Returns the scaled pixels of an image. */
+  readonly read: (id: number) => Uint8Array;
+  /** Decodes and caches an image. Returns whether it was turned or laid over white. */
+  readonly decodeAnew: (id: number) => boolean;
+}
 
 function createImageReader(
   { files }: SampleSet,
-  image: Field,
-  isCropped: boolean,
+  {
+    image,
+    isCropped,
+    reading,
+  }: Pick<Scaling, 'image' | 'isCropped'> & { readonly reading: string },
   decode: DecodeImage,
-): ReadImage {
-  // Decoded images are kept if all of them fit into memory.
-  const fitsMemory = files.length * fieldBytes(image) <= maximumResidentBytes;
-  const decoded = new Map<number, { readonly pixels: Uint8Array; readonly isAdjusted: boolean }>();
-  return (id, out) => {
-    const known = decoded.get(id);
-    if (known !== undefined) {
-      out.set(known.pixels);
-      return known.isAdjusted;
-    }
-    const { path } = files[id]!;
-    const raster = decode(path, readWhole(path));
-    scaleInto(raster, image.shape, isCropped, out);
-    if (fitsMemory) decoded.set(id, { pixels: out.slice(), isAdjusted: raster.isAdjusted });
-    return raster.isAdjusted;
+  cache: PixelCache,
+): ImageReader {
+  const [height, width, channels] = image.shape as [number, number, number];
+  const variant = JSON.stringify([reading, image.shape, isCropped]);
+  const rasterOf = (id: number): DecodedImage =>
+    decode(files[id]!.path, readWhole(files[id]!.path));
+  /** The image that `decodeAnew` holds. The cache keeps its callbacks, which must not hold one. */
+  let current: DecodedImage | undefined;
+  const open = (id: number): CachedImage =>
+    cache.open(files[id]!.path, variant, (): PixelImage => {
+      const pixels = new Uint8Array(fieldBytes(image));
+      scaleInto(current ?? rasterOf(id), image.shape, isCropped, pixels);
+      return { width, height, channels, pixels };
+    });
+  return {
+    read: (id) => open(id).read().pixels,
+    decodeAnew(id) {
+      current = rasterOf(id);
+      try {
+        open(id);
+        return current.isAdjusted;
+      } finally {
+        current = undefined;
+      }
+    },
   };
 }

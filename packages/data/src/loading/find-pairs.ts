@@ -4,7 +4,14 @@ import type { Listings } from '../common/listings.ts';
 import type { Decision } from '../common/understanding.ts';
 import { checkStillUsable, describeUnusable, namesOfUnusable } from '../common/unusable-files.ts';
 import { readHeaders } from '../images/headers.ts';
-import { isFilled, matchPairs, type PairSets } from '../pairs/match-pairs.ts';
+import {
+  type Both,
+  isFilled,
+  mapBoth,
+  matchPairs,
+  type PairSet,
+  type PairSets,
+} from '../pairs/match-pairs.ts';
 import { describeFiles } from './describe-files.ts';
 import { listData } from './list-data.ts';
 import type { PairFiles } from './spec.ts';
@@ -13,6 +20,8 @@ export interface FoundPairs extends PairSets {
   readonly kind: 'pairs';
   /** The usual endings of the formats that occur. */
   readonly formats: readonly string[];
+  /** The pixels of all files of each split and side. */
+  readonly filePixels: Readonly<Record<keyof PairSets, Both<number>>>;
   readonly decisions: readonly Decision[];
 }
 
@@ -32,10 +41,16 @@ export async function findPairs(
   const problems = new Map<string, string>();
   const headers = readHeaders({ files }, problems, listings);
   checkStillUsable(problems, { files, prefix: '' }, layout.unusable, 'image');
+  const areas = new Map(headers.map((each) => [each.path, each.width * each.height]));
+  const pixelsOf = (set: PairSet | undefined): Both<number> =>
+    mapBoth(set?.files ?? [[], []], (own) =>
+      [...new Set(own)].reduce((sum, file) => sum + (areas.get(file.path) ?? 0), 0),
+    );
   return {
     kind: 'pairs',
     train,
     test,
+    filePixels: { train: pixelsOf(train), test: pixelsOf(test) },
     formats: [...new Set(headers.map(({ format }) => format.ending))],
     decisions: [describeFiles(all, files), ...describeUnusable(layout.unusable, 'image')],
   };

@@ -97,7 +97,7 @@ async function openPairFiles({ spec, split, path }: DataPlan, found: FoundPairs)
   const { sides } = layout;
   const source = { path: path!, set, sides, formats: found.formats, excluded: selection.exclude };
   return {
-    ...(await openPairs(reader, source)),
+    ...(await openPairs(reader, { ...source, filePixels: found.filePixels[split] })),
     decisions: describePairs(found, layout, reader),
     hasTestSplit: found.test?.isPaired === true,
   };

@@ -1,12 +1,13 @@
 /** Two images in each sample as a data set: random crops of both, or both scaled to one size. */
 import { createHash } from 'node:crypto';
 import { sequence } from '@lockstep/shared';
-import { maximumResidentBytes, readWhole } from '../common/data-file.ts';
-import { type Dataset, type Field, fieldBytes, type PixelImage } from '../common/dataset.ts';
+import { readWhole } from '../common/data-file.ts';
+import { type Dataset, type Field, fieldBytes } from '../common/dataset.ts';
 import { checkedField } from '../common/file-dataset.ts';
 import type { ListedFile } from '../common/file-list.ts';
 import { collecting, refuseUnusable } from '../common/unusable-files.ts';
-import { copyWindow, toPixels } from '../images/pixels.ts';
+import { type CachedImage, createPixelCache } from '../images/pixel-cache.ts';
+import { toPixels } from '../images/pixels.ts';
 import { createDecoder, type DecodeImage, formatWithEnding } from '../images/images.ts';
 import { type Both, mapBoth, type PairSet } from './match-pairs.ts';
 import type { PairLayout, PairsSpec } from './spec.ts';
@@ -15,6 +16,8 @@ export interface PairSource {
   readonly path: string;
   readonly set: PairSet;
   readonly sides: PairLayout['sides'];
+  /** The pixels of all files of each side. */
+  readonly filePixels: Both<number>;
   /** The usual endings of the formats that occur. */
   readonly formats: readonly string[];
   /** The user's `--exclude`, for advice on damaged images. */
@@ -28,7 +31,7 @@ const progressMs = 10_000;
 export async function openPairs(spec: PairsSpec, source: PairSource): Promise<Dataset> {
   const { path, set, sides } = source;
   const decode = await createDecoder(source.formats.map(formatWithEnding));
-  const readImage = createImageReader(spec, source, decode);
+  const { readImage, notes } = createImageReader(spec, source, decode);
   const fields = spec.fields.map(({ name, shape }): Field => ({ name, shape, dtype: 'uint8' }));
   const counts = mapBoth(set.files, ({ length }) => length);
   const count = Math.max(...counts);
@@ -42,6 +45,7 @@ export async function openPairs(spec: PairsSpec, source: PairSource): Promise<Da
     count,
     fields,
     isResident: false,
+    notes,
     ...(!set.isPaired && { isUnpaired: true }),
     paths: files.map((file) => file.path),
     nameOf: (id) => [...new Set(set.files.map((own) => own[id % own.length]!.name))].join(' and '),
@@ -52,7 +56,7 @@ export async function openPairs(spec: PairsSpec, source: PairSource): Promise<Da
     ].join('\n'),
     computeSha256: (logLine) => hashImages(reading, source, readImage, logLine),
     ...(spec.takesCrops && {
-      readWhole: (name, id) => readImage(sideOf(name), id % counts[sideOf(name)]),
+      readWhole: (name, id) => readImage(sideOf(name), id % counts[sideOf(name)]).read(),
     }),
     read(name, ids, out, random) {
       const field = checkedField({ fields, count }, name, ids, out);
@@ -71,36 +75,48 @@ export async function openPairs(spec: PairsSpec, source: PairSource): Promise<Da
           return step * (draw === undefined ? Math.floor(places / 2) : draw() % places);
         };
         const window = { top: startOf(image.height - height), left: startOf(image.width - width) };
-        out.set(copyWindow(image, { ...window, height, width }).pixels, row * bytes);
+        out.set(image.read({ ...window, height, width }).pixels, row * bytes);
       });
     },
     close() {},
   };
 }
 
-type ReadImage = (side: 0 | 1, index: number) => PixelImage;
+type ReadImage = (side: 0 | 1, index: number) => CachedImage;
 
-/** Keeps decoded images until `maximumResidentBytes` are full, and decodes the others each time. */
 function createImageReader(
   { fields }: PairsSpec,
-  { set, sides }: PairSource,
+  { set, sides, filePixels }: PairSource,
   decode: DecodeImage,
-): ReadImage {
-  const kept: Both<Map<number, PixelImage>> = [new Map(), new Map()];
-  let keptBytes = 0;
-  return (side, index) => {
-    const known = kept[side].get(index);
-    if (known !== undefined) return known;
-    const { path } = set.files[side][index]!;
-    const { shape, size } = fields[side];
+): { readonly readImage: ReadImage; readonly notes: readonly string[] } {
+  const [first, second] = mapBoth(fields, ({ shape: [, , channels], size }, side) => {
     const half = 'half' in sides[side] ? sides[side].half : undefined;
-    const image = toPixels(decode(path, readWhole(path)), shape[2], { half, size });
-    if (keptBytes + image.pixels.length <= maximumResidentBytes) {
-      keptBytes += image.pixels.length;
-      kept[side].set(index, image);
-    }
-    return image;
+    const count = new Set(set.files[side].map(({ path }) => path)).size;
+    const pixels = filePixels[side] / (half === undefined ? 1 : 2);
+    const bytes = channels * (size === undefined ? pixels : count * size.width * size.height);
+    return {
+      channels,
+      half,
+      size,
+      count,
+      pixels,
+      bytes,
+      variant: JSON.stringify([channels, half, size]),
+    };
+  });
+  const cache = createPixelCache({
+    count: first.count + second.count,
+    filePixels: first.pixels + second.pixels,
+    bytes: first.bytes + second.bytes,
+  });
+  const readImage: ReadImage = (side, index) => {
+    const { path } = set.files[side][index]!;
+    const { channels, half, size, variant } = side === 0 ? first : second;
+    return cache.open(path, variant, () =>
+      toPixels(decode(path, readWhole(path)), channels, { half, size }),
+    );
   };
+  return { readImage, notes: cache.notes };
 }
 
 /** Also decodes all images, so that damage deep within a file is found before the training. */

@@ -11,6 +11,7 @@ import type { Callback } from '../../reporting/callback.ts';
 import { measureGpuUtilization } from '../../reporting/gpu-utilization.ts';
 import { measureTraffic } from '../../reporting/network-traffic.ts';
 import { handleEvents } from '../../reporting/run-events.ts';
+import { warnOfSlowData } from '../../reporting/slow-data.ts';
 import type { Plan } from '../../training/core/plan.ts';
 
 export function adviseOnPlan(planned: PlannedTraining, log: Logger): Callback {
@@ -21,7 +22,7 @@ export function adviseOnPlan(planned: PlannedTraining, log: Logger): Callback {
   };
 }
 
-/** Advises a run whose GPUs wait for the coordinator, or whose workers wait for the network. */
+/** Advises a run whose GPUs wait for the coordinator, or whose workers wait for data or the network. */
 export function adviseOnSpeed(planned: PlannedTraining | undefined, log: Logger): Callback[] {
   let plan: Plan;
   let situation = withoutPlanner;
@@ -35,6 +36,7 @@ export function adviseOnSpeed(planned: PlannedTraining | undefined, log: Logger)
       onPlan: (placement) => void (situation = situationOf(planned!, placement)),
       onStart: (started) => void ({ plan } = started),
     },
+    warnOfSlowData(log),
     measureGpuUtilization((workers, share) =>
       tell(findWaitingGpus({ batchSize: plan.run.batchSize, workers, gpuBatchSize }, share)),
     ),
