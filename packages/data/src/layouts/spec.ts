@@ -55,7 +55,7 @@ export const layoutSpecSchema = z.object({
 });
 export type LayoutSpec = z.infer<typeof layoutSpecSchema>;
 
-const dialectSchema = recordFormat.extend({
+export const dialectSchema = recordFormat.extend({
   /** For a list, whose lines begin with a sample's name. `names`: those of its last columns. */
   list: z.object({ names: z.array(z.string()).optional() }).optional(),
 });

@@ -12,6 +12,7 @@ import {
   type PairSet,
   type PairSets,
 } from '../pairs/match-pairs.ts';
+import { splitImages } from '../pairs/split-pairs.ts';
 import { describeFiles } from './describe-files.ts';
 import { listData } from './list-data.ts';
 import type { PairFiles } from './spec.ts';
@@ -32,10 +33,11 @@ export async function findPairs(
   holdOut: number | undefined,
   listings: Listings,
 ): Promise<FoundPairs | undefined> {
-  const { files: all } = await listData(path, selection, listings);
+  const list = await listData(path, selection, listings);
+  const all = list.files;
   const leftOut = namesOfUnusable(layout.unusable);
   const images = all.filter(({ name }) => isAnyImage(name) && !leftOut.has(name));
-  const { train, test } = matchPairs(images, layout, holdOut);
+  const { train, test } = matchPairs(await splitImages(list, images, layout), layout, holdOut);
   if (!isFilled(train)) return undefined;
   const files = [...new Set([...train.files, ...(test?.files ?? [])].flat())];
   const problems = new Map<string, string>();

@@ -82,7 +82,7 @@ async function inferPairFiles(search: Search): Promise<GuessedFiles | undefined>
   const arrays = list.files.filter(({ name }) => isArrays(baseOf(name)));
   if (bytesOf(images) <= bytesOf(arrays)) return undefined;
   checkReadable(list);
-  const layout = await inferPairLayout(images, search, listings);
+  const layout = await inferPairLayout(list, images, search, listings);
   return { files: { kind: 'pairs', selection, layout } };
 }
 

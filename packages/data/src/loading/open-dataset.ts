@@ -92,7 +92,7 @@ async function openPairFiles({ spec, split, path }: DataPlan, found: FoundPairs)
   const set =
     found[split] ??
     refuseData(
-      `${path} has no test split. Hold out a share of the samples: --hold-out 0.1; or add folders whose names begin with 'test'.`,
+      `${path} has no test split. Hold out a share of the samples: --hold-out 0.1; or name one with --splits test=FOLDER.`,
     );
   const { sides } = layout;
   const source = { path: path!, set, sides, formats: found.formats, excluded: selection.exclude };

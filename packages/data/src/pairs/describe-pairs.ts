@@ -1,23 +1,34 @@
 /** Says how two images in each sample are read, for the log and `coordinator inspect`. */
-import { nameFirst } from '@lockstep/shared';
+import { nameFirst, shellWord } from '@lockstep/shared';
 import { commonFolder } from '../common/file-list.ts';
 import type { Decision } from '../common/understanding.ts';
 import { counted, present } from '../common/wording.ts';
-import { mapBoth, type PairSet, type PairSets } from './match-pairs.ts';
+import { fieldsFor, mapBoth, type PairSet, type PairSets } from './match-pairs.ts';
 import type { PairLayout, PairsSpec } from './spec.ts';
 
 export function describePairs(
   { train, test }: PairSets,
-  { sides, isOrderGuessed }: PairLayout,
+  { sides, isOrderGuessed, misfits, isTestUnrelated }: PairLayout,
   spec: PairsSpec,
 ): Decision[] {
   const names = mapBoth(spec.fields, ({ name }) => name);
-  const values = mapBoth(sides, (side) => ('half' in side ? side.half : side.folder));
-  const places = mapBoth(sides, (side, index) =>
-    'half' in side
-      ? `the ${side.half} half of each file`
-      : commonFolder(train.files[index].map(({ name }) => name)).slice(0, -1) || side.folder,
-  );
+  const folders = mapBoth(train.files, (files) => commonFolder(files.map(({ name }) => name)));
+  const places = mapBoth(sides, (side, index) => {
+    if ('half' in side) return `the ${side.half} half of each file`;
+    if (side.word !== undefined) return `each file with '${side.word}' in its name`;
+    if (side.folder === '') return 'each remaining file';
+    return folders[1 - index]!.startsWith(folders[index])
+      ? side.folder
+      : folders[index].slice(0, -1);
+  });
+  const [input, target] = mapBoth(train.files, ([file]) => file!.name);
+  const example =
+    train.isPaired && input !== target ? ` The first pair is ${input} and ${target}.` : '';
+  // An input has only one target, which is at least as large.
+  const reverse =
+    'leadingWords' in sides[0] || spec.fields[0].shape[0] !== spec.fields[1].shape[0]
+      ? ''
+      : ` For the other direction: --fields ${shellWord(fieldsFor(names, [sides[1], sides[0]]))}`;
   const sizeOf = ({ files, isPaired }: PairSet): string =>
     isPaired
       ? counted(files[0].length, 'pair')
@@ -28,7 +39,7 @@ export function describePairs(
     {
       topic: 'pairs',
       isWarning: isOrderGuessed && train.isPaired,
-      summary: `${names[0]} is ${places[0]}, and ${names[1]} is ${places[1]}${isOrderGuessed ? ', in an order that is a guess' : ''}: ${sizeOf(train)} for training, ${testing}. For the other direction: --fields ${names[0]}=${values[1]},${names[1]}=${values[0]}`,
+      summary: `${names[0]} is ${places[0]}, and ${names[1]} is ${places[1]}${isOrderGuessed ? ', in an order that is a guess' : ''}: ${sizeOf(train)} for training, ${testing}.${example}${reverse}`,
     },
     unmatched.length > 0 && {
       topic: 'unmatched',
@@ -36,14 +47,25 @@ export function describePairs(
       summary: `Left out ${counted(unmatched.length, 'image')} without a partner of the same name: ${nameFirst(unmatched, 8)}.`,
       details: unmatched,
     },
+    misfits !== undefined && {
+      topic: 'misfits',
+      isWarning: true,
+      summary: `Left out ${counted(misfits.length, 'pair')} whose images do not fit in size, as when an EXIF tag turns only one: ${nameFirst(misfits, 8)}.`,
+      details: misfits,
+    },
+    isTestUnrelated === true && {
+      topic: 'test pairs',
+      summary:
+        'Test images of the same name seem to show different scenes, so they are not scored as pairs.',
+    },
     { topic: 'size', option: '--picture-size', summary: describeSizes(spec) },
   ]);
 }
 
-function describeSizes({ fields, takesCrops }: PairsSpec): string {
+function describeSizes({ fields, takesCrops, trimsTargets }: PairsSpec): string {
   const listed = (sizes: readonly string[]): string => [...new Set(sizes)].join(' and ');
   const crops = listed(fields.map(({ shape }) => `${shape[1]} x ${shape[0]}`));
   const scaled = listed(fields.map(({ size }) => `${size?.width} x ${size?.height}`));
   if (!takesCrops) return `Images are scaled to ${scaled}.`;
-  return `Training takes random crops of ${crops} from the images, ${fields[0].size === undefined ? 'at their own resolution' : `which are scaled to ${scaled} first`}.`;
+  return `Training takes random crops of ${crops} from the images, ${fields[0].size === undefined ? 'at their own resolution' : `which are scaled to ${scaled} first`}.${trimsTargets === true ? ' Targets are trimmed to a whole multiple of their inputs.' : ''}`;
 }

@@ -1,7 +1,7 @@
 /** Decides whether a recipe reads two images in each sample, and how large these are. */
 import { dataInputs, findScale, isImageSpec, realName } from '@lockstep/shared';
 import type { DataRequest, PairRequest } from '../common/data-request.ts';
-import type { ListedFile } from '../common/file-list.ts';
+import type { FileList, ListedFile } from '../common/file-list.ts';
 import type { Listings } from '../common/listings.ts';
 import { refuseData } from '../common/refuse-data.ts';
 import type { Decision } from '../common/understanding.ts';
@@ -11,9 +11,19 @@ import type { ImageSets } from '../images/image-dataset.ts';
 import { sizeGiven } from '../images/image-size.ts';
 import { findUsable, sizeChosen } from '../images/infer-images.ts';
 import type { ImageSize } from '../images/spec.ts';
-import { inferSides, recognizePairs } from './infer-sides.ts';
-import { type Both, mapBoth, type PairSets } from './match-pairs.ts';
+import { inferPairSplits, showSameScenes } from './infer-pair-splits.ts';
+import { fitSizes } from './infer-scale.ts';
+import { findMisfits, inferSides, matchedShare, recognizePairs } from './infer-sides.ts';
+import {
+  type Both,
+  mapBoth,
+  matchSides,
+  type PairSet,
+  type PairSets,
+  splitFiles,
+} from './match-pairs.ts';
 import type { PairLayout, PairsSpec } from './spec.ts';
+import { splitImages } from './split-pairs.ts';
 
 /** The recipe's fields of images. */
 const imageFields = ({ recipe }: Pick<DataRequest, 'recipe'>) =>
@@ -36,12 +46,13 @@ export function findPairRequest(request: DataRequest): PairRequest | undefined {
 
 /** Throws `data-invalid` if the images have no two sides, or many cannot be used. */
 export async function inferPairLayout(
+  list: FileList,
   images: readonly ListedFile[],
   request: DataRequest & { readonly path: string },
   listings: Listings,
 ): Promise<PairLayout> {
   const { path, fields, folders = 'auto', isPrivate, splits, labels, captions, groupBy } = request;
-  const others = { splits, labels, captions, 'group-by': groupBy, epsilon: isPrivate };
+  const others = { labels, captions, 'group-by': groupBy, epsilon: isPrivate || undefined };
   const [flag] = Object.entries({ ...others, folders: folders !== 'auto' || undefined })
     .filter(([, value]) => value !== undefined)
     .map(([name]) => name);
@@ -51,16 +62,40 @@ export async function inferPairLayout(
   const extents = new Map(usable.map((header) => [header.path, header]));
   const files = images.filter((file) => extents.has(file.path));
   const extentOf = (file: ListedFile): Extent => extents.get(file.path)!;
-  return {
-    ...inferSides({ ...findPairRequest(request)!, path, fields, files, extentOf }),
-    unusable,
-  };
+  const training = splits === undefined ? splitFiles(files)[0] : files;
+  if (training.length === 0)
+    refuseData(
+      `${path} has only test and validation images. To train on them, give --splits none.`,
+    );
+  const wanted = findPairRequest(request)!;
+  const areScaled = wanted.cropSize === undefined || request.pictureSize !== undefined;
+  const search = { ...wanted, path, fields, files, training, areScaled, extentOf };
+  const found = inferSides(search);
+  const { sides, isPaired } = found;
+  const layout = { ...found, unusable, ...(await inferPairSplits(list, files, found, splits)) };
+  const [trained, tested] = await splitImages(list, files, layout);
+  if ('half' in sides[0]) return { ...layout, isTestPaired: true };
+  if (isPaired) {
+    const sets = [trained, tested].map((some) => matchSides(some, sides, true).files);
+    const misfits = findMisfits(
+      mapBoth([0, 1], (_, side) => sets.flatMap((set) => set[side])),
+      sides,
+      search,
+    );
+    return { ...layout, isTestPaired: true, ...(misfits.length > 0 && { misfits }) };
+  }
+  if (matchedShare(tested, sides) < 1) return { ...layout, isTestPaired: false };
+  const isTestPaired = await listings.once(
+    ['same scenes', tested.map((file) => file.path), sides],
+    () => showSameScenes(matchSides(tested, sides, true)),
+  );
+  return { ...layout, isTestPaired, ...(!isTestPaired && { isTestUnrelated: true }) };
 }
 
 /** Crops have a multiple of this side, so that networks can halve them several times. */
 const cropStep = 16;
 
-/** Throws `data-invalid` if the images of a pair do not fit together. */
+/** Throws `data-invalid` if the pairs have another scale than the recipe. */
 export function inferPairs(
   { train, test }: PairSets,
   { sides }: PairLayout,
@@ -76,13 +111,26 @@ export function inferPairs(
   const given = sizeGiven(request.pictureSize, undefined);
   const declared = imageFields(request).map(({ spec }) => spec.shape);
   const isDeclared = declared.length === 2;
-  const ofFiles = train.isPaired ? scaleOf(training[0][0]!, training[1][0]!) : 1;
+  const extentsOf = (set: PairSet | undefined): Both<Extent>[] => {
+    if (!train.isPaired || set === undefined) return [];
+    const [inputs, targets] = mapBoth(set.files, headersOf);
+    return inputs.map((input, row) => [input, targets[row]!]);
+  };
+  const pairs = [train, test].flatMap(extentsOf);
+  const ofFiles = fitSizes(pairs, false).scale;
   const scale = (isDeclared ? findScale(declared[0]!, declared[1]!) : ofFiles) ?? 1;
   const takesCrops = cropSize !== undefined;
-  if (takesCrops && given === undefined)
-    for (const set of [train, test])
-      if (set?.isPaired === true && train.isPaired)
-        checkSizes(mapBoth(set.files, headersOf), scale);
+  const keepsSizes = takesCrops && given === undefined;
+  if (keepsSizes && ofFiles !== undefined && ofFiles !== scale)
+    refuseData(
+      `The recipe's targets have ${scale} times the size of its inputs, but those in ${request.path} have ${ofFiles} times. Give --data pairs with the factor ${scale}.`,
+    );
+  const trimsTargets =
+    keepsSizes &&
+    pairs.some(
+      ([input, target]) =>
+        findScale([input.height, input.width], [target.height, target.width]) !== scale,
+    );
   const ownSize = (): ImageSize =>
     sizeChosen(training[0], request.largestImage ?? Infinity) ?? sizeOf(training[0][0]!);
   const cropped = takesCrops ? chooseCrop(given ? [given] : training.flat(), cropSize) : undefined;
@@ -100,13 +148,10 @@ export function inferPairs(
     const colours = channels ?? (training[side].every(({ isGrey }) => isGrey) ? 1 : 3);
     return { name, shape: [read.height, read.width, colours] as [number, number, number], size };
   });
-  return { kind: 'image-pairs', fields, takesCrops };
+  return { kind: 'image-pairs', fields, takesCrops, ...(trimsTargets && { trimsTargets }) };
 }
 
 const sizeOf = ({ width, height }: Extent): ImageSize => ({ width, height, isCropped: true });
-
-const scaleOf = (input: Extent, target: Extent): number | undefined =>
-  findScale([input.height, input.width], [target.height, target.width]);
 
 /** The asked side, or less if half of the images are smaller. */
 function chooseCrop(images: readonly Extent[], asked: number): ImageSize {
@@ -116,18 +161,6 @@ function chooseCrop(images: readonly Extent[], asked: number): ImageSize {
   const median = shorter[Math.floor((shorter.length - 1) / 2)]!;
   const side = asked <= median ? asked : Math.max(cropStep, median - (median % cropStep));
   return sizeOf({ width: Math.min(asked, side), height: Math.min(asked, side) });
-}
-
-/** A crop must show the same place in both images. */
-function checkSizes([inputs, targets]: Both<readonly ImageFile[]>, scale: number): void {
-  const index = inputs.findIndex((input, row) => scaleOf(input, targets[row]!) !== scale);
-  if (index < 0) return;
-  const [input, target] = [inputs[index]!, targets[index]!].map(
-    ({ path, width, height }) => `${path} has ${width} x ${height} pixels`,
-  );
-  refuseData(
-    `${input}, but its target ${target}. Each target must have the size of its input, or all the same whole multiple of it. Give the smaller images as the input with --fields, or scale both with --picture-size 256.`,
-  );
 }
 
 /** Mentions the recipes for image-to-image translation, if images that are read singly suit one. */

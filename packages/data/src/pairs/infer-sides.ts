@@ -1,62 +1,151 @@
-/** Guesses the two sides of image-to-image data: two folders, or the halves of each file. */
-import { nameFirst } from '@lockstep/shared';
+/** Chooses the two sides of image-to-image data, or refuses with the flags that would read it. */
+import { nameFirst, shellWord } from '@lockstep/shared';
 import type { PairRequest } from '../common/data-request.ts';
-import { grouped, type ListedFile } from '../common/file-list.ts';
+import type { ListedFile } from '../common/file-list.ts';
 import { refuseData } from '../common/refuse-data.ts';
+import { counted } from '../common/wording.ts';
 import type { Extent } from '../images/formats/format.ts';
 import {
+  countOf,
+  createPairingTrial,
+  directionOf,
+  listFolders,
+  listPairings,
+  listWords,
+  type Pairing,
+  rankPairings,
+  roleOf,
+  type TryPairing,
+  withAffixes,
+} from './infer-pairings.ts';
+import { areProportional, fitSizes, isTurned } from './infer-scale.ts';
+import {
   type Both,
-  inFolder,
+  fieldsFor,
   mapBoth,
   matchSides,
+  type PairSet,
   readFolders,
+  restName,
+  selectSide,
+  type Selector,
   splitFiles,
-  stemOf,
+  splitFolders,
 } from './match-pairs.ts';
-import type { FolderSide, PairLayout } from './spec.ts';
+import type { PairLayout } from './spec.ts';
 
 export interface SidesSearch extends PairRequest {
   readonly path: string;
   /** `--fields`. */
   readonly fields: string | undefined;
   readonly files: readonly ListedFile[];
+  /** The files by which the sides are found: those of the training split, if folders tell it. */
+  readonly training: readonly ListedFile[];
+  /** Whether all images are scaled to one size. */
+  readonly areScaled: boolean;
   readonly extentOf: (file: ListedFile) => Extent;
 }
+type Search = SidesSearch & { readonly tryPairing: TryPairing };
 
-type Sides = Omit<PairLayout, 'unusable'>;
+type Sides = Pick<PairLayout, 'sides' | 'isPaired' | 'isOrderGuessed'>;
 
-/** The usual words in the names of folders with inputs, and of those with targets. */
-const usualWords: Both<RegExp> = [
-  /\b(a|inputs?|source|src|before|noisy|blur(red|ry)?|damaged|degraded|hazy|rainy?|low|lr|lq)\b/i,
-  /\b(b|targets?|outputs?|after|clean|clear|norain|sharp|originals?|high|hr|hq|gt|truth|masks?)\b/i,
-];
-/** The share of the images that two folders must hold, or of the names that must match. */
+/** The share of the images that two domains must hold, or of their names that must match. */
 const most = 0.9;
+/** The most pairings that a refusal offers. */
+const mostOffered = 8;
 
-const halves = ['left', 'right'] as const;
-
-/** Throws `data-invalid` if the files have no two sides that suit the recipe. */
-export function inferSides(search: SidesSearch): Sides {
-  const { files, matching } = search;
-  const [training] = splitFiles(files);
-  const found = findTwoFolders(training);
-  const named = readNamedSides(search, found);
-  if (named !== undefined)
-    return 'half' in named ? asHalves(named.half, search) : asFolders(named.folders, false, search);
-  const areWide = files.every((file) => isTwiceAsWide(search.extentOf(file)));
-  if (found === undefined) return areWide ? asHalves('left', search) : refuseOneSide(search);
-  const order = orderByNames(found, search.names);
-  const folders = order ?? orderBySize(found, search);
-  // Files of two halves may lie in two subfolders.
-  const areAlbums =
-    areWide &&
-    order === undefined &&
-    matching === 'paired' &&
-    matchedShare(training, folders) === 0;
-  return areAlbums ? asHalves('left', search) : asFolders(folders, order === undefined, search);
+/** Throws `data-invalid` if the files have no two sides that suit the recipe, or several. */
+export function inferSides(given: SidesSearch): Sides {
+  const search = { ...given, tryPairing: createPairingTrial(given.files) };
+  const { fields, training, matching } = search;
+  if (fields !== undefined) return readNamedSides(search, fields);
+  const domains = findDomains(training);
+  if (domains !== undefined && matching !== 'paired')
+    return asSides(orient(asDomains(domains, search), search), search);
+  const { ranked, isClear } = findPairings(search);
+  const [best] = ranked;
+  if (best !== undefined) {
+    const held = selectBoth(training, best.sides).flat().length;
+    // Two of many scenes may happen to have files of the same names.
+    if (isClear && 3 * held >= training.length) return asSides(best, search);
+  } else if (areWide(search) && !domains?.some(isUsual)) return asHalves('left', search);
+  if (best === undefined && domains !== undefined) refuseUnmatched(domains, search);
+  return refuseData(
+    `The recipe reads two images in each sample, and ${best === undefined ? `no two files in ${search.path} have paths that differ in one word` : `it is not clear which files in ${search.path} belong together`}. ${advise(search, ranked)}`,
+  );
 }
 
 const isTwiceAsWide = ({ width, height }: Extent): boolean => width === 2 * height;
+const areWide = ({ files, extentOf }: Search): boolean => files.map(extentOf).every(isTwiceAsWide);
+const isUsual = ({ folder }: Selector): boolean => roleOf(folder) !== 0;
+const swapped = <Item>([one, other]: Both<Item>): [Item, Item] => [other, one];
+
+const selectBoth = (files: readonly ListedFile[], sides: Both<Selector>): Both<ListedFile[]> =>
+  mapBoth(sides, (side, index) => selectSide(files, side, sides[1 - index]));
+
+const extentsOf = (files: PairSet['files'], { extentOf }: SidesSearch): Both<Extent>[] =>
+  files[0].map((input, row) => [extentOf(input), extentOf(files[1][row]!)]);
+
+const fitsInSize = (files: PairSet['files'], search: SidesSearch): boolean =>
+  search.matching === 'unpaired' || fitSizes(extentsOf(files, search), search.areScaled).isUsable;
+
+/** Of several rivals, those whose sizes do not fit are kept only if none fit. */
+function findPairings(search: Search): ReturnType<typeof rankPairings> {
+  const all = listPairings(search.training, search.tryPairing).map((each) => orient(each, search));
+  const { ranked, isClear } = rankPairings(all, search.names);
+  const fitting = ranked.filter(({ files }) => fitsInSize(files, search));
+  return { ranked: isClear || fitting.length === 0 ? ranked : fitting, isClear };
+}
+
+/** Puts the input first: by the names, else the side with smaller images, else by the alphabet. */
+function orient(pairing: Pairing, { names, matching, extentOf }: Search): Pairing {
+  const { sides, files } = pairing;
+  if (sides[0].leadingWords !== undefined) return pairing;
+  const widths = mapBoth(files, ([file]) => (matching === 'unpaired' ? 0 : extentOf(file!).width));
+  const labels = mapBoth(
+    sides,
+    ({ folder, word }) => word ?? (folder === splitFolders ? '' : folder),
+  );
+  const order =
+    directionOf(pairing, names) || widths[1] - widths[0] || (labels[0] < labels[1] ? 1 : -1);
+  return order > 0 ? pairing : { sides: swapped(sides), files: swapped(files) };
+}
+
+/** Two sides whose files need no partners. Those of the test split may have some. */
+function asDomains(selectors: Both<Selector>, { files, tryPairing, matching }: Search): Pairing {
+  const found = tryPairing(selectors) ?? createPairingTrial(splitFiles(files)[1])(selectors);
+  const isKept =
+    found !== undefined && (matching !== 'unpaired' || found.sides[0].leadingWords === undefined);
+  return {
+    sides: isKept ? found.sides : mapBoth(selectors, (each) => withAffixes(each, [])),
+    files: selectBoth(files, selectors),
+  };
+}
+
+function asSides(pairing: Pairing, { training, matching, names, fields }: Search): Sides {
+  const { sides } = pairing;
+  const direction = directionOf(pairing, names);
+  return {
+    sides,
+    isPaired:
+      matching === undefined ? matchedShare(training, sides) >= most : matching === 'paired',
+    isOrderGuessed: fields === undefined && direction < 1,
+  };
+}
+
+function asHalves(first: 'left' | 'right', { matching }: Search): Sides {
+  return {
+    sides: [{ half: first }, { half: first === 'left' ? 'right' : 'left' }],
+    isPaired: matching !== 'unpaired',
+    isOrderGuessed: false,
+  };
+}
+
+/** The share of the two sides' files that have a partner. */
+export function matchedShare(files: readonly ListedFile[], sides: PairLayout['sides']): number {
+  const { files: paired, unmatched } = matchSides(files, sides, true);
+  return (2 * paired[0].length) / (2 * paired[0].length + unmatched.length) || 0;
+}
 
 /**
  * Says why images that are read one by one look like image-to-image data, with the recipe for it.
@@ -67,168 +156,193 @@ export function recognizePairs(
   extents: readonly Extent[],
 ): { readonly why: string; readonly isPaired: boolean } | undefined {
   const [training] = splitFiles(files);
-  const folders = findTwoFolders(training);
-  if (folders?.every(isUsual))
+  const domains = findDomains(training);
+  if (domains?.every(isUsual)) {
+    const pairing = createPairingTrial(training)(domains);
     return {
-      why: `The folders ${folders.join(' and ')} look like two sides of a translation`,
-      isPaired: matchedShare(training, folders) >= most,
+      why: `The folders ${domains[0].folder} and ${domains[1].folder} look like two sides of a translation`,
+      isPaired: pairing !== undefined && matchedShare(training, pairing.sides) >= most,
     };
+  }
   return extents.every(isTwiceAsWide)
     ? { why: 'Each image is twice as wide as high, as a pair side by side is', isPaired: true }
     : undefined;
 }
 
-const wordsOf = (folder: string): string =>
-  folder.replaceAll(/([a-z])([A-Z])/g, '$1 $2').replaceAll(/[_\d]/g, ' ');
-
-/** Lists the names of folders that hold some of the files but not all, the fullest first. */
-function listFolders(files: readonly ListedFile[]): string[] {
-  const names = files.flatMap(({ name }) => [...new Set(readFolders(name).folders)]);
-  return [...grouped(names, (name) => name)]
-    .filter(([, { length }]) => length < files.length)
-    .toSorted(([, one], [, other]) => other.length - one.length)
-    .map(([name]) => name);
-}
-
-const isUsual = (folder: string): boolean =>
-  usualWords.some((words) => words.test(wordsOf(folder)));
-
-/** Finds the two names of folders that divide the files, at any depth. Usual names come first. */
-function findTwoFolders(files: readonly ListedFile[]): Both<string> | undefined {
+/** Finds two names of folders that divide this share of the files. Usual names come first. */
+function findDomains(files: readonly ListedFile[], share = most): Both<Selector> | undefined {
   const fullest = listFolders(files)
     .slice(0, 8)
-    .map((name) => ({ name, files: new Set(inFolder(files, name)) }));
+    .map((folder) => ({ folder, files: new Set(selectSide(files, { folder })) }));
   const dividing = fullest.flatMap((one, index) =>
     fullest
       .slice(index + 1)
-      .filter((other) => one.files.size + other.files.size >= most * files.length)
+      .filter((other) => one.files.size + other.files.size >= share * files.length)
       .filter((other) => ![...other.files].some((file) => one.files.has(file)))
-      .map((other) => [one.name, other.name].toSorted() as [string, string]),
+      .map((other) =>
+        mapBoth(one.folder < other.folder ? [one, other] : [other, one], ({ folder }) => ({
+          folder,
+        })),
+      ),
   );
   return dividing.find((both) => both.some(isUsual)) ?? dividing[0];
 }
 
-/** Puts the input first, by the recipe's names or the usual ones. Undefined if neither tell. */
-function orderByNames(folders: Both<string>, names: Both<string>): Both<string> | undefined {
-  const rankOf = (folder: string): number =>
-    names.includes(folder)
-      ? 2 * (2 * names.indexOf(folder) - 1)
-      : Number(usualWords[1].test(wordsOf(folder))) - Number(usualWords[0].test(wordsOf(folder)));
-  const [first, second] = mapBoth(folders, rankOf);
-  if (first === second) return undefined;
-  return first < second ? folders : [folders[1], folders[0]];
+/** Lists what a value of `--fields` can stand for: a folder, a path of two, a word, or the rest. */
+function selectorsNamed(value: string, { training }: Search): Selector[] {
+  const among = (known: readonly string[], name = ''): string[] =>
+    known.includes(name)
+      ? [name]
+      : known.filter((each) => each.toLowerCase() === name.toLowerCase());
+  const { folders: path, part } = readFolders(`${value.replaceAll('\\', '/').replace(/\/$/, '')}/`);
+  const known = listFolders(training);
+  const last = among(known, path.at(-1));
+  const nested = among(known, path.at(-2)).flatMap((above) =>
+    last.map((each) => `${above}/${each}`),
+  );
+  return [
+    ...[...last, ...nested, ...(part !== undefined && path.length === 0 ? [splitFolders] : [])].map(
+      (folder) => ({ folder }),
+    ),
+    ...among(listWords(training), value).map((word) => ({ folder: '', word })),
+    ...(value === restName ? [{ folder: '' }] : []),
+  ];
 }
 
-/** In super-resolution, the smaller images are the input. */
-function orderBySize(folders: Both<string>, { files, extentOf, matching }: SidesSearch) {
-  const [first, second] = mapBoth(folders, (name) => extentOf(inFolder(files, name)[0]!).width);
-  return matching !== 'unpaired' && second < first ? ([folders[1], folders[0]] as const) : folders;
-}
-
-/** Reads `--fields`, which may name one side or both. Undefined without that flag. */
-function readNamedSides(
-  { fields, names, files, path }: SidesSearch,
-  found: Both<string> | undefined,
-): { half: (typeof halves)[number] } | { folders: Both<string> } | undefined {
-  if (fields === undefined) return undefined;
-  const folders = listFolders(files);
-  const named: (string | undefined)[] = [undefined, undefined];
-  const example = `--fields ${names[0]}=${found?.[0] ?? 'left'},${names[1]}=${found?.[1] ?? 'right'}`;
+/** Reads `--fields`, which may name one side or both. */
+function readNamedSides(search: Search, fields: string): Sides {
+  const { names, path, training, matching, tryPairing } = search;
+  const refuse = (problem: string): never =>
+    refuseData(`--fields ${fields}: ${problem}. ${advise(search, findPairings(search).ranked)}`);
+  const values: [string | undefined, string | undefined] = [undefined, undefined];
   for (const [field, value] of fields.split(',').map((pair) => pair.split('='))) {
     const side = names.includes(field!) ? names.indexOf(field!) : ['A', 'B'].indexOf(field!);
-    if (side < 0)
-      refuseData(
-        `--fields: the recipe reads ${names.join(' and ')}, not '${field}'. Give ${example}.`,
-      );
-    const name = readFolders(`${value!.replaceAll('\\', '/')}/`)
-      .folders.at(-1)
-      ?.toLowerCase();
-    named[side] =
-      [...folders, ...halves].find((each) => each.toLowerCase() === name) ??
-      refuseData(
-        `--fields: '${value}' names no folder of one side in ${path}${folders.length === 0 ? '' : `, which has ${nameFirst(folders, 8)}`}. Name two folders, or the halves of each file: ${example}.`,
-      );
+    if (side < 0) refuse(`the recipe reads ${names.join(' and ')}, not '${field}'`);
+    values[side] = value;
   }
-  const given = named.filter((name) => name !== undefined);
-  const areHalves = given.every((name) => !folders.includes(name));
-  const others = areHalves ? halves : found?.includes(given[0]!) ? found : [];
-  const [first, second] = named.map((name) => name ?? others.find((each) => each !== given[0]));
-  if (first === undefined || second === undefined || first === second)
-    refuseData(`--fields ${fields} must name two different sides, as ${example} does.`);
-  return areHalves ? { half: first as (typeof halves)[number] } : { folders: [first, second] };
-}
-
-function asHalves(first: (typeof halves)[number], { matching }: SidesSearch): Sides {
-  return {
-    sides: [{ half: first }, { half: first === 'left' ? 'right' : 'left' }],
-    isPaired: matching !== 'unpaired',
-    isTestPaired: true,
-    isOrderGuessed: false,
-  };
-}
-
-function asFolders(folders: Both<string>, isOrderGuessed: boolean, search: SidesSearch): Sides {
-  const { files, matching, path } = search;
-  const [training, test] = splitFiles(files);
-  const empty = folders.find((folder) => inFolder(training, folder).length === 0);
-  if (empty !== undefined)
-    refuseData(`${path} has no training images in a folder '${empty}'. Add some, or name another.`);
-  const share = matchedShare(training, folders);
-  if (matching === 'paired' && share < 0.5) {
-    const { unmatched } = matchSides(training, withAffixes(training, folders), true);
-    refuseData(
-      `The recipe trains on pairs, but ${unmatched.length} of the images in ${path} have no partner of the same name in ${folders.join(' and ')}: ${nameFirst(
-        unmatched.map(({ name }) => name),
-        4,
-      )}. Give each target the file name of its input, or train on unpaired images with --recipe cyclegan.`,
+  const named = mapBoth(values, (value) =>
+    value === undefined ? undefined : selectorsNamed(value, search),
+  );
+  const options = combine(
+    named[0] ?? partnersOf(named[1]!, search),
+    named[1] ?? partnersOf(named[0]!, search),
+    training,
+  );
+  const pairing = options.map(tryPairing).find(Boolean);
+  if (pairing !== undefined) return asSides(pairing, search);
+  const spelled = values.map((value = '') => value.toLowerCase()).join();
+  if (!named.flat().some((selector) => selector?.folder)) {
+    if (['left,right', 'left,', ',right'].includes(spelled)) return asHalves('left', search);
+    if (['right,left', 'right,', ',left'].includes(spelled)) return asHalves('right', search);
+  }
+  const unknown = values.find((_, side) => named[side]?.length === 0);
+  const folders = listFolders(training);
+  if (unknown !== undefined && values[0] !== values[1])
+    refuse(
+      `'${unknown}' is no folder of training images, and no word in their names, in ${path}${folders.length === 0 ? '' : `, which has ${nameFirst(folders, 8)}`}`,
     );
-  }
-  const sides = withAffixes(share > 0 ? training : test, folders);
-  const isPaired = matching === undefined ? share >= most : matching === 'paired';
-  const isTestPaired = isPaired || matchedShare(test, folders) === 1;
-  return { sides, isPaired, isTestPaired, isOrderGuessed };
+  const [selectors] = options;
+  if (selectors === undefined) return refuse('this must name two different sides');
+  if (matching !== 'paired') return asSides(asDomains(selectors, search), search);
+  return findPairings(search).ranked.length === 0
+    ? refuseUnmatched(selectors, search)
+    : refuse('most of these images have no partner of the same name');
 }
 
-/** The share of the two folders' files that have a partner. */
-function matchedShare(files: readonly ListedFile[], folders: Both<string>): number {
-  const { files: paired, unmatched } = matchSides(files, withAffixes(files, folders), true);
-  return (2 * paired[0].length) / (2 * paired[0].length + unmatched.length) || 0;
-}
-
-/** Finds what the names of one side have in common, as `0001x2` beside `0001`, if that pairs more. */
-function withAffixes(
+/** All combinations of two sides that both have files, and share none. */
+function combine(
+  inputs: readonly Selector[],
+  targets: readonly Selector[],
   files: readonly ListedFile[],
-  folders: Both<string>,
-): [FolderSide, FolderSide] {
-  const plain = mapBoth(folders, (folder) => ({ folder, prefix: '', suffix: '' }));
-  const affixed = mapBoth(folders, (folder) => {
-    const stems = inFolder(files, folder).map(stemOf);
-    // Digits next to the shared part belong to it.
-    const prefix = commonStart(stems).replace(/\d+$/, '');
-    const suffix = reversed(commonStart(stems.map((stem) => reversed(stem.slice(prefix.length)))));
-    return { folder, prefix, suffix: suffix.replace(/^\d+/, '') };
-  });
-  const countOf = (sides: typeof plain): number => matchSides(files, sides, true).files[0].length;
-  return files.length > 2 && countOf(affixed) > countOf(plain) ? affixed : plain;
+): Both<Selector>[] {
+  return inputs
+    .flatMap((input) => targets.map((target): Both<Selector> => [input, target]))
+    .filter((sides) => {
+      const both = selectBoth(files, sides);
+      return (
+        both.every(({ length }) => length > 0) && new Set(both.flat()).size === both.flat().length
+      );
+    });
 }
 
-const reversed = (text: string): string => text.split('').toReversed().join('');
+/** The other side for one that `--fields` names alone. None if there are several. */
+function partnersOf(named: readonly Selector[], search: Search): Selector[] {
+  const isNamed = (side: Selector): boolean =>
+    named.some(({ folder, word }) => folder === side.folder && word === side.word);
+  const domains = findDomains(search.training);
+  const known = domains?.some(isNamed)
+    ? [domains]
+    : findPairings(search).ranked.map(({ sides }) => sides);
+  const partners = known
+    .filter((sides) => sides.some(isNamed))
+    .flatMap((sides) => sides.filter((side) => !isNamed(side)));
+  return partners.length === 1 ? partners : [];
+}
 
-const commonStart = (texts: readonly string[]): string =>
-  texts.reduce((start, text) => {
-    let length = 0;
-    while (length < start.length && start[length] === text[length]) length += 1;
-    return start.slice(0, length);
-  }, texts[0] ?? '');
+/** Offers the pairings that their `--fields` was seen to give, or else other ways to two sides. */
+function advise(search: Search, ranked: readonly Pairing[]): string {
+  const { names, training, matching, tryPairing } = search;
+  const offers = ranked.slice(0, mostOffered).flatMap(({ sides }) => {
+    const fields = fieldsFor(names, sides);
+    const [inputs, targets] = fields
+      .split(',')
+      .map((pair) => selectorsNamed(pair.split('=')[1] ?? '', search));
+    const tried = combine(inputs!, targets!, training).map(tryPairing).find(Boolean);
+    if (tried === undefined) return [];
+    const { files } = tried;
+    const fits = fitsInSize(files, search);
+    if (!fits && !extentsOf(files, search).every(areProportional)) return [];
+    return `--fields ${shellWord(fields)}${fits ? '' : ' --picture-size 256'} (${counted(countOf(tried), 'pair')}, such as ${files[0][0]!.name} and ${files[1][0]!.name})`;
+  });
+  const ofHalves = `If each file holds two images side by side, give --fields ${names[0]}=left,${names[1]}=right.`;
+  if (offers.length > 0)
+    return `Name the input and the target: ${offers.join('; or ')}.${areWide(search) ? ` ${ofHalves}` : ''}`;
+  const domains = matching === 'paired' ? undefined : findDomains(training, 0);
+  return domains === undefined
+    ? `Put the images into two folders, such as trainA and trainB${matching === 'paired' ? ', with the same name and size for partners' : ''}. ${ofHalves}`
+    : `For unpaired images, name two of the folders ${nameFirst(listFolders(training), 8)}: --fields ${shellWord(fieldsFor(names, domains))}.`;
+}
 
-function refuseOneSide({ files, path, names, extentOf }: SidesSearch): never {
-  const folders = listFolders(splitFiles(files)[0]);
-  const odd = files.find((file) => !isTwiceAsWide(extentOf(file)))!;
-  const { width, height } = extentOf(odd);
-  const [first, second] = names;
+function refuseUnmatched(selectors: Both<Selector>, { training, path }: Search): never {
+  const { unmatched } = matchSides(
+    training,
+    mapBoth(selectors, (each) => withAffixes(each, [])),
+    true,
+  );
+  const examples = nameFirst(
+    unmatched.map(({ name }) => name),
+    4,
+  );
   return refuseData(
-    folders.length > 1
-      ? `The recipe reads two images in each sample, and ${path} has ${folders.length} folders: ${nameFirst(folders, 8)}. Name two of them: --fields ${first}=${folders[0]},${second}=${folders[1]}.`
-      : `The recipe reads two images in each sample, and ${path} has one folder, in which ${odd.name} has ${width} x ${height} pixels. Put the images into two folders, such as trainA and trainB. If each file holds two images side by side, add --fields ${first}=left,${second}=right.`,
+    `The recipe trains on pairs, but ${unmatched.length} of the images in ${path} have no partner of the same name: ${examples}. Give each target the file name of its input, or train on unpaired images with --recipe cyclegan.`,
+  );
+}
+
+/**
+ * Returns the inputs whose targets do not fit them in size. Throws `data-invalid` if these are
+ * many: a crop must show the same place in both images.
+ */
+export function findMisfits(
+  files: PairSet['files'],
+  sides: PairLayout['sides'],
+  search: SidesSearch,
+): string[] {
+  const extents = extentsOf(files, search);
+  const { misfits, isUsable } = fitSizes(extents, search.areScaled);
+  if (isUsable) return misfits.map((row) => files[0][row]!.name);
+  const row = misfits.find((each) => isTurned(extents[each]!)) ?? misfits[0]!;
+  const [input, target] = mapBoth(
+    extents[row]!,
+    ({ width, height }, side) => `${files[side][row]!.path} has ${width} x ${height} pixels`,
+  );
+  const advice = isTurned(extents[row]!)
+    ? 'One of the two is turned, perhaps by an EXIF tag that the other lacks: rotate it'
+    : fitsInSize(swapped(files), search)
+      ? `Give the smaller images as the input: --fields ${shellWord(fieldsFor(search.names, swapped(sides)))}`
+      : extents.every(areProportional)
+        ? 'For a model that does not enlarge, scale both to one size with --picture-size 256'
+        : 'Their proportions differ, so crop both to the same view';
+  return refuseData(
+    `${input}, but its target ${target}, and ${misfits.length} of ${counted(extents.length, 'pair')} do not fit. Each target must have the size of its input, or all the same whole multiple of it. ${advice}.`,
   );
 }

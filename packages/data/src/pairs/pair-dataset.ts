@@ -85,7 +85,7 @@ export async function openPairs(spec: PairsSpec, source: PairSource): Promise<Da
 type ReadImage = (side: 0 | 1, index: number) => CachedImage;
 
 function createImageReader(
-  { fields }: PairsSpec,
+  { fields, trimsTargets }: PairsSpec,
   { set, sides, filePixels }: PairSource,
   decode: DecodeImage,
 ): { readonly readImage: ReadImage; readonly notes: readonly string[] } {
@@ -109,12 +109,24 @@ function createImageReader(
     filePixels: first.pixels + second.pixels,
     bytes: first.bytes + second.bytes,
   });
-  const readImage: ReadImage = (side, index) => {
+  const open: ReadImage = (side, index) => {
     const { path } = set.files[side][index]!;
     const { channels, half, size, variant } = side === 0 ? first : second;
     return cache.open(path, variant, () =>
       toPixels(decode(path, readWhole(path)), channels, { half, size }),
     );
+  };
+  const scale = fields[1].shape[0] / fields[0].shape[0];
+  const readImage: ReadImage = (side, index) => {
+    const image = open(side, index);
+    if (side === 0 || trimsTargets !== true) return image;
+    const input = open(0, index);
+    const size = { width: scale * input.width, height: scale * input.height };
+    return {
+      ...image,
+      ...size,
+      read: (window = { ...size, top: 0, left: 0 }) => image.read(window),
+    };
   };
   return { readImage, notes: cache.notes };
 }

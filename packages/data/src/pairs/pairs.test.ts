@@ -197,7 +197,12 @@ describe('paired folders of images', () => {
       /--recipe cyclegan/,
     ],
     ['one folder of square images', filesOf(['#.png'], []), {}, /two folders.*A=left,B=right/],
-    ['three folders', filesOf(['x/#.png', 'y/#.png'], ['z/#.png']), {}, /3 folders: x, y.* z/],
+    [
+      'three folders',
+      filesOf(['x/#.png', 'y/#.png'], ['z/#.png']),
+      {},
+      /A=x,B=y .3 pairs, such as x.0.png and y.0.png.; or .*A=y,B=z/,
+    ],
     ['a target of another size', filesOf(['A/#.png'], ['B/#.png'], 3, 20), {}, /--picture-size/],
     [
       '--fields with one side twice',
@@ -221,6 +226,191 @@ describe('paired folders of images', () => {
   for (const [name, files, request, message] of refusals)
     test(`refuses ${name}, with advice`, () =>
       assert.rejects(open(files, { ...paired, ...request }), { code: 'data-invalid', message }));
+});
+
+describe('published layouts of pairs', () => {
+  const scenes = (...patterns: string[]): string[] =>
+    ['aachen', 'bonn', 'celle'].flatMap((scene) =>
+      patterns.map((each) => each.replaceAll('$', scene)),
+    );
+  /** Files that are neither input nor target. */
+  const others = (patterns: string[], width = 16) =>
+    Object.fromEntries(Object.keys(filesOf(patterns, [])).map((name) => [name, image(50, width)]));
+
+  const clear: Record<string, [Record<string, Buffer>, number]> = {
+    SIDD: [filesOf(['Data/000#_S6/NOISY_SRGB_010.PNG'], ['Data/000#_S6/GT_SRGB_010.PNG']), 3],
+    'SIDD Medium': [filesOf(scenes('$/$_NOISY_01#.PNG'), scenes('$/$_GT_01#.PNG')), 9],
+    Carvana: [filesOf(['train/c#_01.png', 'test/d#.png'], ['train_masks/c#_01_mask.png']), 3],
+    'train and train_cleaned': [filesOf(['train/#.png'], ['train_cleaned/#.png']), 3],
+    'masks among their images': [filesOf(['#.png'], ['#_mask.png']), 3],
+    'masks below their images': [filesOf(['train/#.png'], ['train/masks/#.png']), 3],
+    'words without separators': [filesOf(['input#.png'], ['target#.png']), 3],
+    Middlebury: [filesOf(['scene#/im0.png'], ['scene#/im1.png'], 5), 5],
+    RESIDE: [
+      {
+        ...filesOf(['hazy/#_1_0.9.png', 'hazy/#_2_0.85.png'], ['clear/#.png']),
+        ...others(['trans/#_1.png', 'trans/#_2.png']),
+      },
+      6,
+    ],
+    VOC: [
+      { ...filesOf(['JPEGImages/#.png'], [], 15), ...filesOf([], ['SegmentationClass/#.png']) },
+      3,
+    ],
+    'gray and color': [filesOf(['gray/#.png'], ['color/#.png']), 3],
+    'original and edited': [filesOf(['original/#.png'], ['edited/#.png']), 3],
+    LOL: [
+      filesOf(['our485/low/#.png', 'eval15/low/#.png'], ['our485/high/#.png', 'eval15/high/#.png']),
+      3,
+    ],
+  };
+  for (const [name, [files, count]] of Object.entries(clear))
+    test(`reads ${name}, also by its stored spec`, async () => {
+      const request = { path: await folderWith(files), split: 'train', ...paired } as const;
+      const spec = datasetSpecSchema.parse(
+        JSON.parse(JSON.stringify((await planData(request)).spec)),
+      );
+      const resumed = await loadDataset({
+        ...request,
+        stored: { reading: newestReading, decisions: [], spec },
+      });
+      assertPaired(resumed, count);
+      assert.equal(resumed.computeSha256(), (await loadDataset(request)).computeSha256());
+    });
+
+  const div2k = (kind: string, scale: number): string[] => [
+    `DIV2K_train_LR_${kind}/X${scale}/000#x${scale}.png`,
+  ];
+  const scales = {
+    ...filesOf(div2k('bicubic', 3), ['DIV2K_train_HR/000#.png'], 3, 48),
+    ...others(div2k('bicubic', 2), 24),
+    ...others(div2k('bicubic', 4), 12),
+  };
+  const ambiguous: Record<string, [Record<string, Buffer>, string, number]> = {
+    GoPro: [
+      {
+        ...filesOf(scenes('train/$/blur/#.png'), scenes('train/$/sharp/#.png')),
+        ...others(scenes('train/$/blur_gamma/#.png')),
+      },
+      'A=blur,B=sharp',
+      9,
+    ],
+    'DIV2K of three scales': [scales, 'A=X3,B=DIV2K_HR', 3],
+    'DIV2K of two tracks': [
+      { ...scales, ...others(div2k('unknown', 3)), ...others(div2k('unknown', 2), 24) },
+      'A=DIV2K_LR_bicubic/X3,B=DIV2K_HR',
+      3,
+    ],
+    Cityscapes: [
+      {
+        ...filesOf(
+          scenes('leftImg8bit/train/$/$_#_leftImg8bit.png'),
+          scenes('gtFine/train/$/$_#_gtFine_color.png'),
+        ),
+        ...others(
+          scenes(
+            'gtFine/train/$/$_#_gtFine_labelIds.png',
+            'gtFine/train/$/$_#_gtFine_instanceIds.png',
+          ),
+        ),
+      },
+      'A=leftImg8bit,B=color',
+      9,
+    ],
+    'two kinds of targets': [
+      { ...filesOf(['#.png'], ['#_mask.png']), ...others(['#_depth.png']) },
+      'A=rest,B=mask',
+      3,
+    ],
+  };
+  for (const [name, [files, wanted, count]] of Object.entries(ambiguous))
+    test(`offers the pairings of ${name}, which all work`, async () => {
+      const message = await open(files).then(
+        () => 'accepted',
+        (error: Error) => error.message,
+      );
+      const offers = [...message.matchAll(/--fields (\S+) \((\d+) pairs, such as (.*?)\)/g)];
+      assert.ok(
+        offers.some(([, fields]) => fields === wanted),
+        message,
+      );
+      assert.doesNotMatch(message, /=\S*(aachen|bonn|celle)/);
+      for (const [, fields, pairs, example] of offers) {
+        const dataset = await open(files, { ...paired, fields });
+        assert.deepEqual([dataset.count, dataset.nameOf!(0)], [Number(pairs), example]);
+        if (fields === wanted) assertPaired(dataset, count);
+      }
+    });
+
+  test('does not cut wide photographs in two if their names match', async () => {
+    const names = Object.keys(
+      filesOf(['train_img/#_a.png', 'train_label/#_ids.png', 'train_inst/#.png'], []),
+    );
+    const files = Object.fromEntries(names.map((name) => [name, image(0, 32, 16)]));
+    await assert.rejects(open(files), /--fields A=img,B=label/);
+  });
+
+  test('tests on the validation pairs if the test inputs have no targets', async () => {
+    const files = filesOf(
+      ['train_LR/#.png', 'valid_LR/1#.png', 'test_LR/2#.png'],
+      ['train_HR/#.png', 'valid_HR/1#.png'],
+    );
+    assertPaired(await open(files, { ...paired, split: 'test' }), 3);
+  });
+
+  test('takes --splits with folders, lists, a column or none', async () => {
+    const files = {
+      ...filesOf(['one/low/a#.png', 'two/low/b#.png'], ['one/high/a#.png', 'two/high/b#.png']),
+      'held.txt': Buffer.from('a1\nb2\n'),
+      'parts.csv': Buffer.from('file,part\na0.png,train\na1.png,train\nb0.png,test\n'),
+    };
+    const counts = {
+      'train=one,test=two': [3, 3],
+      'test=held.txt': [4, 2],
+      part: [2, 1],
+      none: [6],
+    };
+    for (const [splits, sizes] of Object.entries(counts))
+      for (const [index, size] of sizes.entries())
+        assertPaired(
+          await open(files, { ...paired, splits, split: index === 0 ? 'train' : 'test' }),
+          size,
+        );
+    assert.equal((await open(files, { ...unpaired, splits: 'test=two' })).count, 3);
+  });
+
+  test('holds out all inputs of a target together', async () => {
+    const held = await open(clear['RESIDE']![0], { ...paired, holdOut: 0.4, split: 'test' });
+    assertPaired(held, 2);
+    assert.equal(new Set(marks(held, 1)).size, 1);
+  });
+
+  test('trims targets whose inputs were rounded down or up', async () => {
+    const targets = { 'HR/0.png': image(100, 67, 65), 'HR/1.png': image(101, 61, 64) };
+    const dataset = await open({ ...filesOf(['LR/#.png'], [], 2), ...targets });
+    for (let seed = 0; seed < 20; seed += 1)
+      assert.deepEqual(
+        corners(dataset, 1, () => seed).map(([, x, y]) => [x, y]),
+        corners(dataset, 0, () => seed).map(([, x, y]) => [4 * x!, 4 * y!]),
+      );
+    assert.deepEqual(
+      [0, 1].map((id) => dataset.readWhole!('B', id).width),
+      [64, 64],
+    );
+  });
+
+  test('leaves out a turned pair, also under --picture-size', async () => {
+    const files = {
+      ...filesOf(['A/#.png'], ['B/#.png'], 12),
+      'A/0.png': image(0, 24, 16),
+      'B/0.png': image(100, 16, 24),
+    };
+    for (const pictureSize of [undefined, '16']) {
+      const dataset = await open(files, { ...paired, pictureSize });
+      assertPaired(dataset, 11);
+      assert.deepEqual(decision(dataset, 'misfits')!.details, ['A/0.png']);
+    }
+  });
 });
 
 describe('pairs side by side in one file', () => {
@@ -280,6 +470,20 @@ describe('unpaired folders of images', () => {
       await open({ ...others, 'testB/a.png': target }, { ...unpaired, split: 'test' }),
       1,
     );
+  });
+
+  test('has no test targets if equal names show different scenes', async () => {
+    const withTest = (shift: number) => ({
+      ...filesOf(['trainA/#.png'], ['trainB/#.png']),
+      ...Object.fromEntries(
+        [0, 1, 2, 3].flatMap((n) => [
+          [`testA/${n}.png`, image((x) => (x > 3 * n ? 255 : 0))],
+          [`testB/${n}.png`, image((x) => (x > 3 * ((n + shift) % 4) ? 0 : 200))],
+        ]),
+      ),
+    });
+    assert.equal((await open(withTest(0), unpaired)).hasTestSplit, true);
+    assert.equal((await open(withTest(1), unpaired)).hasTestSplit, false);
   });
 
   test('holds out images of both sides', async () => {

@@ -2,13 +2,22 @@
 import { z } from 'zod';
 import { unusableSchema } from '../common/unusable-files.ts';
 import { imageSizeSchema } from '../images/spec.ts';
+import { conventionsSchema, dialectSchema, splitSourceSchema } from '../layouts/spec.ts';
 
 const folderSide = z.object({
-  /** The name of the side's folders without that of their split: `A` for trainA and testA. */
+  /**
+   * The name of the side's folders without that of their split: `A` for trainA and testA. `LR/X2`
+   * needs both names, and `train` stands for the folders that are named after a split alone. Empty
+   * for any folder: without a `word`, the side then has all files that the other has not.
+   */
   folder: z.string(),
   /** What the side's file names have before and after the part that they share with a partner. */
   prefix: z.string(),
   suffix: z.string(),
+  /** A word that the side's file names have, and those of their partners lack. */
+  word: z.string().optional(),
+  /** For several inputs to one target: its name is this many words at the start of theirs. */
+  leadingWords: z.int().optional(),
 });
 export type FolderSide = z.infer<typeof folderSide>;
 
@@ -24,6 +33,22 @@ export const pairLayoutSchema = z.object({
   /** Whether neither `--fields` nor the names of the folders told which side is the input. */
   isOrderGuessed: z.boolean(),
   unusable: unusableSchema,
+  /** The inputs that are left out, since their targets do not fit them in size. */
+  misfits: z.array(z.string()).optional(),
+  /** For the log: the names of the test images match, but they show different scenes. */
+  isTestUnrelated: z.boolean().optional(),
+  /** Set if the validation folders are the test split, although there are test folders. */
+  testPart: z.literal('validation').optional(),
+  /** The splits, unless the usual words in the names of folders tell them. */
+  splits: z
+    .object({
+      train: splitSourceSchema,
+      /** The first is the test split. None of them is trained on. */
+      heldOut: z.array(splitSourceSchema).readonly(),
+      conventions: conventionsSchema,
+      dialects: z.record(z.string(), dialectSchema),
+    })
+    .optional(),
 });
 export type PairLayout = z.infer<typeof pairLayoutSchema>;
 
@@ -40,5 +65,7 @@ export const pairsSpecSchema = z.object({
   fields: z.tuple([pairField, pairField]),
   /** Whether the fields are random crops, for a recipe that needs `cropSize`. */
   takesCrops: z.boolean(),
+  /** Whether targets are cut or padded by a few pixels, to a whole multiple of their inputs. */
+  trimsTargets: z.boolean().optional(),
 });
 export type PairsSpec = z.infer<typeof pairsSpecSchema>;

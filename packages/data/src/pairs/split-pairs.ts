@@ -1,0 +1,47 @@
+/** Divides image-to-image data into its splits: by the names of folders, or as `--splits` said. */
+import { isAnyImage } from '../common/file-kinds.ts';
+import type { FileList, ListedFile } from '../common/file-list.ts';
+import type { DialectOf } from '../layouts/annotation-rows.ts';
+import { surveyOf } from '../layouts/file-inventory.ts';
+import { imageKind } from '../layouts/sample-kind.ts';
+import type { Conventions } from '../layouts/spec.ts';
+import { type Samples, samplesIn, trainingSplitOf } from '../layouts/splits.ts';
+import { type Both, mapBoth, matchSides, type PairSet, splitFiles } from './match-pairs.ts';
+import type { PairLayout } from './spec.ts';
+
+/** Finds the lists and tables that name samples. A pair goes by the name of its input. */
+export async function surveyPairs(
+  list: FileList,
+  { files, isPaired }: PairSet,
+  conventions: Conventions,
+  dialectOf: DialectOf,
+): Promise<Samples> {
+  const others = { ...list, files: list.files.filter(({ name }) => !isAnyImage(name)) };
+  const samples = isPaired ? files[0] : [...new Set(files.flat())];
+  return (await surveyOf(others, samples, imageKind, conventions, dialectOf)).all;
+}
+
+/** Returns the `images` of the training and of the test split. */
+export async function splitImages(
+  list: FileList,
+  images: readonly ListedFile[],
+  {
+    sides,
+    isPaired,
+    splits,
+    testPart,
+  }: Pick<PairLayout, 'sides' | 'isPaired' | 'splits' | 'testPart'>,
+): Promise<Both<readonly ListedFile[]>> {
+  if (splits === undefined) return splitFiles(images, testPart);
+  const { train, heldOut, conventions, dialects } = splits;
+  const set = matchSides(images, sides, isPaired);
+  const all = await surveyPairs(list, set, conventions, async ({ name }) => dialects[name]);
+  const testing = heldOut[0] === undefined ? [] : samplesIn(all, heldOut[0]);
+  return mapBoth([trainingSplitOf(all, train, heldOut).samples, testing], (samples) => {
+    const chosen = new Set(samples);
+    if (isPaired)
+      for (const [row, input] of set.files[0].entries())
+        if (chosen.has(input)) chosen.add(set.files[1][row]!);
+    return images.filter((file) => chosen.has(file));
+  });
+}
