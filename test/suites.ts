@@ -101,6 +101,7 @@ export const slowFiles: Readonly<Record<string, number>> = {
   'test/gpu/stand-in/main-job.test.ts': 240,
   'test/gpu/stand-in/failures.test.ts': 220,
   'test/installation/readme.test.ts': 220,
+  'test/compatibility/releases.test.ts': 180,
   'test/gpu/gpu.test.ts': 90,
   'test/faults/faults.test.ts': 180,
   'test/gpu/stand-in/machines.test.ts': 170,

@@ -31,6 +31,8 @@ jobs:
       - uses: actions/checkout@v6
         with:
           persist-credentials: false
+          # The tests build the last release.
+          fetch-depth: 0
       - run: git config --global --add safe.directory '*'
       - run: apt-get update && apt-get install --yes --no-install-recommends python3-pip python3-venv
       - run: .ci/run ${{ inputs.long && '--long' || '' }}

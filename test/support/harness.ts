@@ -184,6 +184,8 @@ export interface RunArguments {
   readonly environment?: NodeJS.ProcessEnv;
   /** Words put before the coordinator's command, to run it elsewhere (`hosts.ts`). */
   readonly enter?: readonly string[];
+  /** The coordinator of another release. */
+  readonly bin?: string;
 }
 
 /** Starts a coordinator, with `args` as `withDefaults` completes them. */
@@ -195,6 +197,7 @@ export async function startRun(t: TestContext, options: RunArguments): Promise<R
     timeoutMs = defaultTimeoutMs,
     environment,
     enter = [],
+    bin = bins.coordinator,
   } = options;
   const runDirectory = directory ?? join(await temporaryDirectory(t), 'run');
   const metrics = args.includes('--metrics-port') ? [] : ['--metrics-port', '0'];
@@ -202,7 +205,7 @@ export async function startRun(t: TestContext, options: RunArguments): Promise<R
   const command = [
     ...enter,
     process.execPath,
-    bins.coordinator,
+    bin,
     ...withoutOverridden([...withDefaults(args), ...locationFlags]),
   ] as [string, ...string[]];
   const program = launch(t, command, { ...paceOf(command.join(' ')), ...environment });

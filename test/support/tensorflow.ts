@@ -13,11 +13,11 @@ import type { Tf } from '@lockstep/shared';
 import { loadTensorflow } from '../../packages/tensorflow/src/backends/tensorflow.ts';
 
 export const repository = fileURLToPath(new URL('../..', import.meta.url));
-const store = process.env['LOCKSTEP_NATIVE_DIR'] || `${repository}/.native`;
+export const nativeStore = process.env['LOCKSTEP_NATIVE_DIR'] || `${repository}/.native`;
 
 /** Whether the native TensorFlow is built; skips or fails the test if it is not. */
 export function requireBuild(context: TestContext): boolean {
-  if (existsSync(`${store}/tensorflow/build.json`)) return true;
+  if (existsSync(`${nativeStore}/tensorflow/build.json`)) return true;
   assert.notEqual(
     process.env['LOCKSTEP_REQUIRE_NATIVE'],
     '1',

@@ -1,0 +1,79 @@
+/**
+ * A released arithmetic gives TensorFlow the same graphs for ever. Unlike their results, these do not
+ * depend on the processor, so their hashes are stored.
+ *
+ * If this fails, stored runs may no longer resume: put the change behind a new switch in
+ * packages/shared/src/protocol/arithmetic.ts. UPDATE_GOLDEN=1 only adds the hashes that are missing.
+ */
+import assert from 'node:assert/strict';
+import { readFileSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { describe, mock, test } from 'node:test';
+import { builtInRecipe, loadRecipe } from '@lockstep/models';
+import { type Recipe, sha256 } from '@lockstep/shared';
+import type { Backend } from '../../packages/tensorflow/src/backends/backend.ts';
+import { loadTensorflow } from '../../packages/tensorflow/src/backends/tensorflow.ts';
+import { bindingOf } from '../../packages/tensorflow/src/binding/binding.ts';
+import { createCompute } from '../../packages/worker/src/compute/compute.ts';
+import { wholeRound } from '../numerics/two-workers.ts';
+import { root } from '../support/harness.ts';
+import { smallGpt } from '../support/small-gpt.ts';
+import { requireBuild } from '../support/tensorflow.ts';
+import { lastRelease } from './releases.ts';
+
+const file = join(root, 'test/fixtures/recorded-graphs.json');
+const stored = JSON.parse(readFileSync(file, 'utf8')) as Record<string, object>;
+
+const recipes: Readonly<Record<string, () => Promise<Recipe>>> = {
+  'conv-gan': async () => builtInRecipe('conv-gan'),
+  'wgan-gp': async () => builtInRecipe('wgan-gp'),
+  classifier: async () => builtInRecipe('classifier'),
+  diffusion: async () => builtInRecipe('diffusion'),
+  gpt: async () => (await loadRecipe(smallGpt())).recipe,
+};
+
+/** Hashes the graphs of all phases, with the options of their sessions. None is compiled. */
+async function hashGraphs(backend: Backend, recipe: Recipe, arithmetic: number): Promise<string> {
+  const run = { seed: 1, batchSize: 6, shardCount: 3, arithmetic } as const;
+  const compute = await createCompute({ backend, recipe, run });
+  const load = mock.method(bindingOf(backend.tf)!, 'loadSavedModel', () => {
+    throw new Error('recorded');
+  });
+  try {
+    for (const [name, { length, state }] of Object.entries(compute.manifests))
+      compute.setWeights(
+        name,
+        0,
+        new Float32Array(length),
+        state && new Float32Array(state.length),
+      );
+    for (const phase of recipe.phases.keys())
+      await assert.rejects(
+        async () => compute.gradient(wholeRound(recipe, phase, 0, run)),
+        /\(recorded\)/,
+      );
+    // A graph's folder is named after the hash of its bytes.
+    return sha256(JSON.stringify(load.mock.calls.map((call) => call.arguments))).slice(0, 16);
+  } finally {
+    load.mock.restore();
+    compute.dispose();
+  }
+}
+
+describe('graphs of released arithmetics', () => {
+  let backend: Backend | undefined;
+  for (const [name, getRecipe] of Object.entries(recipes))
+    test(`${name} keeps its graphs`, async (t) => {
+      if (!requireBuild(t)) return;
+      backend ??= await loadTensorflow();
+      const recipe = await getRecipe();
+      const hashes: Record<number, string> = {};
+      for (let arithmetic = 1; arithmetic <= lastRelease.arithmetic; arithmetic += 1)
+        hashes[arithmetic] = await hashGraphs(backend, recipe, arithmetic);
+      if (process.env['UPDATE_GOLDEN'] === '1') {
+        stored[name] = { ...hashes, ...stored[name] };
+        writeFileSync(file, `${JSON.stringify(stored, undefined, 2)}\n`);
+      }
+      assert.deepEqual(hashes, stored[name]);
+    });
+});

@@ -1,0 +1,39 @@
+/** The releases that tests compare with, and the programs of the last one. */
+import { execFile } from 'node:child_process';
+import { join } from 'node:path';
+import type { TestContext } from 'node:test';
+import { promisify } from 'node:util';
+import { extract } from 'tar';
+import { linkPackages } from '../support/clean-copy.ts';
+import { root, temporaryDirectory } from '../support/harness.ts';
+
+/** Oldest first. Each has a run in test/fixtures/stored-runs/releases. */
+export const releases = [
+  { version: '0.13.0', commit: '5303ff929bb0293fad54ece0c4fe96483b86ba84', arithmetic: 10 },
+] as const;
+
+export const lastRelease = releases.at(-1)!;
+
+const execute = (program: string, ...args: string[]): Promise<unknown> =>
+  promisify(execFile)(program, args, { cwd: root, timeout: 600_000 });
+
+/**
+ * Builds the last release with today's dependencies, and returns the path of its coordinator. In a
+ * checkout without that commit, it skips the test and returns undefined.
+ */
+export async function buildLastRelease(t: TestContext): Promise<string | undefined> {
+  const { version, commit } = lastRelease;
+  try {
+    await execute('git', 'cat-file', '-e', commit);
+  } catch {
+    t.skip(`git does not have the commit of ${version} here: git fetch --unshallow`);
+    return undefined;
+  }
+  const directory = await temporaryDirectory(t);
+  const file = join(directory, 'release.tar');
+  await execute('git', 'archive', '--output', file, commit);
+  await extract({ file, cwd: directory });
+  await linkPackages(directory);
+  await execute(process.execPath, join(directory, 'scripts/build.mjs'));
+  return join(directory, 'packages/coordinator/bin/coordinator.js');
+}
