@@ -51,9 +51,9 @@ export const checkCard: Check = async ({ backend, sizes }, timeoutMs) => {
       return judge(holds, `${holds ? 'The' : 'NOT the'} weights and scores of an idle GPU.`);
     },
     "cuDNN's first engines": async () => {
-      // Arithmetic 7 takes other engines where the first ones exceed this limit.
+      // This run takes other engines where the first ones exceed this limit.
       const limited = await trainOne(
-        { ...gan, arithmetic: 7 },
+        { ...gan, 'arithmetic-without': 'pinsCudnnEngine' },
         { TF_CUDNN_WORKSPACE_LIMIT_IN_MB: String(workspaceMebibytes) },
       );
       const [first, other] = [idle, limited].map(({ imagesPerSecond }) =>

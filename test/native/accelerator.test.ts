@@ -204,7 +204,7 @@ describe('accelerator', () => {
     };
     assert.throws(() => checkedSums(tf, unflushed), {
       code: 'numerics-mismatch',
-      message: /--arithmetic 4/,
+      message: /--arithmetic-without sumsShardsOnGpu,/,
     });
   });
 

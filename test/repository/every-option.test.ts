@@ -39,6 +39,8 @@ const texts = [
   ',',
   'a:min',
   'a:max',
+  'tunesXla',
+  'ordersSums',
 ];
 const places = ['ipc://a', 'ipc://b', 'https://a/', 'https://b/', 's3://a', 's3://b'];
 
@@ -102,7 +104,7 @@ describe('option sources', () => {
       }
     });
 
-    test(`every ${program} option is read from the environment`, () => {
+    test(`a ${program} option in the environment gets a warning that it is not read`, () => {
       for (const name of Object.keys(table)) {
         const stem = flagOf(name).slice(2).replaceAll('-', '_');
         const isOfNpm = ['audit', 'include', 'key'].includes(name);

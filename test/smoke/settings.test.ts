@@ -25,6 +25,7 @@ const trials: Readonly<Record<SettingName, Trial>> = {
   precision: { value: 'float32', hasNoEffect: 'only GPUs have TF32' },
   scheduleSteps: { value: 5 },
   evaluateEvery: { value: 1 },
+  arithmeticWithout: { value: 'augmentsPairsAlike' },
 };
 
 const usual = {
@@ -83,6 +84,14 @@ describe('run settings', { concurrency: false }, () => {
         message: new RegExp(`cannot be resumed: .*(${flagOf(key)}|${key})`),
       });
     });
+
+  test('only a new run is warned that its arithmetic augments pairs apart', async (t) => {
+    const warning = /WARN With --arithmetic 9, image and real are augmented differently/;
+    const first = await train(t, { ...usual, arithmetic: 9, steps: 1 });
+    assert.match(first.output(), warning);
+    const resumed = await train(t, { resume: true, steps: 2 }, first.directory);
+    assert.doesNotMatch(resumed.output(), /With --arithmetic/);
+  });
 
   test("keep their released order, which salts a private run's key", async (t) => {
     const { directory } = await train(t, { ...usual, onNonfinite: 'skip', wire: 'bf16' });

@@ -43,13 +43,18 @@ export type { Clock, Timer } from './program/clock.ts';
 export { backgroundClock, systemClock } from './program/clock.ts';
 export type { ErrorCode, ErrorEntry } from './program/errors.ts';
 export {
+  type Arithmetic,
   arithmeticHas,
   type ArithmeticSwitch,
   arithmeticVariable,
+  formatArithmetic,
   gpuArithmetic,
   lastArithmeticWithout,
   newestArithmetic,
+  optionToTurnOff,
+  parseArithmetic,
   replicaArithmetic,
+  resolveArithmetic,
   xlaArithmetic,
 } from './protocol/arithmetic.ts';
 export { maximumVariants, readRunSettings, type RunSettings } from './protocol/run-settings.ts';
@@ -413,6 +418,7 @@ export {
   augment,
   augmentationDice,
   augmentationNoiseSize,
+  fieldsAugmentedAlike,
   withAugmentation,
 } from './recipe/augment.ts';
 export type { DataInput, DataSpecs, DataType, SampleBlock } from './recipe/data-inputs.ts';

@@ -22,7 +22,10 @@ await compute.gradient(job);
 
 describe('broken CUDA libraries', () => {
   for (const [part, message] of [
-    ['cudnn', /^cuDNN has failed on this GPU \(.*CUDNN_STATUS_EXECUTION_FAILED.* --arithmetic 7,/],
+    [
+      'cudnn',
+      /^cuDNN has failed on this GPU \(.*CUDNN_STATUS_EXECUTION_FAILED.* --arithmetic-without pinsCudnnEngine,/,
+    ],
     ['cublas', /^The GPU may have failed \(.*failed to launch/],
   ] as const)
     test(`a failure of ${part} is reported in training and in the startup checks`, async (t) => {

@@ -177,8 +177,12 @@ describe('GPU failures on the stand-in', { skip: withoutCuda }, () => {
     assert.match(output, /workspace/);
   });
 
-  test('a run with --arithmetic 7 falls back to a cuDNN engine that fits', async (t) => {
-    const { code, output, counts } = await train(t, neverFits, `${oneSmallStep} --arithmetic 7`);
+  test('a run without pinsCudnnEngine falls back to a cuDNN engine that fits', async (t) => {
+    const { code, output, counts } = await train(
+      t,
+      neverFits,
+      `${oneSmallStep} --arithmetic-without pinsCudnnEngine`,
+    );
     assert.ok(code === 0 && counts.fallbackConvolutions > 0, output);
   });
 
@@ -188,7 +192,7 @@ describe('GPU failures on the stand-in', { skip: withoutCuda }, () => {
     async (t) => {
       const machine = { firstEngineFails: true };
       const failed = await train(t, machine, oneSmallStep);
-      const [advice] = /--arithmetic \d+/.exec(failed.output) ?? assert.fail(failed.output);
+      const [advice] = /--arithmetic-without \w+/.exec(failed.output) ?? assert.fail(failed.output);
       const { code, output, counts } = await train(t, machine, `${oneSmallStep} ${advice}`);
       assert.ok(code === 0 && counts.fallbackConvolutions > 0, output);
     },

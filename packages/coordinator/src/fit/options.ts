@@ -16,6 +16,7 @@ const names = [
   'precision',
   'wire',
   'arithmetic',
+  'arithmeticWithout',
   'allowMixedNumerics',
   'audit',
   'carrier',

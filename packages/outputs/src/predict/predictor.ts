@@ -10,6 +10,7 @@ import {
   LockstepError,
   type NumberSpec,
   type Recipe,
+  resolveArithmetic,
   type Tensor,
   type Tf,
   type Translation,
@@ -198,7 +199,7 @@ export async function loadBatchPredictor(
       samples.forEach((sample, row) => values.set(sample.values[index]!, row * length));
       return [name, tf.tensor(values, [samples.length, ...spec.shape])] as const;
     });
-    const before = useArithmetic(tf, run.settings.arithmetic ?? 1);
+    const before = useArithmetic(tf, resolveArithmetic(run.settings));
     try {
       const found = tf.reshape(
         output({ tf, networks, ...Object.fromEntries(tensors) } as Parameters<typeof output>[0]),

@@ -6,6 +6,7 @@ import {
   type LayersModel,
   LockstepError,
   type Recipe,
+  resolveArithmetic,
   type Tensor,
   type Tf,
   translatedShapes,
@@ -46,7 +47,7 @@ export async function loadTranslator(
   const { withNetworks, models, dispose } = openNetworks(tf, run);
   const inArithmetic = <Result>(use: (networks: Networks) => Result): Promise<Result> =>
     withNetworks((networks) => {
-      const before = useArithmetic(tf, run.settings.arithmetic ?? 1);
+      const before = useArithmetic(tf, resolveArithmetic(run.settings));
       try {
         return use(networks);
       } finally {

@@ -1,8 +1,11 @@
 /**
  * The versions of how workers compute (`--arithmetic`). Each gives other results than the one
  * before, mostly in their last bits, so a run keeps the version that it began with. Other code asks
- * for a switch by its name, and never compares versions.
+ * for a switch by its name, and never compares versions. `--arithmetic-without` turns single switches
+ * off, so their names are public.
  */
+import { LockstepError } from '../program/errors.ts';
+import { option, type UserMessage } from '../program/user-message.ts';
 
 /**
  * Each switch, with the first version in which it is on. Version 1 has none. The bits of stored runs
@@ -103,24 +106,82 @@ export type ArithmeticSwitch = keyof typeof firstVersions;
 /** The version of new runs. */
 export const newestArithmetic: number = Math.max(...Object.values(firstVersions));
 
-/**
- * Whether a version of the arithmetic has a switch on. A run that names no version began with 1,
- * before there was a choice.
- */
-export function arithmeticHas(version: number | undefined, name: ArithmeticSwitch): boolean {
-  return (version ?? 1) >= firstVersions[name];
+export const arithmeticSwitches = Object.keys(firstVersions) as readonly ArithmeticSwitch[];
+
+interface ResolvedArithmetic {
+  readonly version: number;
+  readonly without: readonly ArithmeticSwitch[];
 }
 
-/** The newest version that has a switch off, for advice on how to avoid it. */
+/** How workers compute: a whole version, or one with some switches turned off. */
+export type Arithmetic = number | ResolvedArithmetic;
+
+/** The two settings of a run, or the options of the same names. */
+interface ArithmeticSettings {
+  readonly arithmetic?: number | undefined;
+  readonly arithmeticWithout?: string | undefined;
+}
+
+/** The arithmetic of a run. One that names no version began with 1, before there was a choice. */
+export function resolveArithmetic({
+  arithmetic = 1,
+  arithmeticWithout = '',
+}: ArithmeticSettings): ResolvedArithmetic {
+  return { version: arithmetic, without: findSwitches(arithmeticWithout.split(',')) };
+}
+
+const findSwitches = (names: readonly string[]): ArithmeticSwitch[] =>
+  arithmeticSwitches.filter((name) => names.includes(name));
+
+const resolved = (arithmetic: Arithmetic | undefined): ResolvedArithmetic =>
+  typeof arithmetic === 'object' ? arithmetic : resolveArithmetic({ arithmetic });
+
+/** Whether an arithmetic has a switch on. */
+export function arithmeticHas(arithmetic: Arithmetic | undefined, name: ArithmeticSwitch): boolean {
+  const { version, without } = resolved(arithmetic);
+  return version >= firstVersions[name] && !without.includes(name);
+}
+
+/** Whether a text consists of the names of switches, with commas between them. */
+export const isSwitchList = (text: string): boolean =>
+  text.split(',').every((name) => Object.hasOwn(firstVersions, name));
+
+/** Checks the value of `--arithmetic-without`, and sorts it, so that equal lists are equal texts. */
+export const checkSwitchList = (flag: string, value: unknown): string => {
+  if (typeof value === 'string' && isSwitchList(value))
+    return findSwitches(value.split(',')).join();
+  throw new LockstepError(
+    'usage',
+    `${flag} takes switches with commas between them, not '${String(value)}'. The switches are ${arithmeticSwitches.join(', ')}.`,
+  );
+};
+
+/** The option that turns one more switch off and changes nothing else, for advice. */
+export function optionToTurnOff(name: ArithmeticSwitch, present?: Arithmetic): UserMessage {
+  return option({ arithmeticWithout: findSwitches([...resolved(present).without, name]).join() });
+}
+
+/** The newest version that has a switch off. */
 export function lastArithmeticWithout(name: ArithmeticSwitch): number {
   return firstVersions[name] - 1;
 }
 
 /**
- * Environment variable with the version of arithmetic that a worker prepares for before it knows
- * the run. Default: the newest.
+ * Environment variable with the arithmetic that a worker prepares for before it knows the run.
+ * Default: the newest.
  */
 export const arithmeticVariable = 'LOCKSTEP_ARITHMETIC';
+
+/** Writes an arithmetic for `arithmeticVariable`: `10`, or `10-tunesXla-pinsCudnnEngine`. */
+export function formatArithmetic(arithmetic: Arithmetic): string {
+  const { version, without } = resolved(arithmetic);
+  return [version, ...without].join('-');
+}
+
+export function parseArithmetic(text = ''): Arithmetic {
+  const [version, ...names] = text.split('-');
+  return { version: Number(version) || newestArithmetic, without: findSwitches(names) };
+}
 
 // Released names of three versions. New code calls `arithmeticHas`.
 /** @public */

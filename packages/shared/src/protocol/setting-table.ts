@@ -6,7 +6,7 @@ import { z } from 'zod';
 import { backendsWhere } from '../machine/backends.ts';
 import { wireFormats } from '../numbers/wire-format.ts';
 import { choice, type OptionSpec, whole } from '../program/option-table.ts';
-import { newestArithmetic } from './arithmetic.ts';
+import { checkSwitchList, isSwitchList, newestArithmetic } from './arithmetic.ts';
 
 /**
  * How workers run a phase: operation by operation, as one graph, or as a graph that XLA compiles.
@@ -105,7 +105,7 @@ const table = {
       group: 'arithmetic',
       default: newestArithmetic,
       describe:
-        'Version of the numerical kernels, for reproducing older runs. Earlier versions are slower, differ in their last bits, and before 4 compute gradient penalties incompletely; a resumed run keeps its own',
+        'Version of the numerical kernels, for reproducing older runs. Earlier versions are slower, differ in their last bits, and lack later corrections; a resumed run keeps its own',
       check: whole(1, newestArithmetic),
     },
   },
@@ -127,6 +127,16 @@ const table = {
   scheduleSteps: { schema: z.int().min(1).exactOptional(), option: 'scheduleSteps' },
   /** Steps between evaluations, where learning rates depend on them. */
   evaluateEvery: { schema: z.int().min(1).exactOptional(), option: 'evaluateEvery' },
+  arithmeticWithout: {
+    schema: z.string().refine(isSwitchList).exactOptional(),
+    option: {
+      group: 'arithmetic',
+      describe:
+        'Turn off single switches of the arithmetic, as an error may advise: pinsCudnnEngine lets cuDNN try other engines',
+      placeholder: 'SWITCH,...',
+      check: checkSwitchList,
+    },
+  },
 } as const satisfies Record<string, Setting>;
 
 type Table = typeof table;

@@ -2,7 +2,7 @@
  * How many inter-op threads a worker on the backend `tensorflow` gets. The coordinator decides it
  * for the workers that it starts, and other workers for themselves, by the same rule. Pure.
  */
-import { arithmeticHas } from './arithmetic.ts';
+import { arithmeticHas, formatArithmetic, resolveArithmetic } from './arithmetic.ts';
 import type { RunSettings } from './run-settings.ts';
 
 /** Most threads by default. A graph has few operations that are independent of one another. */
@@ -13,19 +13,20 @@ const mostThreads = 16;
  */
 const memoryShareOfThread = 0.1;
 
-export type ThreadedRun = Pick<RunSettings, 'arithmetic' | 'execution' | 'generatesOnly'>;
+export type ThreadedRun = Pick<
+  RunSettings,
+  'arithmetic' | 'arithmeticWithout' | 'execution' | 'generatesOnly'
+>;
 
 /** Why the workers of a run have one thread, as a clause. Undefined if they may have more. */
-export function whyOneThread({
-  arithmetic = 1,
-  execution,
-  generatesOnly,
-}: ThreadedRun): string | undefined {
+export function whyOneThread(run: ThreadedRun): string | undefined {
+  const { execution, generatesOnly } = run;
+  const arithmetic = resolveArithmetic(run);
   if (generatesOnly === true) return 'samples are generated operation by operation';
   if (execution !== 'graph') return `the run's execution is ${execution}`;
   return arithmeticHas(arithmetic, 'ordersSums')
     ? undefined
-    : `the run has the arithmetic ${arithmetic}, whose last bits would depend on threads`;
+    : `the run has the arithmetic ${formatArithmetic(arithmetic)}, whose last bits would depend on threads`;
 }
 
 export interface SharedHost {

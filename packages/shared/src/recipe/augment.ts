@@ -96,18 +96,30 @@ function resampling(tf: Tf, size: number, scale: Tensor, shift: Tensor): Tensor 
 
 type AugmentedField = readonly [name: string, spec: RealSpec & { augment: Augmentation }];
 
+function augmentedFields(recipe: Recipe): AugmentedField[] {
+  const specs = [
+    ...Object.entries(recipe.data ?? {}),
+    ...(recipe.real === undefined ? [] : [['real', recipe.real] as const]),
+  ];
+  return specs.filter(([, spec]) => 'augment' in spec) as AugmentedField[];
+}
+
+/** The names of the fields whose images are meant to get the same random changes. */
+export function fieldsAugmentedAlike(recipe: Recipe): string[] {
+  return augmentedFields(recipe).flatMap(([name, spec]) =>
+    spec.augment.isIndependent ? [] : name,
+  );
+}
+
 /**
  * Carries out the `augment` of the recipe's fields: it adds random inputs, and the losses that read
  * a field get changed images. `sharesNoise`: whether the fields of a sample have one such input.
  */
 export function withAugmentation(recipe: Recipe, sharesNoise = false): Recipe {
-  const specs = [
-    ...Object.entries(recipe.data ?? {}),
-    ...(recipe.real === undefined ? [] : [['real', recipe.real] as const]),
-  ];
-  const fields = specs.filter(([, spec]) => 'augment' in spec) as AugmentedField[];
+  const fields = augmentedFields(recipe);
   if (fields.length === 0) return recipe;
-  const sharing = fields.filter(([, spec]) => sharesNoise && spec.augment.isIndependent !== true);
+  const alike = sharesNoise ? fieldsAugmentedAlike(recipe) : [];
+  const sharing = fields.filter(([name]) => alike.includes(name));
   const diceOf = (field: AugmentedField): string =>
     `augment ${(sharing.includes(field) ? sharing[0]! : field)[0]}`;
   const dice = fields.map(

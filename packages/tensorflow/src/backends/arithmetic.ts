@@ -10,16 +10,18 @@ import {
   arithmeticVariable,
   type BackendName,
   canReplaceProcess,
+  formatArithmetic,
   LockstepError,
-  newestArithmetic,
+  parseArithmetic,
   replaceProcess,
+  resolveArithmetic,
   type RunSettings,
   system,
 } from '@lockstep/shared';
 
 /** The process's environment variables, copied before libraries add their own. */
 const environment = { ...process.env };
-const loadedArithmetic = Number(environment[arithmeticVariable]) || newestArithmetic;
+const loadedArithmetic = parseArithmetic(environment[arithmeticVariable]);
 
 /**
  * Whether this process makes TensorFlow use oneDNN. For runs with the oldest arithmetic (1),
@@ -55,7 +57,7 @@ export interface Restart {
    * Checks that the loaded TensorFlow has the kernels for the run. Throws `stopped` if this program
    * has to start again.
    */
-  check(run: Pick<RunSettings, 'arithmetic'> & Partial<Pick<RunSettings, 'execution'>>): void;
+  check(run: Partial<Pick<RunSettings, 'arithmetic' | 'arithmeticWithout' | 'execution'>>): void;
   /**
    * Starts this program again if it ended for the reason that `check` threw. Throws
    * `backend-unavailable` if it cannot.
@@ -70,16 +72,18 @@ export interface Restart {
  * it could read its input again.
  */
 export function createRestart(backend: string, isRepeatable: boolean): Restart {
-  let wanted = loadedArithmetic;
+  const loaded = formatArithmetic(loadedArithmetic);
+  let wanted = loaded;
   let hasFailed = false;
-  const isDue = (): boolean => hasFailed || wanted !== loadedArithmetic;
+  const isDue = (): boolean => hasFailed || wanted !== loaded;
   const reason = (): string =>
-    wanted === loadedArithmetic
+    wanted === loaded
       ? 'it starts again, to free the memory of the run that failed'
       : `it starts again, for the arithmetic ${wanted} of this run`;
   return {
     noteFailure: () => void (hasFailed = isRepeatable && canReplaceProcess()),
-    check({ arithmetic = 1, execution }) {
+    check(run) {
+      const arithmetic = resolveArithmetic(run);
       const differs = (name: ArithmeticSwitch): boolean =>
         arithmeticHas(arithmetic, name) !== arithmeticHas(loadedArithmetic, name);
       // TensorFlow has the choice of oneDNN only on Linux.
@@ -87,20 +91,20 @@ export function createRestart(backend: string, isRepeatable: boolean): Restart {
         backend === ('tensorflow' satisfies BackendName) && system.isLinux && differs('usesOneDnn');
       const hasOtherFlags =
         backend === ('cuda' satisfies BackendName) &&
-        (differs('pinsCudnnEngine') || (execution === 'xla' && differs('tunesXla')));
-      wanted = hasOtherKernels || hasOtherFlags ? arithmetic : loadedArithmetic;
+        (differs('pinsCudnnEngine') || (run.execution === 'xla' && differs('tunesXla')));
+      wanted = hasOtherKernels || hasOtherFlags ? formatArithmetic(arithmetic) : loaded;
       if (isDue()) throw new LockstepError('stopped', reason());
     },
     after(why) {
       if (!isDue() || why !== reason()) return;
-      if (isRepeatable) replaceProcess({ ...environment, [arithmeticVariable]: String(wanted) });
-      if (wanted === loadedArithmetic)
+      if (isRepeatable) replaceProcess({ ...environment, [arithmeticVariable]: wanted });
+      if (wanted === loaded)
         throw new LockstepError(
           'backend-unavailable',
           `This worker could not restart ${process.execPath} after a failed run. Start the worker again.`,
         );
       const cure = `start the worker with ${arithmeticVariable}=${wanted} in its environment`;
-      const sentence = `The run uses --arithmetic ${wanted}, which needs a restart of this worker, and the worker cannot restart itself: ${cure}.`;
+      const sentence = `The run uses the arithmetic ${wanted}, which needs a restart of this worker, and the worker cannot restart itself: ${cure}.`;
       throw new LockstepError('backend-unavailable', sentence);
     },
   };

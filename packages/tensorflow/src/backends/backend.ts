@@ -1,5 +1,13 @@
 /** The interface of backends: a device, TF.js on it, and its way of running a phase. */
-import type { Bounds, Precision, Rounded, Tensor, Tf, UserMessage } from '@lockstep/shared';
+import type {
+  Arithmetic,
+  Bounds,
+  Precision,
+  Rounded,
+  Tensor,
+  Tf,
+  UserMessage,
+} from '@lockstep/shared';
 import type { Gpu } from './accelerator/gpu.ts';
 import type { CopiedBytes } from './accelerator/streams.ts';
 import type { GpuMemory } from './cuda-driver.ts';
@@ -172,7 +180,7 @@ export interface Backend {
    * This backend with phases compiled by XLA (`--execution xla`). Absent if it has no XLA. Throws
    * `backend-unavailable`.
    */
-  withXla?(arithmetic?: number): Backend;
+  withXla?(arithmetic?: Arithmetic): Backend;
   /**
    * This backend with products and convolutions in `--precision`, for the whole process. Absent if
    * they are always float32.

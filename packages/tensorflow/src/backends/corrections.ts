@@ -3,7 +3,7 @@
  * operations, or refused. All other calls keep their kernels, and so their bits.
  * `test/numerics/operation-properties.ts` finds such calls.
  */
-import { arithmeticHas, type Tensor, type Tf } from '@lockstep/shared';
+import { type Arithmetic, arithmeticHas, type Tensor, type Tf } from '@lockstep/shared';
 import type { Conv2DAttrs } from '@tensorflow/tfjs';
 import { geometryOf } from '../wasm-kernels/convolution.ts';
 import { along, paddingBefore, type Pooling, type Sizes } from './pooling.ts';
@@ -423,7 +423,7 @@ interface Engine {
  * Has TF.js compute as a run of this arithmetic. Corrections lie above kernels and tape, so they
  * hold on every backend, and what they call has its gradient.
  */
-export function setCorrections(tf: Tf, arithmetic: number): void {
+export function setCorrections(tf: Tf, arithmetic: Arithmetic): void {
   const engine = tf.engine() as unknown as Engine;
   // An own property hides the class's method; deleting it restores the method.
   delete engine.runKernel;

@@ -9,6 +9,7 @@ import {
   LockstepError,
   msg,
   option,
+  resolveArithmetic,
   type RunSettings,
   type UserMessage,
 } from '@lockstep/shared';
@@ -19,14 +20,12 @@ import type { Backend } from './backend.ts';
  * or bfloat16 and it has none.
  */
 export function backendFor(
-  {
-    execution,
-    precision = formerPrecision,
-    arithmetic = 1,
-    threads = 1,
-  }: Pick<RunSettings, 'execution' | 'precision' | 'arithmetic'> & { readonly threads?: number },
+  run: Pick<RunSettings, 'execution' | 'precision' | 'arithmetic' | 'arithmeticWithout'> & {
+    readonly threads?: number;
+  },
   backend: Backend,
 ): Backend {
+  const { execution, precision = formerPrecision, threads = 1 } = run;
   if (backend.withPrecision === undefined && precision === 'bf16')
     return refuse(backend, option({ precision }), 'hasBfloat16');
   const precise = backend.withPrecision?.(precision) ?? backend;
@@ -40,7 +39,9 @@ export function backendFor(
       accelerator: undefined,
     };
   if (execution === 'graph') return precise.withThreads?.(threads) ?? precise;
-  return precise.withXla?.(arithmetic) ?? refuse(backend, option({ execution }), 'hasXla');
+  return (
+    precise.withXla?.(resolveArithmetic(run)) ?? refuse(backend, option({ execution }), 'hasXla')
+  );
 }
 
 function refuse({ name }: Backend, setting: UserMessage, trait: 'hasBfloat16' | 'hasXla'): never {

@@ -6,17 +6,18 @@
 import {
   type Gpu,
   installedGpus,
-  lastArithmeticWithout,
   LockstepError,
   msg,
   newerDriverNeeded,
   option,
+  optionToTurnOff,
   type UserMessage,
 } from '@lockstep/shared';
 import { isInStore, nativeCommand } from '../store/installation.ts';
 import { pinsEngine } from './arithmetic.ts';
 import type { Backend } from './backend.ts';
 import { CudaError, driverFault } from './cuda-driver.ts';
+import { arithmeticOf } from './use-arithmetic.ts';
 
 /** The ways in which TensorFlow, XLA and NVIDIA's libraries say that a tensor does not fit. */
 const outOfMemory =
@@ -54,7 +55,7 @@ export function quoteError(cause: unknown): string {
  */
 export function gpuFailure(
   cause: unknown,
-  { name, memory }: Pick<Backend, 'name' | 'memory'>,
+  { name, memory, tf }: Pick<Backend, 'name' | 'memory'> & Partial<Pick<Backend, 'tf'>>,
   shards?: number | 'none',
 ): LockstepError | undefined {
   if (name !== 'cuda' || !(cause instanceof Error)) return undefined;
@@ -72,10 +73,10 @@ export function gpuFailure(
   }
   const [problem] = libraries.find(([, words]) => words.test(message)) ?? [];
   if (problem === undefined) return undefined;
-  const arithmetic = lastArithmeticWithout('pinsCudnnEngine');
+  const remedy = optionToTurnOff('pinsCudnnEngine', tf && arithmeticOf(tf));
   const otherEngine =
     pinsEngine && engineRefuses.test(message)
-      ? msg` If it fails again, start a new run with ${option({ arithmetic })}, which tries cuDNN's other engines too. Its weights may then depend on the GPU's free memory.`
+      ? msg` If it fails again, start a new run with ${remedy}, which tries cuDNN's other engines too. Its weights may then depend on the GPU's free memory.`
       : '';
   const sentence = msg`${problem} (${quoteError(cause)}). Check the GPU with 'nvidia-smi -q', also for other processes that fill its memory, and start this worker again.${otherEngine}`;
   return new LockstepError('compute-failed', sentence, { cause });

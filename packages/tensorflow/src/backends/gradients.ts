@@ -1,5 +1,11 @@
 /** Gradients of TF.js that are faster, with other last bits, or right where TF.js's are not. */
-import { arithmeticHas, type ArithmeticSwitch, type Tensor, type Tf } from '@lockstep/shared';
+import {
+  type Arithmetic,
+  arithmeticHas,
+  type ArithmeticSwitch,
+  type Tensor,
+  type Tf,
+} from '@lockstep/shared';
 import { dilatedGradient } from './dilated-gradient.ts';
 import { addMissingGradients, averagePoolGradient } from './missing-gradients.ts';
 import { repairTape } from './tape.ts';
@@ -148,7 +154,7 @@ const stockGradients = new WeakMap<Tf, ReadonlyMap<string, Gradient>>();
  * Registers the gradients of an arithmetic: a run keeps the one it began with
  * (`shared/src/protocol/arithmetic.ts`).
  */
-export function setGradients(tf: Tf, arithmetic: number): void {
+export function setGradients(tf: Tf, arithmetic: Arithmetic): void {
   if (!stockGradients.has(tf)) addMissingGradients(tf);
   const stock =
     stockGradients.get(tf) ??

@@ -1,4 +1,4 @@
-import { arithmeticHas, type Tf } from '@lockstep/shared';
+import { type Arithmetic, arithmeticHas, type Tf } from '@lockstep/shared';
 import { setCropRepair } from '../wasm-kernels/crop-and-resize.ts';
 import { setIndexChecks } from '../wasm-kernels/index-checks.ts';
 import { setMixedTypeRepairs } from '../wasm-kernels/mixed-types.ts';
@@ -6,14 +6,14 @@ import { setCorrections } from './corrections.ts';
 import { setGradients } from './gradients.ts';
 import { setGpuArithmetic } from './tensorflow-kernels/index.ts';
 
-const current = new WeakMap<Tf, number>();
+const current = new WeakMap<Tf, Arithmetic>();
 
 /**
  * Gives TF.js all repairs of an arithmetic (`shared/src/protocol/arithmetic.ts`), and takes later
  * ones away: a run keeps the one that it began with. Returns the arithmetic that it had before. The
  * first is TF.js as it comes.
  */
-export function useArithmetic(tf: Tf, arithmetic: number): number {
+export function useArithmetic(tf: Tf, arithmetic: Arithmetic): Arithmetic {
   const before = arithmeticOf(tf);
   current.set(tf, arithmetic);
   setGradients(tf, arithmetic);
@@ -26,4 +26,4 @@ export function useArithmetic(tf: Tf, arithmetic: number): number {
 }
 
 /** The arithmetic that `useArithmetic` has set last. */
-export const arithmeticOf = (tf: Tf): number => current.get(tf) ?? 1;
+export const arithmeticOf = (tf: Tf): Arithmetic => current.get(tf) ?? 1;

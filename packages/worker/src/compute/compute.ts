@@ -2,7 +2,7 @@
  * A worker's computations: gradients of shards, images, and metrics of evaluations. A pure
  * function of (weights, samples, noise key).
  */
-import type { Recipe } from '@lockstep/shared';
+import { type Recipe, resolveArithmetic } from '@lockstep/shared';
 import {
   answerLength,
   arithmeticHas,
@@ -65,7 +65,8 @@ export function createCompute(options: ComputeOptions): Promise<LocalCompute> {
 
 async function buildCompute(options: ComputeOptions): Promise<LocalCompute> {
   const { backend, run } = options;
-  const { batchSize, shardCount, arithmetic = 1 } = run;
+  const { batchSize, shardCount } = run;
+  const arithmetic = resolveArithmetic(run);
   const recipe = withAugmentation(options.recipe, arithmeticHas(arithmetic, 'augmentsPairsAlike'));
   if (batchSize < shardCount)
     throw new Error(`a batch of ${batchSize} samples cannot be split into ${shardCount} shards`);
@@ -99,7 +100,17 @@ async function buildCompute(options: ComputeOptions): Promise<LocalCompute> {
   const clipping =
     run.privacy &&
     createClipping({ backend, recipe, networks, runner }, run.privacy.maxGradNorm, batchSize, size);
-  const context = { ...options, recipe, networks, runner, watch, held, device, clipping };
+  const context = {
+    ...options,
+    arithmetic,
+    recipe,
+    networks,
+    runner,
+    watch,
+    held,
+    device,
+    clipping,
+  };
   const updated = recipe.phases.map((phase) =>
     updatedNetworks(phase).map((network) => manifests[network]!),
   );

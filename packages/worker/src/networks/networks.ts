@@ -5,6 +5,7 @@
  */
 import type {
   Apply,
+  Arithmetic,
   Layout,
   LayersModel,
   Manifest,
@@ -94,7 +95,7 @@ export interface Network {
 export async function buildNetworks(
   tf: Tf,
   recipe: Recipe,
-  arithmetic = newestArithmetic,
+  arithmetic: Arithmetic = newestArithmetic,
   isPrivate = false,
 ): Promise<Readonly<Record<string, Network>>> {
   nameLayersInErrors(tf);
@@ -114,7 +115,7 @@ async function buildNetwork(
   tf: Tf,
   recipe: Recipe,
   name: string,
-  arithmetic: number,
+  arithmetic: Arithmetic,
   isPrivate: boolean,
 ): Promise<Network> {
   const where = subjectOf(recipe, `network '${name}'`);
@@ -222,7 +223,7 @@ async function buildModel(tf: Tf, recipe: Recipe, name: string, where: string) {
 }
 
 /** Has a layer compute in the way of this version of the arithmetic (`composed-layers.ts`). */
-function composeLayer(tf: Tf, layer: Layer, arithmetic: number, isPrivate: boolean): void {
+function composeLayer(tf: Tf, layer: Layer, arithmetic: Arithmetic, isPrivate: boolean): void {
   composeConvolution(tf, layer);
   composeAttention(tf, layer, arithmeticHas(arithmetic, 'completesSecondDerivatives'));
   if (isPrivate) composeDense(tf, layer);

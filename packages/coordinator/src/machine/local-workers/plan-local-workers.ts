@@ -9,12 +9,14 @@ import {
   type BackendChoice,
   backendTable,
   describeGpus,
+  formatArithmetic,
   type Gpu,
   hasThreads,
   LockstepError,
   type Logger,
   manualPage,
   memoryBytes,
+  resolveArithmetic,
   type UserMessage,
   msg,
   noGpuEnvironment,
@@ -70,10 +72,10 @@ interface Machine {
 
 const thisMachine = (): Machine => ({ cores: usableCores(), memoryBytes: memoryBytes() });
 
-export interface LocalWorkerOptions extends Pick<
-  Options,
-  'backend' | 'arithmetic' | 'logLevel' | 'metricsHost' | 'metricsToken'
-> {
+export interface LocalWorkerOptions
+  extends
+    Pick<Options, 'backend' | 'arithmetic' | 'logLevel' | 'metricsHost' | 'metricsToken'>,
+    Partial<Pick<Options, 'arithmeticWithout'>> {
   /** The coordinator's address, as a local worker reaches it. */
   readonly endpoint: string;
   readonly recipeFile: string | undefined;
@@ -206,7 +208,10 @@ export function planLocalWorkers(
   );
   // If each worker chose by itself, several would take the same GPU.
   const visible = backend === 'auto' && gpus.length === 0 ? noGpuEnvironment : {};
-  const environment = { ...visible, [arithmeticVariable]: String(options.arithmetic) };
+  const environment = {
+    ...visible,
+    [arithmeticVariable]: formatArithmetic(resolveArithmetic(options)),
+  };
   const name = backend === 'auto' ? autoGpuBackend : backend;
   return Array.from({ length: workers }, (_, index) => {
     const device =

@@ -12,6 +12,7 @@ import {
   type Logger,
   makeDirectory,
   onDisk,
+  resolveArithmetic,
   shellWord,
   system,
   type Tf,
@@ -36,7 +37,7 @@ import { programsFor } from './programs.ts';
 
 export async function exportForOnnx(directory: string, run: StoredRun, log: Logger): Promise<void> {
   const tf = await loadTensorFlow({ backend: 'wasm' });
-  useArithmetic(tf, run.settings.arithmetic ?? 1);
+  useArithmetic(tf, resolveArithmetic(run.settings));
   const loaded = openNetworks(tf, run);
   try {
     const functions = await loaded.withNetworks((networks) =>

@@ -3,6 +3,7 @@
  * instead of some two hundred.
  */
 import {
+  type Arithmetic,
   arithmeticHas,
   msg,
   newestArithmetic,
@@ -39,7 +40,7 @@ export interface TfjsNodeOptions extends Pick<Backend, 'memory'> {
 interface Settings {
   readonly precision: Precision;
   readonly xla: boolean;
-  readonly arithmetic: number;
+  readonly arithmetic: Arithmetic;
   readonly threads: number;
 }
 
@@ -116,7 +117,7 @@ export function mixedPrecisionOf(
 export interface CompileOptions {
   readonly xla?: boolean;
   /** That of the run, which decides what XLA is given. Default: the newest. */
-  readonly arithmetic?: number;
+  readonly arithmetic?: Arithmetic;
   readonly mixed?: MixedPrecision | undefined;
   /** The device that keeps inputs and results in its memory. Without one, they are the host's. */
   readonly accelerator?: NativeAccelerator | undefined;

@@ -2,6 +2,7 @@
  * XLA for compiled phases: TensorFlow's own compiler fuses a phase's operations into few kernels.
  */
 import {
+  type Arithmetic,
   arithmeticHas,
   commandFor,
   isOlder,
@@ -21,7 +22,7 @@ import { type NodeBackend, nodeBackendOf } from './tfjs-node.ts';
  */
 export function withXla<T extends { readonly nodes: readonly GraphNode[] }>(
   graph: T,
-  arithmetic = newestArithmetic,
+  arithmetic: Arithmetic = newestArithmetic,
 ): T {
   const isTuned = arithmeticHas(arithmetic, 'tunesXla');
   const nodes = isTuned ? withOpaqueChoices(graph.nodes) : graph.nodes;

@@ -2,7 +2,7 @@
  * Replaces kernels and gradients of TF.js on tfjs-node by TensorFlow ops that do the same in one
  * step, or faster, or where TF.js refuses.
  */
-import { arithmeticHas, type Tensor, type Tf } from '@lockstep/shared';
+import { type Arithmetic, arithmeticHas, type Tensor, type Tf } from '@lockstep/shared';
 import type {
   BatchMatMulAttrs,
   GatherV2Attrs,
@@ -48,7 +48,7 @@ export function tuneKernels(tf: Tf, kind: NativeKind): void {
 export const hasGpuKernels = (tf: Tf): boolean => onGpu.has(tf);
 
 /** Gives a GPU the kernels of a run's arithmetic. Does nothing on other devices. */
-export function setGpuArithmetic(tf: Tf, arithmetic: number): void {
+export function setGpuArithmetic(tf: Tf, arithmetic: Arithmetic): void {
   const remove = onGpu.get(tf);
   if (remove === undefined) return;
   remove();

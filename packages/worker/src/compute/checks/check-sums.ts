@@ -1,11 +1,11 @@
 /** Whether a GPU adds gradients with the bits of the coordinator. */
 import {
+  type Arithmetic,
   atOnce,
   flushTiny,
-  lastArithmeticWithout,
   LockstepError,
   msg,
-  option,
+  optionToTurnOff,
   roundFlat,
   type ShortFormat,
   smallestAddend,
@@ -44,6 +44,7 @@ export function checkedSums(
   tf: Tf,
   accelerator: Accelerator,
   format: ShortFormat = 'bf16',
+  arithmetic?: Arithmetic,
 ): Float32Array {
   const { length } = hardNumbers;
   const rounded = { format, count: length * length };
@@ -70,6 +71,6 @@ export function checkedSums(
   if (wrong < 0) return found;
   throw new LockstepError(
     'numerics-mismatch',
-    msg`This GPU's sum of gradients differs from the coordinator's (${found[wrong]!} instead of ${left[wrong]!}). Start the run with ${option({ arithmetic: lastArithmeticWithout('sumsShardsOnGpu') })}, in which the CPU adds the gradients, and please report this as a bug.`,
+    msg`This GPU's sum of gradients differs from the coordinator's (${found[wrong]!} instead of ${left[wrong]!}). Start the run with ${optionToTurnOff('sumsShardsOnGpu', arithmetic)}, so that the CPU adds the gradients, and please report this as a bug.`,
   );
 }

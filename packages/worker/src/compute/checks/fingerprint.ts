@@ -21,6 +21,7 @@ import {
   type WireFormat,
 } from '@lockstep/shared';
 import {
+  type Arithmetic,
   arithmeticHas,
   conditionRows,
   createArenaFor,
@@ -124,7 +125,7 @@ async function fingerprintOf(
   if ((run.wire ?? 'float32') !== 'float32') hash.update(`wire ${run.wire}\n`);
   try {
     if (context.device !== undefined)
-      hash.update(digestOfDevice(backend.tf, context.device, run.wire));
+      hash.update(digestOfDevice(backend.tf, context.device, run.wire, context.arithmetic));
     const all = measured(context, weights);
     // With a pretrained language model, each pass takes seconds: only those that decide the bits of
     // a step are made.
@@ -301,7 +302,12 @@ async function twice(
   );
 }
 
-function digestOfDevice(tf: Tf, device: Device, wire: WireFormat | undefined): string {
+function digestOfDevice(
+  tf: Tf,
+  device: Device,
+  wire: WireFormat | undefined,
+  arithmetic: Arithmetic,
+): string {
   const uniforms = inputRows(
     { shape: [4096], distribution: 'uniform' },
     seed,
@@ -311,7 +317,7 @@ function digestOfDevice(tf: Tf, device: Device, wire: WireFormat | undefined): s
     1,
   );
   return digest([
-    ['sums', checkedSums(tf, device.accelerator, formatsOf(wire).gradient)],
+    ['sums', checkedSums(tf, device.accelerator, formatsOf(wire).gradient, arithmetic)],
     ['normals', device.noise.readNormals(uniforms)],
   ]);
 }
@@ -346,8 +352,8 @@ function fixedWeights(networks: Networks): WeightsByNetwork {
  * Whether a whole grid is generated for the fingerprint. No weight depends on it, and it takes a
  * diffusion model on a CPU a minute.
  */
-function coversGrid({ run, device }: ComputeContext): boolean {
-  return !arithmeticHas(run.arithmetic, 'shortensFingerprint') || device !== undefined;
+function coversGrid({ arithmetic, device }: ComputeContext): boolean {
+  return !arithmeticHas(arithmetic, 'shortensFingerprint') || device !== undefined;
 }
 
 function digestOfImages(context: ComputeContext, weights: WeightsByNetwork): Promise<string> {

@@ -5,6 +5,7 @@
  * the GPU makes them normal.
  */
 import {
+  type Arithmetic,
   arithmeticHas,
   type Coordinates,
   elementCount,
@@ -30,7 +31,7 @@ export function createDeviceNoise(
   accelerator: Accelerator,
   memory: InputMemory,
   { inputs }: Pick<Recipe, 'inputs'>,
-  arithmetic: number,
+  arithmetic: Arithmetic,
 ) {
   const { run, close } = accelerator.compile(({ inputs: { uniforms } }) => [
     boxMuller(tf, uniforms!),

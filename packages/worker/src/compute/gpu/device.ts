@@ -1,5 +1,5 @@
 /** Holds a worker's memory on its GPU for the rounds of one run. */
-import type { Recipe, Tf } from '@lockstep/shared';
+import type { Arithmetic, Recipe, Tf } from '@lockstep/shared';
 import type { Accelerator } from '@lockstep/tensorflow';
 import { createDeviceNoise, type DeviceNoise } from './device-noise.ts';
 import { createInputMemory, type InputMemory } from './input-memory.ts';
@@ -15,7 +15,7 @@ export function createDevice(
   tf: Tf,
   accelerator: Accelerator,
   recipe: Recipe,
-  arithmetic: number,
+  arithmetic: Arithmetic,
 ): Device {
   const memory = createInputMemory(tf);
   const noise = createDeviceNoise(tf, accelerator, memory, recipe, arithmetic);

@@ -13,10 +13,10 @@ export function gpuReplicas(
   context: ComputeContext,
   gradient: (job: GradientJob) => Promise<KeptAnswer>,
 ): GpuReplicas {
-  const { backend, device, networks, run } = context;
+  const { arithmetic, backend, device, networks, run } = context;
   // Older versions of arithmetic sum a norm's squares sequentially, which would take a GPU longer
   // than the whole step.
-  if (device === undefined || !arithmeticHas(run.arithmetic, 'sumsNormInBlocks')) return {};
+  if (device === undefined || !arithmeticHas(arithmetic, 'sumsNormInBlocks')) return {};
   const { openGpu } = device.accelerator;
   // Weight constraints work on whole columns, and are implemented only on the host.
   const isConstrained = Object.values(networks).some(({ manifest }) =>
