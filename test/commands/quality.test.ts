@@ -60,7 +60,7 @@ describe('image quality scores in a run', () => {
     assert.match(warning!, /has collapsed by step 3\d/);
     assert.match(
       warning!,
-      new RegExp(`--resume --run-dir \\S+ --step ${sound} --learning-rate 0\\.025$`),
+      new RegExp(`--resume --run-dir \\S+ --step ${sound} --learning-rate-factor 0\\.5$`),
     );
     assert.match(advice!, /the fid of its images has risen/);
     assert.match(advice!, new RegExp(`sample --run-dir \\S+ --step ${sound}'`));
@@ -82,7 +82,7 @@ describe('image quality scores in a run', () => {
     );
     assert.match(said.join(), new RegExp(`has collapsed.* --step ${sound} takes that one`));
 
-    const advised = /--config .* --learning-rate 0\.025$/.exec(advice!)![0].split(' ');
+    const advised = /--config .* --learning-rate-factor 0\.5$/.exec(advice!)![0].split(' ');
     const next = await trainHere(t, { args: [...advised, '--steps', '1'], inherits: true });
     const { fid, coverage } = quality!.best!;
     const [start] = await next.evaluations();

@@ -78,7 +78,7 @@ describe('long runs', { concurrency: false }, () => {
     // As a scheduler starts the job again.
     assert.match((await trainHere(t, { directory, args: back })).output(), /nothing is missing/);
     const restarted = await trainHere(t, { directory, args: [...first, '--resume'] });
-    assert.match(restarted.output(), /the run keeps 0\.001/);
+    assert.match(restarted.output(), /the run keeps --learning-rate 0\.001/);
     assert.match(restarted.output(), /Done: 12 steps \(the last 3 in/);
     assert.deepEqual((await configOf(directory)).changes, [{ afterStep: 5, learningRate: 0.001 }]);
     const { weightsSha256 } = await restarted.summary();

@@ -91,7 +91,7 @@ describe('resuming a finished run', { concurrency: 2 }, () => {
 });
 
 describe('--resume --step', () => {
-  test('rolls back to that step, deletes later checkpoints and ends with the same weights', async (t) => {
+  test('rolls back to that step, sets later checkpoints aside and ends with the same weights', async (t) => {
     const shape = [...quick, ...spawnOne, '--checkpoint-every', '20', '--keep', '9'];
     const run = await trainHere(t, { args: [...shape, ...length] });
     const checkpoints = (): Promise<string[]> => readdir(join(run.directory, 'checkpoints'));
@@ -129,8 +129,17 @@ describe('--resume --step', () => {
     ]);
     assert.notEqual(await exitOf(failed), 0, failed.output());
     assert.match(failed.output(), /--join-timeout/);
-    assert.deepEqual(await checkpoints(), before, 'a run that cannot start removes nothing');
-    assert.deepEqual(await run.losses(), losses);
+    assert.match(
+      failed.output(),
+      /Went back to step 20\. .* from step 60 after all: .*1-step-000060/,
+    );
+    assert.deepEqual(await checkpoints(), before.slice(0, 1));
+    const aside = await trainHere(t, {
+      directory: join(run.directory, 'set-aside', '1-step-000060'),
+      args: ['--resume'],
+    });
+    assert.match(aside.output(), /nothing is missing/);
+    assert.deepEqual(await aside.losses(), losses);
 
     const back = start(t, 'coordinator', [
       '--resume',
@@ -146,7 +155,7 @@ describe('--resume --step', () => {
       ...alone,
     ]);
     assert.equal(await exitOf(back), 0, back.output());
-    assert.match(back.output(), /Went back to step 20: checkpoint step-000060 is removed/);
+    assert.match(back.output(), /has carried out this --step 20 already/);
     assert.match(
       (await checkpoints()).join(),
       /^step-000020,step-000025,(step-00005\d,)?step-000060$/,

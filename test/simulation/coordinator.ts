@@ -130,12 +130,13 @@ async function train(options: CoordinatorOptions): Promise<End> {
       };
     },
     begin: async () => {},
-    prepareModels: (carriers) =>
+    prepareModels: (carriers, record) =>
       prepareModel(
         { recipe, run, learningRate: undefined },
         { checkpoint, directory, initialWeights: undefined },
         carriers,
         silentLog,
+        record,
       ),
   };
   return runJob(job, callbacks, options);
@@ -151,7 +152,6 @@ function stopEarly({ settings: { earlyStopping }, disk }: CoordinatorOptions): C
       patience,
       totalSteps,
       lastEvaluation: 'seen',
-      better: nothing,
       log: silentLog,
     },
     disk.disk.evaluations.map((line) => JSON.parse(line) as EvaluationLine),

@@ -169,7 +169,6 @@ export async function openDirectory(
       }),
     writeSummary: done,
     close: done,
-    remove: done,
   };
 }
 

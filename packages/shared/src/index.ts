@@ -154,6 +154,7 @@ export {
   runsInEveryStep,
   runsInStep,
 } from './recipe/phase-steps.ts';
+export { initialPlateau } from './optimizer/plateau.ts';
 export { spansRun, stepsUntilZero, withScheduleSteps } from './optimizer/schedule.ts';
 export { initialState } from './optimizer/state.ts';
 export { createOptimizer } from './optimizer/update-rules.ts';

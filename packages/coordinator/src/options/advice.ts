@@ -6,7 +6,9 @@ import { commandFor, flagOf, shellWord } from '@lockstep/shared';
 import type { CommandLine } from './command-line.ts';
 import type { Options } from './option-table.ts';
 
-type Flags = Partial<Options & Pick<CommandLine, 'resume' | 'step' | 'config' | 'dryRun'>>;
+type Flags = Partial<
+  Options & Pick<CommandLine, 'resume' | 'step' | 'attempt' | 'config' | 'dryRun'>
+>;
 
 export interface Advice {
   /** Options to add. They replace those of the same name. */
@@ -14,11 +16,12 @@ export interface Advice {
   readonly remove?: readonly (keyof Flags)[];
 }
 
-function flagsOf({ config, resume, step, dryRun, typed }: CommandLine): Flags {
+function flagsOf({ config, resume, step, attempt, dryRun, typed }: CommandLine): Flags {
   return {
     config,
     ...(resume && { resume }),
     step,
+    attempt,
     ...(dryRun && { dryRun }),
     ...(typed as Flags),
   };
@@ -32,10 +35,11 @@ export function applyAdvice(commandLine: CommandLine, { add, remove = [] }: Advi
     config,
     resume = false,
     step,
+    attempt,
     dryRun = false,
     ...typed
   }: Flags = { ...Object.fromEntries(kept), ...add };
-  return { config, resume, step, dryRun, typed };
+  return { config, resume, step, attempt, dryRun, typed };
 }
 
 /** Writes options as they are typed in a shell: '--batch-size 64 --spawn'. */

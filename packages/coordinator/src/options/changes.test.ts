@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
-import { type Resumption, steerRun } from './changes.ts';
+import { type Resumption, steerRun, valuesAfter } from './changes.ts';
 
 const halved = [{ afterStep: 900, learningRate: 0.005 }];
 const steer = (given: Partial<Resumption>) =>
@@ -28,7 +28,7 @@ describe('steerRun', () => {
   test('keeps a change when a job restarts with its first command line', () => {
     const { changes, warnings } = steer({ typed: { learningRate: 0.01, onNonfinite: 'stop' } });
     assert.deepEqual(changes, halved);
-    assert.match(warnings.join('|'), /^[^|]*keeps 0\.005.* add --step 2000\.$/);
+    assert.match(warnings.join('|'), /^[^|]*keeps --learning-rate 0\.005.* add --step 2000\.$/);
     assert.deepEqual(steer({ typed: { learningRate: 0.005 } }).warnings, []);
   });
 
@@ -45,6 +45,17 @@ describe('steerRun', () => {
       { afterStep: 500, onNonfinite: 'skip' },
       ...halved,
     ]);
+  });
+
+  test('a factor of 1 takes back a rate for all networks, and a pending one', () => {
+    const typed = { learningRateFactor: 1 };
+    assert.deepEqual(valuesAfter(steer({ first: {}, typed }).changes, 2000), typed);
+    const back = { first: {}, step: 500, trained: [], goesBack: true };
+    assert.match(
+      steer(back).warnings.join(),
+      /after step 900\. .* add --learning-rate-factor 1\.$/,
+    );
+    assert.deepEqual(steer({ ...back, typed }).changes, []);
   });
 
   test('mid-step, applies a new learning rate next step and --on-nonfinite at once', () => {

@@ -7,62 +7,83 @@ import { flagOf, nonfinitePolicies } from '@lockstep/shared';
 import { z } from 'zod';
 
 /** Options that decide a run's numbers, and that --resume can change from its step on. */
-export const steerableOptions = ['learningRate', 'onNonfinite'] as const;
+export const steerableOptions = ['learningRate', 'learningRateFactor', 'onNonfinite'] as const;
 type Steerable = (typeof steerableOptions)[number];
 
+/** A change replaces the earlier ones of its group, so a factor always applies to the initial rates. */
+type Group = readonly Steerable[];
+const rateGroup: Group = ['learningRate', 'learningRateFactor'];
+const groups: readonly Group[] = [rateGroup, ['onNonfinite']];
+
+export const steeredSchema = z.strictObject({
+  learningRate: z.number().min(1e-12).max(1e3).exactOptional(),
+  learningRateFactor: z.number().min(1e-9).max(1e3).exactOptional(),
+  onNonfinite: z.enum(nonfinitePolicies).exactOptional(),
+});
+export type Steered = z.infer<typeof steeredSchema>;
+
+/** A change holds for the steps after `afterStep`. */
 export const changesSchema = z
-  .array(
-    z.strictObject({
-      /** The change holds for the steps after this one. */
-      afterStep: z.int().min(0),
-      learningRate: z.number().min(1e-12).max(1e3).exactOptional(),
-      onNonfinite: z.enum(nonfinitePolicies).exactOptional(),
-    }),
-  )
+  .array(z.strictObject({ afterStep: z.int().min(0), ...steeredSchema.shape }))
   .max(10_000);
 export type OptionChange = z.infer<typeof changesSchema>[number];
-type Values = { readonly [Name in Steerable]?: OptionChange[Name] | undefined };
+type Values = { readonly [Name in Steerable]?: Steered[Name] | undefined };
 
-/** The value that changes have given an option after so many steps; undefined if none has. */
-export function valueAfter<Name extends Steerable>(
-  changes: readonly OptionChange[],
-  name: Name,
-  completedSteps: number,
-): OptionChange[Name] | undefined {
-  return changes.findLast((each) => each.afterStep <= completedSteps && name in each)?.[name];
+/** Those of the named options that have a value. */
+export function pickSteered(values: Values, names: Group = steerableOptions): Steered {
+  return Object.fromEntries(
+    names.filter((name) => values[name] !== undefined).map((name) => [name, values[name]]),
+  );
+}
+
+const setsAny = (values: Values, group: Group): boolean =>
+  group.some((name) => values[name] !== undefined);
+
+/** The values that changes have put in force after so many steps. */
+export function valuesAfter(changes: readonly OptionChange[], completedSteps: number): Steered {
+  const inForce = groups.map((group) =>
+    pickSteered(
+      changes.findLast((each) => each.afterStep <= completedSteps && setsAny(each, group)) ?? {},
+      group,
+    ),
+  );
+  return Object.assign({}, ...inForce) as Steered;
 }
 
 export function changesRateAfter(
   changes: readonly OptionChange[] | undefined,
   step: number,
 ): boolean {
-  return changes?.some((each) => each.afterStep === step && 'learningRate' in each) === true;
+  return changes?.some((each) => each.afterStep === step && setsAny(each, rateGroup)) === true;
 }
 
-/** Removes the changes of one option, from the change after step `afterStep` on. */
+/** Removes the changes that `values` replace, from the change after step `afterStep` on. */
 export function withoutChanges(
   changes: readonly OptionChange[],
-  name: Steerable,
+  values: Values,
   afterStep = 0,
 ): OptionChange[] {
+  const others = groups.filter((group) => !setsAny(values, group)).flat();
   return changes
-    .map((change) => {
-      const { [name]: _, ...others } = change;
-      return change.afterStep < afterStep ? change : others;
-    })
-    .filter((change): change is OptionChange => steerableOptions.some((each) => each in change));
+    .map((change) =>
+      change.afterStep < afterStep
+        ? change
+        : { afterStep: change.afterStep, ...pickSteered(change, others) },
+    )
+    .filter((change) => setsAny(change, steerableOptions));
 }
 
 export const sortChanges = (changes: readonly OptionChange[]): OptionChange[] =>
   changes.toSorted((one, other) => one.afterStep - other.afterStep);
 
+const formatValues = (values: Values): string =>
+  Object.entries(pickSteered(values))
+    .map(([name, value]) => `${flagOf(name)} ${value}`)
+    .join(' ');
+
 /** Such as `--learning-rate 0.001 after step 900`. */
 export function describeChanges(changes: readonly OptionChange[]): string {
-  const describe = (change: OptionChange): string[] =>
-    steerableOptions
-      .filter((name) => name in change)
-      .map((name) => `${flagOf(name)} ${change[name]} after step ${change.afterStep}`);
-  return changes.flatMap(describe).join(', ');
+  return changes.map((each) => `${formatValues(each)} after step ${each.afterStep}`).join(', ');
 }
 
 export interface Resumption {
@@ -75,7 +96,7 @@ export interface Resumption {
   readonly step: number;
   readonly isWithinStep: boolean;
   readonly trained: readonly OptionChange[];
-  /** Whether `--step` was typed. */
+  /** Whether this command goes back, by `--step`. */
   readonly goesBack: boolean;
 }
 
@@ -104,23 +125,41 @@ export function steerRun(resumption: Resumption): Steering {
     warnings.push(
       `The checkpoint of step ${step} was trained without ${describeChanges(lost)}, so that change is dropped.`,
     );
-  for (const name of steerableOptions) {
-    const value = typed[name];
-    if (value === undefined) continue;
-    const present = valueAfter(changes, name, firstUntrained) ?? first[name];
-    if (!goesBack && (value === first[name] || changes.some((each) => each[name] === value))) {
-      if (value !== present)
+  for (const group of groups) {
+    const values = pickSteered(typed, group);
+    if (!setsAny(values, group)) continue;
+    const complete = (changed: Values): Steered =>
+      pickSteered({ ...first, learningRateFactor: 1, ...pickSteered(changed) }, group);
+    const isTyped = (changed: Values): boolean =>
+      isDeepStrictEqual(complete(changed), complete(values));
+    const present = pickSteered(valuesAfter(changes, firstUntrained), group);
+    const hadBefore =
+      [first, ...changes].some((each) => isDeepStrictEqual(pickSteered(each, group), values)) ||
+      changes.some((each) => setsAny(each, group) && isTyped(each));
+    if (!goesBack && hadBefore) {
+      if (!isTyped(present))
         warnings.push(
-          `${flagOf(name)} ${value} was this run's value at another step, so the run keeps ${present}: a restarted job must not undo a change. To use ${value} from here on, add --step ${step}.`,
+          `${formatValues(values)} was this run's value at another step, so the run keeps ${formatValues(present) || 'its initial one'}: a restarted job must not undo a change. To use it from here on, add --step ${step}.`,
         );
       continue;
     }
     // `skip` has had no effect on the step's earlier rounds, and the next round may need it.
-    const afterStep = value === 'skip' ? step : firstUntrained;
-    changes = withoutChanges(changes, name, afterStep);
-    if (value === (valueAfter(changes, name, afterStep) ?? first[name])) continue;
-    made.push({ afterStep, [name]: value });
+    const afterStep = values.onNonfinite === 'skip' ? step : firstUntrained;
+    changes = withoutChanges(changes, values, afterStep);
+    if (isTyped(valuesAfter(changes, afterStep))) continue;
+    made.push({ afterStep, ...values });
     changes = sortChanges([...changes, made.at(-1)!]);
+  }
+  const again = changes.filter(
+    (each) => !isPast(each) && each.afterStep > 0 && setsAny(each, rateGroup),
+  );
+  if (goesBack && again.length > 0 && !setsAny(typed, rateGroup)) {
+    const before = formatValues(
+      pickSteered(valuesAfter(changes, again[0]!.afterStep - 1), rateGroup),
+    );
+    warnings.push(
+      `The run will change its rate again: ${describeChanges(again)}. To go back without that, add ${before || '--learning-rate-factor 1'}.`,
+    );
   }
   return { changes, made, warnings };
 }

@@ -26,7 +26,8 @@ export const dryRunTable = {
   },
 } as const;
 
-export interface CommandLine extends ValuesOf<typeof sourceTable> {
+export interface CommandLine extends Omit<ValuesOf<typeof sourceTable>, 'attempt'> {
+  readonly attempt?: number | undefined;
   readonly dryRun?: boolean;
   /** Options as they were typed, unchecked. */
   readonly typed: UncheckedOptions<typeof optionTable>;
@@ -81,7 +82,7 @@ const usage = {
 
 export async function parseCommandLine(argv: readonly string[]): Promise<CommandLine> {
   const unread: string[] = [];
-  const { resume, step, config, dryRun, ...typed } = await parse(
+  const { resume, step, attempt, config, dryRun, ...typed } = await parse(
     withRunAsFlag(argv),
     { ...presentTable, ...formerTable },
     usage,
@@ -91,20 +92,21 @@ export async function parseCommandLine(argv: readonly string[]): Promise<Command
     typed: withPresentNames(typed),
     warnings: [...unread, ...repeatedSettings(typed.set), ...formerNamesIn(typed)],
     ...defaultsOf(sourceTable),
-    ...checkOptionValues(sourceTable, { resume, step, config }),
+    ...checkOptionValues(sourceTable, { resume, step, attempt, config }),
     ...checkOptionValues(dryRunTable, { dryRun }),
   };
 }
 
 /**
- * Reads `--resume RUN` as `--resume --run-dir RUN`. Only for a directory that exists: otherwise a
- * stray word would start a new run.
+ * Reads `--resume RUN` as `--resume --run-dir RUN`. Only for a run that exists, or that a mirror
+ * may hold: otherwise a stray word would start a new run.
  */
 function withRunAsFlag(argv: readonly string[]): string[] {
+  const hasMirror = argv.some((word) => /^--mirror-to(=|$)/.test(word));
+  const isRun = (word: string): boolean =>
+    existsSync(join(word, 'config.json')) || (hasMirror && !/^(-|true$|false$)/.test(word));
   return argv.flatMap((word, index) =>
-    argv[index - 1] === '--resume' && existsSync(join(word, 'config.json'))
-      ? ['--run-dir', word]
-      : [word],
+    argv[index - 1] === '--resume' && isRun(word) ? ['--run-dir', word] : [word],
   );
 }
 

@@ -56,8 +56,16 @@ export const sourceTable = {
   },
   step: {
     group: 'start',
-    describe: 'With --resume: go back to the checkpoint of this step, and delete later ones',
+    describe:
+      'With --resume: go back to the checkpoint of this step, and set later ones aside. The same command does so only once',
     check: whole(0, 2 ** 31),
+  },
+  attempt: {
+    group: 'start',
+    defaultDescription: '1',
+    describe:
+      'With --step: a new number goes back once more, to the same step with the same changes',
+    check: whole(1, 1e6),
   },
   config: {
     group: 'start',
@@ -99,6 +107,13 @@ const fixedTable = {
     isHidden: true,
     check: whole(1, 2 ** 31),
   },
+  plannedSteps: {
+    group: 'model',
+    describe:
+      "Length in steps for which evaluation intervals and privacy noise are chosen. By default, the run's length when it began",
+    isHidden: true,
+    check: whole(1, 2 ** 31),
+  },
   batchSize: {
     group: 'model',
     defaultDescription: "the recipe's, which may be larger on GPUs",
@@ -124,6 +139,12 @@ const fixedTable = {
     defaultDescription: "the recipe's, which may be higher on GPUs",
     describe: 'Learning rate of all networks. With --resume, it holds from that step on',
     check: real(1e-12, 1e3),
+  },
+  learningRateFactor: {
+    group: 'model',
+    describe:
+      "Multiplies each network's initial learning rate, such as by 0.5. With --resume, it holds from that step on, and 1 restores the initial rates",
+    check: real(1e-9, 1e3),
   },
   pictureSize: {
     group: 'model',
@@ -374,9 +395,9 @@ const changeableTable = {
   mirrorTo: {
     group: 'start',
     describe:
-      'Keep a copy of the run directory at s3://BUCKET/PREFIX. --resume fetches it if the directory is gone',
+      'Keep a copy of the run directory at s3://BUCKET/PREFIX. --resume fetches it if the directory is gone. none turns off the mirror of a resumed run',
     placeholder: 'URL',
-    check: matching(/^s3:\/\/[^/]+(\/.*)?$/, 's3://BUCKET/PREFIX'),
+    check: matching(/^(none|s3:\/\/[^/]+(\/.*)?)$/, 's3://BUCKET/PREFIX or none'),
   },
   checkpointEvery: {
     group: 'start',
@@ -401,9 +422,9 @@ const changeableTable = {
   keepOlder: {
     group: 'start',
     default: 20,
-    defaultDescription: '20; 0 with --keep',
+    defaultDescription: '20; 0 in a new run with --keep',
     describe:
-      'Gigabytes for older checkpoints, about one for each doubling of age. They never take more than half of the free disk',
+      'Gigabytes for older checkpoints, about one for each doubling of age, and for those that --step sets aside. They never take more than half of the free disk',
     placeholder: 'GB',
     check: real(0, 1e6),
   },

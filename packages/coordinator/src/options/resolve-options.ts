@@ -47,7 +47,7 @@ export interface Base {
 }
 
 export function resolveOptions(commandLine: CommandLine, base: Base | undefined): Options {
-  const { resume, step, config } = commandLine;
+  const { resume, step, attempt, config } = commandLine;
   refuseIf(
     resume && config !== undefined,
     '--resume contradicts --config: a resumed run has its own config.json. Drop one of them.',
@@ -56,6 +56,7 @@ export function resolveOptions(commandLine: CommandLine, base: Base | undefined)
     step !== undefined && !resume,
     '--step requires --resume: add it, or use --steps for the length of a run.',
   );
+  refuseIf(attempt !== undefined && step === undefined, '--attempt requires --step.');
   const fromFile = base === undefined ? {} : checkFile(base, resume);
   const flags: Values = { ...commandLine.typed };
   if (resume) {
@@ -68,7 +69,12 @@ export function resolveOptions(commandLine: CommandLine, base: Base | undefined)
   // A mirror belongs to one run.
   else if (base?.file.about !== undefined) delete fromFile.mirrorTo;
   const typed = { ...checkOptionValues(optionTable, flags) };
-  for (const given of [fromFile, typed]) takeLiterally(given);
+  takeLiterally(fromFile);
+  // A resumed run has older checkpoints already, and gives them up only for --keep-older.
+  if (resume && fromFile.keepOlder !== undefined) typed.keepOlder ??= fromFile.keepOlder as number;
+  takeLiterally(typed);
+  for (const given of [fromFile, typed]) if (given.mirrorTo === 'none') given.mirrorTo = undefined;
+  if (typed.learningRate !== undefined) delete fromFile.learningRateFactor;
   // The settings of another recipe would mean nothing, or be refused.
   const keepsRecipe = resume || isSameRecipe(typed.recipe, fromFile.recipe as Options['recipe']);
   if (keepsRecipe && typed.set !== undefined && fromFile.set !== undefined)
@@ -81,6 +87,7 @@ export function resolveOptions(commandLine: CommandLine, base: Base | undefined)
     refuseOtherRecipe(typed.recipe, fromFile.recipe as Options['recipe'], base);
     // These become changes (`changes.ts`). A private run's noise is keyed by its first options.
     if (fromFile.epsilon === undefined) for (const name of steerableOptions) delete typed[name];
+    fromFile.plannedSteps ??= fromFile.steps;
     refuseChanges(typed, fromFile);
   }
   // The shards of a file were chosen for its own batch, and each needs a sample.
@@ -89,7 +96,7 @@ export function resolveOptions(commandLine: CommandLine, base: Base | undefined)
   if (typed.steps !== undefined || typed.epochs !== undefined) {
     fromFile.steps = fromFile.epochs = undefined;
     // Schedules span the whole of a new run, and stay as they were in a run that is made longer.
-    if (!resume) delete fromFile.scheduleSteps;
+    if (!resume) fromFile.scheduleSteps = fromFile.plannedSteps = undefined;
   }
   const options = { ...defaultsOf(optionTable), ...fromFile, ...typed } as Options;
   checkTogether(options);
@@ -348,6 +355,11 @@ function checkPrivacy(options: Options): void {
     wire !== 'float32',
     `--wire ${wire}`,
     'one sample can change a rounded sum by more than its clipped gradient',
+  );
+  contradicts(
+    options.learningRateFactor !== undefined,
+    '--learning-rate-factor',
+    'a private run takes its rate from --learning-rate',
   );
   contradicts(precision === 'bf16', '--precision bf16', 'rounded norms do not bound gradients');
   contradicts(

@@ -20,7 +20,7 @@ export function checkCheckpoint(
   path: string,
   prepared: PreparedRun,
 ): void {
-  const { run, totalSteps } = prepared.plan;
+  const { run } = prepared.plan;
   const refuse = (what: string): never => {
     throw new LockstepError('resume-invalid', `${path} cannot be resumed: ${what}.`);
   };
@@ -36,9 +36,6 @@ export function checkCheckpoint(
   if (difference !== undefined) refuse(difference);
   if (!isDeepStrictEqual(was.privacy, run.privacy))
     refuse('it was made with privacy settings that differ from those in config.json');
-  const { cursor, roundsIntoStep } = checkpoint;
-  if (cursor.step > totalSteps || (cursor.step === totalSteps && roundsIntoStep > 0))
-    refuse(`it is already past step ${totalSteps}; give a larger total with --steps or --epochs`);
 }
 
 /** Says how the first setting differs that a checkpoint has otherwise than the run. */

@@ -5,9 +5,9 @@
 import { resolve } from 'node:path';
 import { toStored } from '@lockstep/data';
 import { rowNames, version } from '@lockstep/shared';
-import type { OptionChange } from '../options/changes.ts';
 import { fixedOptions, type Options } from '../options/option-table.ts';
-import { type Base, fileOptions } from '../options/resolve-options.ts';
+import { type Base, type ConfigFile, fileOptions } from '../options/resolve-options.ts';
+import type { RunRecord } from '../storage/lifecycle/record.ts';
 import type { PreparedRun } from './plan.ts';
 import { readRunMetadata } from './run-metadata.ts';
 
@@ -24,17 +24,19 @@ export interface Numerics {
  * The metadata of a run that is no part of its plan. The backend is unknown until the first worker
  * is ready.
  */
-interface RunIdentity extends Partial<Numerics> {
+interface RunIdentity extends Partial<Numerics>, Partial<RunRecord> {
   readonly runId: string;
   readonly initialSha256: string | undefined;
-  readonly changes?: readonly OptionChange[];
 }
+
+const unlessEmpty = <T>(list?: readonly T[]): readonly T[] | undefined =>
+  list?.length === 0 ? undefined : list;
 
 export function buildConfigFile(
   options: Options,
   { plan, recipe, dataset, tokenizer, key }: PreparedRun,
-  { runId, initialSha256, backend, fingerprint, changes = [] }: RunIdentity,
-): object {
+  { runId, initialSha256, backend, fingerprint, changes, formerEnds, rollbacks }: RunIdentity,
+): ConfigFile {
   const { recipeFile, run, totalSteps } = plan;
   const absolute = (path: string | undefined): string | undefined =>
     path === undefined ? undefined : resolve(path);
@@ -53,9 +55,12 @@ export function buildConfigFile(
     steps: totalSteps,
     scheduleSteps: run.scheduleSteps,
     qualityImages: plan.qualityImages === 0 ? options.qualityImages : plan.qualityImages,
+    plannedSteps: options.plannedSteps === totalSteps ? undefined : options.plannedSteps,
+    // It is among the changes, after step 0.
+    learningRateFactor: undefined,
     epochs: undefined,
     runDir: undefined,
-    changes: changes.length === 0 ? undefined : changes,
+    changes: unlessEmpty(changes),
     about: {
       lockstepVersion: version,
       runId,
@@ -72,6 +77,8 @@ export function buildConfigFile(
       initialSha256,
       backend,
       fingerprint,
+      formerEnds: unlessEmpty(formerEnds),
+      rollbacks: unlessEmpty(rollbacks),
     },
   };
 }
@@ -94,6 +101,8 @@ export function changedSources(
       ([name, { sha256 }]) => run.bases?.[name]?.sha256 !== sha256,
     ),
     'start (--init-from)': about.initialSha256 !== initialSha256,
+    'privacy noise':
+      about.privacy !== undefined && about.privacy.noiseMultiplier !== run.privacy?.noiseMultiplier,
   };
   return Object.entries(changes).flatMap(([what, hasChanged]) =>
     hasChanged
@@ -114,7 +123,7 @@ export function changedNumerics(
 ): string | undefined {
   const { backend, fingerprint } = readRunMetadata(base.file);
   if (fingerprint === undefined || fingerprint === now.fingerprint) return undefined;
-  const original = fileOptions(base);
+  const original = { ...fileOptions(base), plannedSteps: options.plannedSteps };
   const isRepeated = fixedOptions.every((name) => original[name] === options[name]);
   if (!isRepeated || changedSources(base, prepared, now.initialSha256).length > 0) return undefined;
   const cause =

@@ -21,7 +21,8 @@ import type { Base, ConfigFile } from '../options/resolve-options.ts';
 import { checkpointNames } from '../storage/checkpoint/read.ts';
 import { withOwnCopies } from './initial-weights/bases.ts';
 import { openBucket } from '../storage/mirror/bucket.ts';
-import { restoreRun } from '../storage/mirror/restore.ts';
+import { acquireLock } from '../storage/disk/lock.ts';
+import { completeRestore, isBeingRestored, restoreRun } from '../storage/mirror/restore.ts';
 import { loadTokenizer } from './resources.ts';
 import { chooseCode, trustTyped } from './run-code/run-code.ts';
 import { readRunMetadata } from './run-metadata.ts';
@@ -52,7 +53,11 @@ export async function findOrigin(
 ): Promise<Origin> {
   const { resume, config, step, typed } = commandLine;
   await trustTyped(typed);
-  const { resumes, choice } = resume ? await resumedDirectory(commandLine) : noRun;
+  const {
+    resumes,
+    choice,
+    warnings: ofRestore = [],
+  } = resume ? await resumedDirectory(commandLine) : noRun;
   if (!resume && step !== undefined && typeof typed.initFrom === 'string')
     throw new LockstepError(
       'usage',
@@ -69,7 +74,7 @@ export async function findOrigin(
   const { file, warnings } =
     resumes === undefined
       ? await readConfigOption(path)
-      : { file: await readRunConfig(resumes), warnings: [] as string[] };
+      : { file: await readRunConfig(resumes), warnings: [...ofRestore] };
   if (typeof file !== 'object' || file === null || Array.isArray(file))
     throw new LockstepError('config-invalid', `${path} is not a JSON object of options.`);
   const stored = withOwnTokenizer(path, await withOwnBases(path, file));
@@ -184,7 +189,7 @@ function repeatedKeys(json: string): string[] {
   return [...new Set(keys.filter((key, index) => keys.indexOf(key) !== index))];
 }
 
-type RunLookup = Pick<Origin, 'resumes' | 'choice'>;
+type RunLookup = Pick<Origin, 'resumes' | 'choice' | 'warnings'>;
 const noRun: RunLookup = { resumes: undefined };
 
 /**
@@ -197,16 +202,15 @@ async function resumedDirectory({
 }: CommandLine): Promise<RunLookup> {
   if (runDir !== undefined) {
     const directory = resolve(optionTable.runDir.check(flagOf('runDir'), runDir));
+    if (dryRun !== true && (await isBeingRestored(directory))) return restore(directory, undefined);
     if (await holdsRun(directory)) return { resumes: directory };
-    if (typeof mirrorTo !== 'string') return noRun;
+    if (typeof mirrorTo !== 'string' || mirrorTo === 'none') return noRun;
     if (dryRun === true)
       return {
         ...noRun,
         choice: `A dry run does not look in ${mirrorTo}, which may hold a run to resume.`,
       };
-    return (await restoreRun(directory, await openBucket(mirrorTo)))
-      ? { resumes: directory }
-      : noRun;
+    return restore(directory, optionTable.mirrorTo.check(flagOf('mirrorTo'), mirrorTo));
   }
   const newestFirst = await listRuns('runs');
   const [newest] = newestFirst;
@@ -223,6 +227,20 @@ async function resumedDirectory({
     };
   }
   return { resumes: resolve(newest), choice: `Taking ${newest}, the newest run.` };
+}
+
+/** Fetches a run from its mirror, or without `url` completes a restore that was interrupted. */
+async function restore(directory: string, url: string | undefined): Promise<RunLookup> {
+  const warnings: string[] = [];
+  const warn = (sentence: string): void => void warnings.push(sentence);
+  const { release } = await acquireLock('run-directory', directory);
+  try {
+    if (url === undefined) await completeRestore(directory, warn);
+    else if (!(await restoreRun(directory, await openBucket(url), warn))) return noRun;
+    return { resumes: directory, warnings };
+  } finally {
+    await release();
+  }
 }
 
 /** The paths of the runs in a folder, the one that was last started or resumed first. */

@@ -10,6 +10,7 @@ import { inheritOptions } from './fine-tuning/earlier-run.ts';
 import { localPath, resolveInitFrom } from './initial-weights/source.ts';
 import type { OpenRun } from './open-run.ts';
 import { type Origin, runsNear } from './origin.ts';
+import { withOptionsInForce } from './plan-changes.ts';
 import { planRun } from './plan-run.ts';
 import type { PlanContext, PreparedRun } from './plan.ts';
 import { type RunRequest, traceOptions } from './request.ts';
@@ -44,23 +45,28 @@ export interface PlannedTraining extends RunRequest, PreparedRun {
  * may take minutes to read the data and to download a model.
  */
 export async function planTraining(
-  request: RunRequest,
+  asked: RunRequest,
   program: PlanningProgram,
   cleanups: Cleanups,
 ): Promise<PlannedTraining | undefined> {
-  const { commandLine, origin, options: asked } = request;
+  const { commandLine } = asked;
   const { dryRun: isDryRun = false } = commandLine;
   const { log } = program;
   const unlessStopped = <T>(work: Promise<T>): Promise<T | 'stopped'> =>
     Promise.race([work, program.stop.then(() => 'stopped' as const)]);
-  if (origin.choice !== undefined) log.info(origin.choice);
-  for (const warning of origin.warnings ?? []) log.warn(warning);
-  const resumed = origin.resumes === undefined ? undefined : origin.base;
-  const source = await unlessStopped(resolveInitFrom(asked, resumed, log));
+  const { choice, warnings = [], resumes, base } = asked.origin;
+  if (choice !== undefined) log.info(choice);
+  for (const warning of warnings) log.warn(warning);
+  const resumed = resumes === undefined ? undefined : base;
+  const source = await unlessStopped(resolveInitFrom(asked.options, resumed, log));
   if (source === 'stopped') return undefined;
+  const request = await withOptionsInForce(asked, source);
+  const { origin } = request;
   const isRepeat = origin.base?.file.about !== undefined;
   const options =
-    resumed === undefined ? await inheritOptions(asked, source, log, isRepeat) : asked;
+    resumed === undefined
+      ? await inheritOptions(request.options, source, log, isRepeat)
+      : request.options;
   if (commandLine.resume && resumed === undefined) log.warn(await describeMissing(options));
   const offer = createNativeOffer(options, !isRepeat, program);
   await offer.atStart();

@@ -1,9 +1,7 @@
 /** What a user asks for: a command line, the run or file that it starts from, and their options. */
 import type { CommandLine } from '../options/command-line.ts';
-import { type Options, optionNames, optionTable } from '../options/option-table.ts';
-import { steerableOptions, valueAfter } from '../options/changes.ts';
-import { readEvents } from '../storage/run/line-files.ts';
-import { fileChanges, resolveOptions } from '../options/resolve-options.ts';
+import { type Options, optionNames } from '../options/option-table.ts';
+import { resolveOptions } from '../options/resolve-options.ts';
 import { namesSet } from '../options/settings.ts';
 import { refuseWithAdvice } from './advice/refusals.ts';
 import { findOrigin, type Origin } from './origin.ts';
@@ -21,29 +19,10 @@ export async function readRequest(commandLine: CommandLine): Promise<RunRequest>
   try {
     const options = resolveOptions(commandLine, origin.base);
     if (origin.resumes !== undefined) await checkUnchanged(origin.base!, options.recipe);
-    if (!(await hasGoneBack(commandLine, origin))) return { commandLine, origin, options };
-    const choice = `The run has gone back to step ${origin.step} already, so it goes on from its newest checkpoint.`;
-    return { commandLine, origin: { ...origin, step: undefined, choice }, options };
+    return { commandLine, origin, options };
   } catch (error) {
     return refuseWithAdvice(error, commandLine, origin);
   }
-}
-
-/** Whether the run has carried out this `--step`, as when a scheduler restarts its job. */
-async function hasGoneBack(
-  { typed }: CommandLine,
-  { resumes, base, step }: Origin,
-): Promise<boolean> {
-  if (resumes === undefined || step === undefined) return false;
-  const isInForce = steerableOptions.every(
-    (name) =>
-      typed[name] === undefined ||
-      optionTable[name].check(name, typed[name]) ===
-        (valueAfter(fileChanges(base!), name, step + 1) ?? base!.file[name]),
-  );
-  for await (const entry of readEvents(resumes, 'went-back'))
-    if (entry['step'] === step) return isInForce;
-  return false;
 }
 
 /**

@@ -2,7 +2,6 @@
  * The first log lines of a coordinator: what it trains, and where to see it. Default addresses get
  * no line.
  */
-import { isDeepStrictEqual } from 'node:util';
 import { defaultRecipes } from '@lockstep/models';
 import {
   leavesHost,
@@ -15,7 +14,6 @@ import {
   mostCountedClasses,
   type Recipe,
 } from '@lockstep/shared';
-import { describeChanges, type Steering } from '../options/changes.ts';
 import type { DatasetInfo } from '@lockstep/data';
 import { type Options, optionTable } from '../options/option-table.ts';
 import { shortPath } from '../options/short-path.ts';
@@ -159,15 +157,4 @@ function describeData(
     [name, shape.join(' x '), isOwnRecipe ? dtype : ''].filter(Boolean).join(' '),
   );
   return described.length === 0 ? source : `${source}: ${described.join(', ')}`;
-}
-
-/** Says which options change during the run. */
-export function announceChanges({ changes, made, warnings }: Steering, log: Logger): void {
-  for (const warning of warnings) log.warn(warning);
-  const stored = changes.filter((change) => !made.some((each) => isDeepStrictEqual(each, change)));
-  if (stored.length > 0) log.info(`This run changes its options: ${describeChanges(stored)}.`);
-  if (made.length > 0)
-    log.info(
-      `Changed: ${describeChanges(made)}. config.json keeps the change, so --config repeats the whole run.`,
-    );
 }

@@ -3,7 +3,7 @@
  * log, live page and timeline are callbacks too.
  */
 import type { Clock } from '@lockstep/shared';
-import type { RunEvent } from './run-events.ts';
+import type { RecordEvent, RunEvent } from './run-events.ts';
 import type { Metrics } from './metrics/metrics.ts';
 import type { Export, TrainedNetwork } from '../storage/run/results.ts';
 import type { RunDirectory } from '../storage/run/run-directory.ts';
@@ -42,6 +42,7 @@ export interface StartedRun {
   /** The number of steps that are done already. */
   readonly step: number;
   readonly directory: RunDirectory;
+  readonly record: RecordEvent;
   readonly metrics: Metrics;
   readonly clock: Clock;
   /** The size of the weights and optimizers, as a checkpoint has them; 0 until a worker has joined. */

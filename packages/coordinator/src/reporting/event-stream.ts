@@ -1,6 +1,6 @@
 /** The one stream of a session's events, from the runtime and the recorder to all callbacks. */
 import type { Callback } from './callback.ts';
-import type { RunEvent } from './run-events.ts';
+import type { RecordEvent, RunEvent } from './run-events.ts';
 
 export class EventStream {
   private readonly callbacks: Callback[] = [];
@@ -16,6 +16,9 @@ export class EventStream {
   readonly emit = (event: RunEvent): void => {
     for (const listener of this.listeners) listener(event);
   };
+
+  /** Emits an entry of events.jsonl. */
+  readonly record: RecordEvent = (entry) => this.emit({ do: 'record-session', entry });
 
   /** Closes the callbacks one after the other: a later one still gets what an earlier one emits. */
   async close(): Promise<void> {

@@ -86,8 +86,10 @@ export function createRecorder(
     'save-grid': ({ step, generated }) => previews.write(step, generated as Float32Array),
     'write-checkpoint': (event) =>
       writeCheckpoint(event, options, stats.record(), options.backend()),
-    'written-checkpoint': ({ path }) => directory.appendEvent({ event: 'checkpoint', path }),
+    'written-checkpoint': ({ path, isKept }) =>
+      directory.appendEvent({ event: 'checkpoint', path, kept: isKept }),
     'complete-evaluation': ({ line }) => directory.appendEvaluation(line),
+    'record-session': ({ entry }) => directory.appendEvent(entry),
     record: ({ entry }) => directory.appendEvent(entry),
   });
   return { onEvent, onClose: async () => void (await previews.settled()), throughput };

@@ -1,6 +1,6 @@
 /** Everything that happens in a run. Callbacks listen to these events (`callback.ts`). */
 import type { Previewer } from '@lockstep/outputs';
-import type { LossLine } from '../storage/run/line-files.ts';
+import type { EventLine, LossLine } from '../storage/run/line-files.ts';
 import type { CommittedRound } from '../training/arithmetic/round.ts';
 import type { TrainingEvent } from '../training/training-events.ts';
 import type { RoundSeconds, StepRecord } from './step-stats.ts';
@@ -26,6 +26,8 @@ export type RunEvent =
   | TrainingEvent
   /** The log has said what is trained, and where to watch it. Workers are answered next. */
   | { readonly do: 'announce' }
+  /** An entry of events.jsonl from the session or a callback, which does its own logging. */
+  | { readonly do: 'record-session'; readonly entry: EventLine }
   /** The weights were updated once (a round). `seconds`: time of each part of the round. */
   | {
       readonly do: 'time-round';
@@ -46,6 +48,7 @@ export type RunEvent =
       readonly do: 'written-checkpoint';
       readonly path: string;
       readonly bytes: number;
+      readonly isKept?: boolean;
       readonly seconds: number;
     }
   /** `isLast`: the run ends with this checkpoint, and so with this error. */
@@ -56,6 +59,8 @@ export type RunEvent =
       readonly format: Previewer['format'];
       readonly bytes: Uint8Array;
     };
+
+export type RecordEvent = (entry: EventLine) => void;
 
 type Handlers = {
   readonly [Kind in RunEvent['do']]?: (event: RunEvent & { readonly do: Kind }) => void;

@@ -1,4 +1,4 @@
-import { isDue, startOfRun } from '../training/core/cursor.ts';
+import { isEvaluationDue, startOfRun } from '../training/core/cursor.ts';
 import type { EvaluationLine } from '../training/arithmetic/evaluation.ts';
 import type { Plan } from '../training/core/plan.ts';
 import type { Callback } from './callback.ts';
@@ -60,11 +60,7 @@ export function feedSteps(samples: number, emit: (step: TrainingStep) => void): 
           ...(checkpoint === undefined ? {} : { checkpoint }),
         };
         checkpoint = undefined;
-        if (
-          plan.evaluate === undefined ||
-          !isDue(plan, { ...startOfRun, step: line.step }, plan.evaluate.everySteps)
-        )
-          release();
+        if (!isEvaluationDue(plan, { ...startOfRun, step: line.step })) release();
       },
       'complete-evaluation'({ line }) {
         evaluations.push(line);

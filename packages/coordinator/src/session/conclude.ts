@@ -9,7 +9,9 @@ import {
   persistently,
   version,
 } from '@lockstep/shared';
-import { announceChanges } from '../reporting/announce.ts';
+import { announceStart } from '../reporting/announce-start.ts';
+import { purgeTensorBoard } from '../reporting/tensorboard/writer.ts';
+import type { CheckpointWriter } from '../storage/checkpoint/writer.ts';
 import { formatDuration } from '../reporting/progress-line.ts';
 import type { OpenRun } from '../planning/open-run.ts';
 import type { PlannedTraining } from '../planning/plan-training.ts';
@@ -56,14 +58,12 @@ export async function conclude(
   const { roster, checkpoints } = session.recording!;
   const { step } = runtime.state.cursor;
   const shardsCommitted = roster.shardsCommitted(runtime.state);
-  const checkpointError: unknown = await persistently(checkpoints!.retry, log.warn).catch(
-    (error: unknown) => error,
-  );
+  const { error: checkpointError, path } = await saveLastCheckpoint(ended, checkpoints!);
   const reason =
     ending.code === 'diverged'
       ? `${ending.reason} ${divergenceAdvice(planned.dataset.flaw())}${await skipAdvice(ended)}`
       : ending.reason;
-  directory.appendEvent({
+  session.record({
     event: 'coordinator-ended',
     outcome: ending.outcome,
     reason,
@@ -71,13 +71,14 @@ export async function conclude(
     shardsCommitted,
   });
   if (checkpointError === undefined) await persistently(directory.flush, log.warn);
-  const resumeHint =
-    step === 0 ? '' : ` Resume with: ${resumeCommand(directory.path, ended.placement)}`;
+  const resumeHint = step === 0 ? '' : ` Resume with: ${resumeCommand(path, ended.placement)}`;
   const resumable = (error: unknown): unknown =>
     error instanceof LockstepError && error.code === 'disk'
       ? new LockstepError('disk', `${error.message}${resumeHint}`, { cause: error })
       : error;
-  if (ending.outcome !== 'completed') for (const each of callbacks) await each.onEnd?.(undefined);
+  // Advice reads the run directory.
+  if (ending.outcome !== 'completed' && path === directory.path)
+    for (const each of callbacks) await each.onEnd?.(undefined);
   if (ending.outcome === 'failed') {
     if (checkpointError !== undefined)
       log.error(`The last checkpoint is not written: ${(checkpointError as Error).message}`);
@@ -97,6 +98,31 @@ export async function conclude(
     });
   log.info(`Stopped after step ${step}: ${ending.reason}.${resumeHint}`);
   return undefined;
+}
+
+/**
+ * Waits for the last checkpoint. If the run directory does not take it, it is saved elsewhere, and
+ * the error says where. `path`: the directory to resume.
+ */
+async function saveLastCheckpoint(
+  { run: { directory, rescue }, log }: EndedRun,
+  checkpoints: CheckpointWriter,
+): Promise<{ readonly error: unknown; readonly path: string }> {
+  const renamed = await rescue.findRenamed();
+  const error = await (
+    renamed === undefined ? persistently(checkpoints.retry, log.warn) : checkpoints.retry()
+  ).catch((thrown: Error) => thrown);
+  const unsaved = checkpoints.unsaved();
+  const rescued = unsaved && (await rescue.save(unsaved));
+  if (!error || rescued === undefined) return { error, path: renamed ?? directory.path };
+  const problem =
+    renamed === undefined
+      ? error.message
+      : `The run directory was renamed to ${renamed} during the training.`;
+  return {
+    error: new LockstepError('disk', `${problem} ${rescued.sentence}`, { cause: error }),
+    path: rescued.path,
+  };
 }
 
 /**
@@ -159,9 +185,8 @@ export async function finishRun(ended: EndedRun): Promise<Summary> {
   const { runId, directory } = run;
   const { totalSteps } = ended.planned.plan;
   const { cursor, backend } = run.checkpoint!;
-  announceChanges(run.steering, log);
-  await run.begun();
-  await directory.rewind();
+  await run.begin();
+  announceStart(run, directory.path, log);
   const networks = trainedNetworks(run.checkpoint!);
   const unmeasured = { seconds: null, imagesPerSecond: null, backend, workers: null };
   const { exports, summary: found } = await collectResults(ended, totalSteps, networks, unmeasured);
@@ -171,10 +196,22 @@ export async function finishRun(ended: EndedRun): Promise<Summary> {
   );
   // The process that did the training measured it.
   const summary = isSame ? { ...(before as Summary), best: found.best } : found;
-  if (isSame && (await areExported(exports))) {
+  const last = directory.history
+    .events()
+    .entries.findLast(
+      ({ event }) => event === 'coordinator-started' || event === 'coordinator-ended',
+    );
+  if (isSame && last?.['outcome'] === 'completed' && (await areExported(exports))) {
     log.info(`All ${totalSteps} steps are done, and nothing is missing.`);
   } else {
-    await directory.recordStart({ version, pid: process.pid, step: cursor.step, runId });
+    const term = await directory.recordStart({
+      version,
+      pid: process.pid,
+      step: cursor.step,
+      runId,
+    });
+    if (ended.planned.options.tensorboard)
+      await purgeTensorBoard(directory.path, term, cursor.step, log);
     await writeResults(directory, exports, summary);
     const reason = `All ${totalSteps} steps were done already: exported from the checkpoint.`;
     directory.appendEvent({

@@ -2,12 +2,13 @@
  * `coordinator --dry-run`: plans and checks a run with the functions that `runTraining` calls, and
  * prints the plan instead of training. It has no warning or refusal of its own.
  */
+import { resolve } from 'node:path';
 import type { Logger } from '@lockstep/shared';
-import { announceChanges } from '../reporting/announce.ts';
-import { planChanges } from '../planning/plan-changes.ts';
+import { announceChanges, describeResume } from '../reporting/announce-start.ts';
+import { checkVacant } from '../planning/advice/refusals.ts';
 import { formatPlan } from '../reporting/plan-table.ts';
 import { checkSecret } from '../planning/check-resume.ts';
-import { previewRun } from '../planning/open-run.ts';
+import { planNewStart, planResumedStart } from '../planning/plan-start.ts';
 import { derived, type PlanValues } from '../planning/plan-values.ts';
 import type { RunRequest } from '../planning/request.ts';
 import { readRunMetadata } from '../planning/run-metadata.ts';
@@ -25,16 +26,26 @@ export function dryRun(
   return withCleanups(async (cleanups) => {
     // Nothing has to be saved, so a signal may simply end the process.
     const planned = (await planTraining(request, { log, stop: new Promise(() => {}) }, cleanups))!;
-    const { options } = planned;
+    const {
+      commandLine,
+      options,
+      origin: { resumes },
+    } = planned;
     await readAccess(options, log);
-    const start = await previewRun(withStoredBases(planned), log);
+    const stored = withStoredBases(planned);
+    const start = await (resumes === undefined
+      ? planNewStart(stored, log)
+      : planResumedStart(resumes, stored, log));
+    if (resumes === undefined && options.runDir !== undefined)
+      await checkVacant(resolve(options.runDir), commandLine, planned);
     checkSecret(planned, options, start.checkpoint?.cursor.step ?? 0);
     const placement = await placeTraining(planned, start, log, cleanups);
     const workers = explainWorkers(planned, placement);
     print(
       formatPlan({ ...planned.plan.values, ...explainPrecision(planned, placement), ...workers }),
     );
-    announceChanges(planChanges(planned, start.checkpoint), log);
+    if (resumes !== undefined) print(`\n${describeResume(start, resumes)}`);
+    announceChanges(start.steering, log);
     warnOfPlan(planned, placement, log);
     remarkOnPlan(planned, placement, log);
   });

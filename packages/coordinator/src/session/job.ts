@@ -4,6 +4,7 @@ import type { Carriers, Recipe } from '@lockstep/shared';
 import type { Addresses } from '../reporting/announce.ts';
 import type { RecorderOptions } from '../reporting/recorder.ts';
 import type { RosterOptions } from '../reporting/roster.ts';
+import type { RecordEvent } from '../reporting/run-events.ts';
 import type { CheckpointStore } from '../storage/checkpoint/store.ts';
 import type { RuntimeOptions } from '../training/runtime.ts';
 import type { Cleanups } from '../machine/cleanups.ts';
@@ -15,7 +16,10 @@ export interface Job {
   /** Called for a job with files when both ports are open, so that nothing refuses it any more. */
   begin(addresses: Addresses): Promise<void>;
   /** Returns the model of the checkpoint, if there is one, and the means to create others. */
-  prepareModels(carriers: Carriers): Pick<RuntimeOptions, 'restored' | 'createModel'>;
+  prepareModels(
+    carriers: Carriers,
+    record: RecordEvent,
+  ): Pick<RuntimeOptions, 'restored' | 'createModel'>;
 }
 
 export interface OpenJob extends Pick<

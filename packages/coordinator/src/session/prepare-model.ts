@@ -13,6 +13,7 @@ import { advise, type Situation, withoutPlanner } from '../planning/advice/advis
 import { findNoisyBatchNorm } from '../planning/advice/batch-normalization.ts';
 import { takeWeights } from '../planning/initial-weights/initial-weights.ts';
 import type { OpenRun } from '../planning/open-run.ts';
+import type { RecordEvent } from '../reporting/run-events.ts';
 import { checkpointManifests } from '../storage/checkpoint/header.ts';
 import { lowerRates } from '../training/arithmetic/lower-rates.ts';
 import { createModel, type Model } from '../training/arithmetic/model.ts';
@@ -36,6 +37,7 @@ export function prepareModel(
   }: Pick<OpenRun, 'checkpoint' | 'initialWeights' | 'directory'>,
   carriers: Carriers,
   log: Logger,
+  record: RecordEvent,
 ): ReturnType<Job['prepareModels']> {
   function* create(manifests: Manifests): Chunked<Model> {
     const taken = initialWeights && takeWeights(initialWeights, manifests);
@@ -55,7 +57,7 @@ export function prepareModel(
     for (const { name, optimizer } of model.values()) taken.restore(name, optimizer);
     taken.release();
     log[taken.isWhole ? 'info' : 'warn'](taken.sentence);
-    directory.appendEvent({
+    record({
       event: 'weights-taken',
       reason: taken.sentence,
       sha256: initialWeights!.sha256,

@@ -69,7 +69,7 @@ export async function startRecording(
       ])
       .reduce((sum, { length }) => sum + length * Float32Array.BYTES_PER_ELEMENT, 0);
   for (const each of callbacks)
-    each.onStart?.({ plan, step, directory, metrics, clock, modelBytes });
+    each.onStart?.({ plan, step, directory, record: events.record, metrics, clock, modelBytes });
   return { metrics, progress, addresses, directory, throughput, roster, checkpoints };
 }
 
@@ -109,7 +109,7 @@ function openCheckpoints(
           history: () => summarizeHistory(directory, value.cursor.step, log),
         }),
       ),
-    written: ({ path, bytes }, seconds) => emit({ do: 'written-checkpoint', path, bytes, seconds }),
+    written: (written, seconds) => emit({ do: 'written-checkpoint', ...written, seconds }),
     failed(error, isLast) {
       emit({ do: 'fail-checkpoint', error, isLast });
     },

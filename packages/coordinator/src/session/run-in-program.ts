@@ -64,6 +64,7 @@ export function streamTo(log: (line: string) => void): ProgressStream {
 export function commandLineOf({
   resume,
   step,
+  attempt,
   config,
   settings = {},
   ...options
@@ -87,6 +88,6 @@ export function commandLineOf({
   return {
     typed,
     ...defaultsOf(sourceTable),
-    ...checkOptionValues(sourceTable, { resume, step, config }),
+    ...checkOptionValues(sourceTable, { resume, step, attempt, config }),
   };
 }

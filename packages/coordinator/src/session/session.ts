@@ -3,6 +3,7 @@
  * clock and workers, and callbacks watch it. Trainings, pools and the simulator all start here.
  */
 import { EventStream } from '../reporting/event-stream.ts';
+import type { RecordEvent } from '../reporting/run-events.ts';
 import { type Ending, Runtime } from '../training/runtime.ts';
 import { type Callback, judgeEvaluation } from '../reporting/callback.ts';
 import { Cleanups } from '../machine/cleanups.ts';
@@ -14,6 +15,7 @@ import { type Recording, startRecording } from './recording.ts';
 
 export interface Session {
   readonly runtime: Runtime;
+  readonly record: RecordEvent;
   /** Undefined for a job without files. */
   readonly recording: Recording | undefined;
   /** Resolves when the runtime and the local workers have ended, and the callbacks are closed. */
@@ -53,7 +55,7 @@ export async function openSession(
       events.emit({ do: 'announce' });
     }
     const carriers = host.createCarriers();
-    const { restored, createModel } = job.prepareModels(carriers);
+    const { restored, createModel } = job.prepareModels(carriers, events.record);
     runtime = new Runtime({
       recipe,
       plan,
@@ -94,7 +96,7 @@ export async function openSession(
     if (closing === undefined && outcome !== 'replanned') recording?.metrics.endsAs(outcome);
     return (closing ??= cleanups.close());
   };
-  return { runtime, recording, ended, close };
+  return { runtime, record: events.record, recording, ended, close };
 }
 
 function stopRuntime(runtime: Runtime): Promise<Ending> {

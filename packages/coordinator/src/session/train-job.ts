@@ -1,13 +1,23 @@
 /** A training as the job of a session: its data, its files, and what the state machine is to do. */
 import { join } from 'node:path';
 import { createPreviewer, type Previewer } from '@lockstep/outputs';
-import { durationMs, evaluationName, exists, qualityIndex, version } from '@lockstep/shared';
+import {
+  durationMs,
+  evaluationName,
+  exists,
+  type Logger,
+  qualityIndex,
+  version,
+} from '@lockstep/shared';
 import { defaultPreviews } from '../options/option-table.ts';
-import { announce, announceChanges } from '../reporting/announce.ts';
+import { announce } from '../reporting/announce.ts';
+import { announceStart } from '../reporting/announce-start.ts';
 import { describeRun } from '../reporting/describe-run.ts';
 import { specForWorkers } from '../planning/data-decisions.ts';
 import type { OpenRun } from '../planning/open-run.ts';
-import { previewPath } from '../storage/run/run-directory.ts';
+import { previewPath } from '../storage/run/file-table.ts';
+import { readSummary } from '../storage/run/run-directory.ts';
+import type { Summary } from '../storage/run/summary.ts';
 import type { Plan } from '../training/core/plan.ts';
 import { findStart } from './find-start.ts';
 import type { Job } from './job.ts';
@@ -45,7 +55,7 @@ export function createTrainJob(
         term,
         isOneJob,
         changes,
-        ...planCore(planned, placement, endpoint, previewer),
+        ...planCore(planned, run, placement, endpoint, previewer),
       };
       const hasPreview = async (step: number): Promise<boolean> =>
         previewer !== undefined &&
@@ -73,22 +83,43 @@ export function createTrainJob(
     },
     async begin(addresses) {
       announce({ addresses, options, prepared: planned, run, log });
-      announceChanges(run.steering, log);
-      await run.begun();
+      await run.begin();
+      announceStart(run, directory.path, log);
     },
-    prepareModels: (carriers) =>
+    prepareModels: (carriers, record) =>
       prepareModel(
         { recipe, run: settings, learningRate, situation: situationOf(planned, placement) },
         run,
         carriers,
         log,
+        record,
       ),
   };
+}
+
+/**
+ * Whether a run whose steps are done has yet to draw the preview of its last one. That alone is no
+ * reason to wait for workers that somebody else would have to start.
+ */
+export async function lacksLastPreview(
+  planned: PlannedTraining,
+  { directory: { path } }: OpenRun,
+  log: Logger,
+): Promise<boolean> {
+  const { totalSteps } = planned.plan;
+  const summary = (await readSummary(path)) as Partial<Summary> | undefined;
+  if (!planned.options.spawn || summary?.steps === totalSteps) return false;
+  const previewer = await createPreviewer(describeRun(planned, path), log);
+  return (
+    previewer !== undefined &&
+    !(await exists(join(path, previewPath(totalSteps, previewer.format))))
+  );
 }
 
 /** Translates a run's plan and options into the facts that the state machine needs. */
 function planCore(
   { plan, recipe, dataset, heldOut, expected }: PlannedTraining,
+  { record: { formerEnds } }: OpenRun,
   { options, devices, recipeFile }: Placement,
   endpoint: string,
   previewer: Previewer | undefined,
@@ -118,7 +149,9 @@ function planCore(
     gridSamples: count,
     ...(writing && { writing }),
     ...(input && { previewImages: { input, imageSize } }),
-    ...(evaluations === undefined ? {} : { evaluate: { everySteps: evaluateEvery, evaluations } }),
+    ...(evaluations === undefined
+      ? {}
+      : { evaluate: { everySteps: evaluateEvery, formerEnds, evaluations } }),
     guessedDevices: expected.isGuess && plan.dependsOnDevices ? expected.kind : undefined,
   };
 }

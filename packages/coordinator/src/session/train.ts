@@ -3,13 +3,13 @@
  */
 import { backgroundClock } from '@lockstep/shared';
 import { checkSecret } from '../planning/check-resume.ts';
-import { openRun, type OpenRun } from '../planning/open-run.ts';
+import { openRun } from '../planning/open-run.ts';
 import type { RunRequest } from '../planning/request.ts';
-import { type Mirror, openMirror } from '../storage/mirror/mirror.ts';
 import { watchCheckpointRequests } from '../storage/run/checkpoint-request.ts';
 import type { Summary } from '../storage/run/summary.ts';
 import { listCallbacks } from './callbacks/index.ts';
-import { type Cleanups, withCleanups } from '../machine/cleanups.ts';
+import { stopIfRenamed } from './callbacks/renamed.ts';
+import { withCleanups } from '../machine/cleanups.ts';
 import { conclude, finishRun } from './conclude.ts';
 import { createHost, readAccess } from './host.ts';
 import {
@@ -20,8 +20,8 @@ import {
 } from '../planning/plan-training.ts';
 import { listPortChoices } from './ports.ts';
 import type { TrainingProgram } from './program.ts';
-import { openSession } from './session.ts';
-import { createTrainJob } from './train-job.ts';
+import { openSession, type Session } from './session.ts';
+import { createTrainJob, lacksLastPreview } from './train-job.ts';
 
 /** The content of summary.json, and the run directory that it is in. */
 export interface TrainingResult extends Summary {
@@ -38,8 +38,10 @@ export function runTraining(
     let planned = await planTraining(request, program, cleanups);
     if (planned === undefined) return undefined;
     let access = await readAccess(planned.options, log);
-    const { run, mirror } = await openFiles(planned, program, cleanups);
-    const { checkpoint, directory } = run;
+    const run = await openRun(planned, log, cleanups);
+    const { checkpoint, directory, mirror } = run;
+    program.logFile.openAt(directory.logPath);
+    await planned.context.secret?.save(directory.path);
     const finish = async (summary: Summary | undefined): Promise<TrainingResult | undefined> => {
       await mirror?.finish(summary !== undefined);
       return summary && { ...summary, directory: directory.path };
@@ -50,7 +52,11 @@ export function runTraining(
       const callbacks = await listCallbacks(planned.options, program, { planned, run, mirror });
       if (callbacks.some((each) => each.hasEnded?.(step))) planned = endingAt(planned, step);
       const isEvaluated = (planned.heldOut?.counts.length ?? 0) <= directory.evaluated.length;
-      if (step === planned.plan.totalSteps && isEvaluated)
+      if (
+        step === planned.plan.totalSteps &&
+        isEvaluated &&
+        !(await lacksLastPreview(planned, run, log))
+      )
         return finish(await finishRun({ planned, run, callbacks, log }));
 
       checkSecret(planned, planned.options, step);
@@ -59,12 +65,16 @@ export function runTraining(
 
       const job = createTrainJob(planned, run, placement, program);
       const host = createHost(placement, access, program, listPortChoices(planned));
-      const session = await openSession(job, host, callbacks);
+      const session: Session = await openSession(job, host, [
+        ...callbacks,
+        stopIfRenamed(run.rescue, () => session),
+      ]);
       cleanups.defer(session.close);
       void program.stop.then(session.runtime.stop);
-      const stopWatching = watchCheckpointRequests(directory.path, backgroundClock, () =>
-        session.runtime.emit({ type: 'checkpoint-requested' }),
-      );
+      const stopWatching = watchCheckpointRequests(directory.path, backgroundClock, () => {
+        run.store.keepNext();
+        session.runtime.emit({ type: 'checkpoint-requested' });
+      });
       const ending = await Promise.race([
         session.ended,
         run.lost.then((error) => Promise.reject(error)),
@@ -90,35 +100,6 @@ export function runTraining(
       access = await readAccess(planned.options, log);
     }
   });
-}
-
-interface RunFiles {
-  readonly run: OpenRun;
-  readonly mirror: Mirror | undefined;
-}
-
-/** Opens the run directory, with its log, its privacy secret and its mirror. */
-async function openFiles(
-  planned: PlannedTraining,
-  { log, logFile }: TrainingProgram,
-  cleanups: Cleanups,
-): Promise<RunFiles> {
-  const { options, context } = planned;
-  const run = await openRun(planned, log);
-  cleanups.defer(run.close);
-  const { path, logPath } = run.directory;
-  logFile.openAt(logPath);
-  await context.secret?.save(path);
-  if (options.mirrorTo === undefined) return { run, mirror: undefined };
-  const mirror = await openMirror(options.mirrorTo, run, log, planned.plan.run.bases);
-  // The bucket belongs to the coordinator that has taken the run over.
-  void run.lost.then(mirror.close);
-  // A run that has failed comes here with its mirror unfinished, and keeps its own error.
-  cleanups.defer(() =>
-    mirror.finishAfterFailure().catch((error: Error) => log.error(error.message)),
-  );
-  await mirror.start();
-  return { run: { ...run, store: mirror.store }, mirror };
 }
 
 function endingAt(planned: PlannedTraining, totalSteps: number): PlannedTraining {

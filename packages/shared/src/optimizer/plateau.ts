@@ -17,6 +17,15 @@ export type Plateau = ReturnType<typeof createPlateau>;
 
 const f = Math.fround;
 
+/** The scalars that `reduceOnPlateau` adds to an optimizer's state, before the first evaluation. */
+export const initialPlateau = {
+  plateauFactor: 1,
+  plateauBest: 0,
+  plateauHasBest: 0,
+  plateauWorse: 0,
+  plateauHasJudged: 0,
+};
+
 /**
  * Creates what lowers a learning rate when a metric stops getting better. Keeps its state in
  * `scalars`, those of the optimizer.
@@ -24,13 +33,7 @@ const f = Math.fround;
 export function createPlateau(settings: ReduceOnPlateau, scalars: Record<string, number>) {
   const { patience = 10, factor = 0.1, to = 0 } = settings;
   const judged = judgedMetric(settings.metric)!;
-  const state = Object.assign(scalars, {
-    plateauFactor: 1,
-    plateauBest: 0,
-    plateauHasBest: 0,
-    plateauWorse: 0,
-    plateauHasJudged: 0,
-  });
+  const state = Object.assign(scalars, initialPlateau);
   const isBetter = (value: number): boolean =>
     Number.isFinite(value) &&
     (state.plateauHasBest === 0 ||

@@ -32,7 +32,7 @@ const usage = {
   synopsis: '[RUN] [OPTIONS]',
   positional: 'runDir',
   purpose:
-    "Asks a run in progress to write a checkpoint after its current step, and prints the path. Training goes on. This needs permission to write the run's directory.",
+    "Asks a run in progress to write a checkpoint after its current step, and prints the path. Training goes on, and never prunes that checkpoint. This needs permission to write the run's directory.",
   examples: [['coordinator checkpoint', 'ask the newest run in runs/']],
 } as const;
 
@@ -60,8 +60,10 @@ export async function checkpoint(argv: readonly string[]): Promise<number> {
       if (isLive && (await isCheckpointRequested(path))) continue;
       let written: string | undefined;
       await events.read((text) => {
-        const { event, path: saved } = objectIn(text) ?? {};
-        if (event === 'checkpoint') written = basename(String(saved));
+        const { event, path: saved, kept } = objectIn(text) ?? {};
+        // One that was under way before the request may be pruned soon.
+        if (event === 'checkpoint' && (kept !== false || !isLive))
+          written = basename(String(saved));
       });
       if (written !== undefined) {
         console.log(join(path, 'checkpoints', written));

@@ -1,12 +1,13 @@
 /** Reads where a run stands from its directory: the heads and tails of its files. */
 import { stat } from 'node:fs/promises';
 import { basename, join } from 'node:path';
+import { exists } from '@lockstep/shared';
 import type { OptionChange } from '../../options/changes.ts';
 import { fileChanges, fileOptions } from '../../options/resolve-options.ts';
-import { readBase } from '../../planning/advice/new-run.ts';
+import { readBase } from '../../storage/lifecycle/survey.ts';
 import { readRunMetadata } from '../../planning/run-metadata.ts';
 import { headerFileName } from '../../storage/checkpoint/header.ts';
-import { parseCheckpointName, stepName } from '../../storage/checkpoint/name.ts';
+import { keepFileName, parseCheckpointName, stepName } from '../../storage/checkpoint/name.ts';
 import { checkpointNames } from '../../storage/checkpoint/read.ts';
 import { bytesBelow, freeBytesAt } from '../../storage/disk/disk-space.ts';
 import { findLeaseHolder } from '../../storage/disk/lease.ts';
@@ -69,12 +70,13 @@ export async function readStatus(path: string, info: HistoryOptions['info']): Pr
     // A live run may just have pruned it.
     if (header === undefined) continue;
     const choice = best.find(({ step }) => stepName(step) === name);
+    const requested = (await exists(join(folder, keepFileName))) ? 'requested' : null;
     checkpoints.push({
       name,
       step: parseCheckpointName(name)!.step,
       time: header.mtime.toISOString(),
       bytes: await bytesBelow(folder),
-      keptAs: choice === undefined ? null : describeChoice(choice),
+      keptAs: choice === undefined ? requested : describeChoice(choice),
     });
   }
 

@@ -5,16 +5,8 @@ import { isDeepStrictEqual } from 'node:util';
 import type { Advice } from '../../options/advice.ts';
 import type { CommandLine } from '../../options/command-line.ts';
 import { optionNames } from '../../options/option-table.ts';
-import type { Base, ConfigFile } from '../../options/resolve-options.ts';
+import type { Base } from '../../options/resolve-options.ts';
 import { stepName } from '../../options/step-name.ts';
-import { readRunConfig } from '../../storage/run/run-directory.ts';
-
-export async function readBase(directory: string): Promise<Base> {
-  return {
-    path: join(directory, 'config.json'),
-    file: (await readRunConfig(directory)) as ConfigFile,
-  };
-}
 
 /**
  * Repeats the run of `base` with further options. What was typed stays, unless the file says the
@@ -31,12 +23,14 @@ export function repeatRun(
     remove: [
       'resume',
       'step',
+      'attempt',
       ...optionNames.filter((name) => isDeepStrictEqual(typed[name], file[name])),
     ],
     add: {
       config: path,
       ...(runDir !== undefined && { runDir: `${resolve(dirname(path))}${suffix}` }),
-      ...(typeof mirrorTo === 'string' && { mirrorTo: `${mirrorTo.replace(/\/$/, '')}${suffix}` }),
+      ...(typeof mirrorTo === 'string' &&
+        mirrorTo !== 'none' && { mirrorTo: `${mirrorTo.replace(/\/$/, '')}${suffix}` }),
       ...add,
     },
   };

@@ -1,14 +1,20 @@
 /** The way out of a refusal that concerns a stored run. */
-import { LockstepError, shellWord } from '@lockstep/shared';
+import { readFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import { tokenizerConfigName } from '@lockstep/data';
+import { LockstepError, shellWord, tokenizerName } from '@lockstep/shared';
 import type { CommandLine } from '../../options/command-line.ts';
 import { ResumeRefusal } from '../../options/resume-refusal.ts';
+import { listRunFiles } from '../../storage/lifecycle/carry-out.ts';
+import { readBase } from '../../storage/lifecycle/survey.ts';
+import { roleOf } from '../../storage/run/file-table.ts';
 import { findSoundStep } from '../../storage/run/review-run.ts';
 import { hasTrained, holdsRun } from '../../storage/run/run-directory.ts';
 import type { Origin } from '../origin.ts';
 import type { PreparedRun } from '../plan.ts';
 import { readRunMetadata } from '../run-metadata.ts';
 import { advise, type Remedy } from './advise.ts';
-import { findFreeSuffix, readBase, repeatRun, weightsPath } from './new-run.ts';
+import { findFreeSuffix, repeatRun, weightsPath } from './new-run.ts';
 
 /** Throws an error again. If it refuses a change to a resumed run, it gets the command for a new one. */
 export async function refuseWithAdvice(
@@ -41,9 +47,10 @@ export async function refuseWithAdvice(
 export async function checkVacant(
   path: string,
   commandLine: CommandLine,
-  { plan, dataset }: PreparedRun,
+  prepared: PreparedRun,
 ): Promise<boolean> {
-  if (!(await holdsRun(path))) return false;
+  const { plan, dataset } = prepared;
+  if (!(await holdsRun(path))) return checkNothingReplaced(path, prepared).then(() => false);
   const base = await readBase(path).catch(() => undefined);
   const file = base?.file ?? {};
   const { recipeHash = plan.run.recipe.hash, datasetSha256 } = readRunMetadata(file);
@@ -72,4 +79,26 @@ export async function checkVacant(
       { commandLine, base: base && { ...base, file } },
     ),
   );
+}
+
+/** Throws `run-exists` if a directory without a run has a file that a run would replace. */
+async function checkNothingReplaced(
+  path: string,
+  { tokenizer, tokenizerConfig }: PreparedRun,
+): Promise<void> {
+  const inputs: Record<string, string | undefined> = {
+    [tokenizerName]: tokenizer?.json,
+    [tokenizerConfigName]: tokenizerConfig,
+  };
+  for (const file of await listRunFiles(path)) {
+    const isReplaced =
+      inputs[file] === undefined
+        ? ['result', 'lines', 'preview'].includes(roleOf(file)!)
+        : inputs[file] !== (await readFile(join(path, file), 'utf8'));
+    if (isReplaced)
+      throw new LockstepError(
+        'run-exists',
+        `${join(path, file)} exists, and a run would replace it. Move it away, or choose another --run-dir.`,
+      );
+  }
 }

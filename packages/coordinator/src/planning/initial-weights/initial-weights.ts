@@ -2,6 +2,7 @@
 import {
   elementCount,
   free,
+  initialPlateau,
   LockstepError,
   type Manifests,
   nameFirst,
@@ -116,7 +117,12 @@ export function takeWeights(
           filledSlot(flat, before.slots[slot]!, manifest.parameters, matches, axes),
         ]),
       );
-      optimizer.restore({ slots, scalars: before.scalars });
+      // reduceOnPlateau starts anew, like every schedule: its best metric may be of other data.
+      const learned = Object.entries(before.scalars).filter(([name]) => !(name in initialPlateau));
+      optimizer.restore({
+        slots,
+        scalars: { ...optimizer.state().scalars, ...Object.fromEntries(learned) },
+      });
     },
     /** Frees the memory of the given weights: hundreds of megabytes for a model of text. */
     release(): void {

@@ -23,7 +23,7 @@ import type { CommandLine } from '../../options/command-line.ts';
 import type { Base } from '../../options/resolve-options.ts';
 import { ResumeRefusal } from '../../options/resume-refusal.ts';
 import { shortPath } from '../../options/short-path.ts';
-import { recipeFolder } from '../../storage/run/run-directory.ts';
+import { recipeFolder } from '../../storage/run/file-table.ts';
 import { listed } from '../plan-values.ts';
 import { readRunMetadata } from '../run-metadata.ts';
 import { isTrusted, trustCode } from './trust.ts';

@@ -12,7 +12,7 @@ import type { ConfiguredModel, PlanContext, Schedule, TrainingData } from '../pl
 import { chooseDelta } from '../privacy.ts';
 import { readRunMetadata, type RunMetadata } from '../run-metadata.ts';
 
-type Flags = Pick<Options, 'epsilon' | 'delta' | 'maxGradNorm' | 'data'>;
+type Flags = Pick<Options, 'epsilon' | 'delta' | 'maxGradNorm' | 'data' | 'plannedSteps'>;
 
 interface PlannedTraining extends Schedule {
   readonly recipe: Recipe;
@@ -45,7 +45,9 @@ async function chooseNoise(
   training: PlannedTraining,
   statisticsNoise: number | undefined,
 ): Promise<Privacy | undefined> {
-  const { batchSize, phases, totalSteps, dataset } = training;
+  const { batchSize, phases, dataset } = training;
+  // The repeat of a run that was shortened has its noise, and so is no second model of the data.
+  const totalSteps = Math.max(training.totalSteps, flags.plannedSteps ?? 0);
   const { epsilon, maxGradNorm = 1 } = flags;
   if (epsilon === undefined) return undefined;
   checkRecipe(training);

@@ -18,7 +18,7 @@ import { asksForQuality, type EvaluationFlags } from '../evaluations.ts';
 import { derived, listed, type Provenance } from '../plan-values.ts';
 import type { ConfiguredModel, ExplainedSchedule, PlanContext, TrainingData } from '../plan.ts';
 
-type Flags = EvaluationFlags & Pick<Options, 'steps' | 'epochs' | 'scheduleSteps'>;
+type Flags = EvaluationFlags & Pick<Options, 'steps' | 'epochs' | 'scheduleSteps' | 'plannedSteps'>;
 
 /** The images of `quality` for a recipe that names no number: it may be slow to generate. */
 const defaultQualityImages = 512;
@@ -39,21 +39,23 @@ export function planSchedule(
   const phases = planPhases(recipe);
   const length = planLength(flags, recipe, batch, dataset.expectedCount ?? dataset.count);
   const { totalSteps } = length;
-  const stepSamples = meanStepSamples(phases, batch.batchSize, totalSteps);
+  // A change of length moves no evaluation, so that --config repeats them all.
+  const { plannedSteps = totalSteps } = flags;
+  const stepSamples = meanStepSamples(phases, batch.batchSize, plannedSteps);
   const epochSteps = Math.max(1, Math.round(dataset.count / stepSamples));
   const fewestSteps = Math.max(betweenScores.steps, Math.ceil(betweenScores.samples / stepSamples));
   // A recipe's other evaluations come with the scores, and may cost far more than these.
   const isLongEnough =
     recipe.evaluations === undefined
-      ? totalSteps * stepSamples >= 10 * betweenScores.samples
-      : totalSteps >= 10 * fewestSteps;
+      ? plannedSteps * stepSamples >= 10 * betweenScores.samples
+      : plannedSteps >= 10 * fewestSteps;
   // A resumed run has the number of images in its config.json, or began without these scores.
   const suitsScores = stored === undefined && isLongEnough;
   const qualityImages = countQualityImages(flags, recipe, dataset.count, suitsScores);
   const standardInterval =
     qualityImages > 0
-      ? Math.max(fewestSteps, Math.min(mostStepsBetweenScores, Math.ceil(totalSteps / 10)))
-      : defaultInterval(dataset, epochSteps, totalSteps);
+      ? Math.max(fewestSteps, Math.min(mostStepsBetweenScores, Math.ceil(plannedSteps / 10)))
+      : defaultInterval(dataset, epochSteps, plannedSteps);
   const interval = flags.evaluateEvery ?? standardInterval;
   const schedule = {
     phases,

@@ -131,6 +131,8 @@ function createEvents() {
             ...(workers.get(name) ?? { name, host: '', device: '', state: 'gone' }),
             shards,
           });
+      } else if (row.event === 'went-back') {
+        if ((best?.step ?? 0) > Number(entry['step'])) best = undefined;
       } else if (row.event === 'best-evaluation') {
         const { value, step } = entry;
         if (typeof value === 'number' && typeof step === 'number')

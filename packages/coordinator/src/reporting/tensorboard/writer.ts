@@ -6,16 +6,16 @@
 import { join } from 'node:path';
 import type { Logger } from '@lockstep/shared';
 import { createExpendableFile } from '../../storage/disk/expendable-file.ts';
-import type { Callback, StartedRun } from '../callback.ts';
+import type { Callback } from '../callback.ts';
 import { handleEvents } from '../run-events.ts';
 import { createEncoder, type SummaryValue } from './record.ts';
 
 /** Creates this coordinator's event file in the run directory's `tensorboard/`. */
-function openEventFile({ plan: { term }, step: committed, directory }: StartedRun, log: Logger) {
+function openEventFile(directory: string, term: number, committed: number, log: Logger) {
   const encode = createEncoder();
   // TensorBoard requires `tfevents` in the name.
   const path = join(
-    directory.path,
+    directory,
     'tensorboard',
     `events.out.tfevents.${String(term).padStart(6, '0')}`,
   );
@@ -32,14 +32,30 @@ function openEventFile({ plan: { term }, step: committed, directory }: StartedRu
   const file = createExpendableFile(path, { beginning, lost });
   const write = (step: number, value: readonly SummaryValue[]): void =>
     file.append(encode({ wall_time: wallTime(), step, summary: { value } }));
-  return { write, close: file.close };
+  /** The beginning of the file has TensorBoard drop the steps after `committed` of earlier files. */
+  const purge = (): void => file.append(new Uint8Array());
+  return { write, purge, close: file.close };
+}
+
+/** Has TensorBoard drop the steps after `step`, for a run that ends there without training. */
+export function purgeTensorBoard(
+  directory: string,
+  term: number,
+  step: number,
+  log: Logger,
+): Promise<void> {
+  const file = openEventFile(directory, term, step, log);
+  file.purge();
+  return file.close();
 }
 
 export function writeTensorBoard(log: Logger): Callback {
   let file: ReturnType<typeof openEventFile>;
   return {
-    onStart: (started) => void (file = openEventFile(started, log)),
+    onStart: ({ directory, plan, step }) =>
+      void (file = openEventFile(directory.path, plan.term, step, log)),
     onEvent: handleEvents({
+      announce: () => file.purge(),
       'report-step'({ line, rate: { imagesPerSecond } }) {
         const { step, images: _, ...groups } = line;
         file.write(step, [

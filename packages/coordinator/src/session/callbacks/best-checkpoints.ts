@@ -1,13 +1,12 @@
 /** Keeps the best checkpoints of a run beyond those of `--keep`, and exports best-model/. */
 import { join } from 'node:path';
 import { canScoreQuality, LockstepError, type Logger, qualityName } from '@lockstep/shared';
-import type { Options } from '../../options/option-table.ts';
 import type { OpenRun } from '../../planning/open-run.ts';
-import type { PreparedRun } from '../../planning/plan.ts';
+import { handleEvents, type RecordEvent } from '../../reporting/run-events.ts';
 import { stepName } from '../../storage/checkpoint/name.ts';
 import { checkpointNames, readCheckpoint } from '../../storage/checkpoint/read.ts';
 import { findBestCheckpoints } from '../../storage/run/best-checkpoints.ts';
-import type { BestEvaluation } from '../../storage/run/best-evaluations.ts';
+import { findBestEvaluations } from '../../storage/run/best-evaluations.ts';
 import { type Best, createBest } from '../../storage/run/best.ts';
 import { type CollapseWatch, createCollapseWatch } from '../../storage/run/collapse.ts';
 import { exportsOf, hashesOf, trainedNetworks } from '../../storage/run/results.ts';
@@ -23,10 +22,28 @@ export interface RunJudges {
 
 export function keepBestCheckpoints(
   judges: RunJudges,
-  directory: RunDirectory,
+  { directory }: OpenRun,
   log: Logger,
 ): Callback {
+  let record: RecordEvent;
+  const last = directory.history
+    .events()
+    .entries.findLast(({ event }) => event === 'best-evaluation');
+  let recordedStep = last?.['step'];
+  /** Records the best step for the live page: a new one, or after a rollback an earlier one again. */
+  const recordBest = (): void => {
+    const found = (judges.best ?? judges.watch).found();
+    if (found !== undefined && found.step !== recordedStep)
+      record({ event: 'best-evaluation', ...found });
+    recordedStep = found?.step;
+  };
   return {
+    onStart: (started) => void ({ record } = started),
+    onEvent: handleEvents({ announce: recordBest }),
+    onEvaluation() {
+      recordBest();
+      return {};
+    },
     keptSteps(names) {
       judges.watch.condense(names);
       judges.best?.condense(names);
@@ -42,38 +59,39 @@ export function keepBestCheckpoints(
 }
 
 /** Creates the judges of a run, and shows them the steps that it has trained already. */
-export function openJudges({ planned, run }: Watched, log: Logger): RunJudges {
-  const { qualityImages, totalSteps } = planned.plan;
-  const scores = qualityImages > 0 ? 'on' : canScoreQuality(planned.recipe) ? 'off' : 'never';
-  return {
-    best: openBest(planned.options, planned, run, log),
-    watch: createCollapseWatch({ scores, totalSteps }, run.directory.history.past()),
-  };
-}
-
-function openBest(
-  { keepBest: metric, patience }: Options,
-  { recipe, plan: { totalSteps, qualityImages } }: PreparedRun,
-  { directory, goneBack }: OpenRun,
+export async function openJudges(
+  { planned: { options, recipe, plan }, run }: Watched,
   log: Logger,
-): Best | undefined {
-  if (metric === undefined) return undefined;
-  const record = (found: BestEvaluation): void =>
-    directory.appendEvent({ event: 'best-evaluation', ...found });
-  const options = {
-    metric,
-    patience,
-    totalSteps,
-    lastEvaluation:
-      qualityImages > 0 ? qualityName : (recipe.evaluations?.at(-1)?.name ?? qualityName),
-    better: record,
-    log,
+): Promise<RunJudges> {
+  const { qualityImages, totalSteps } = plan;
+  const { keepBest: metric, patience } = options;
+  const {
+    directory,
+    checkpoint,
+    resumed,
+    record: { formerEnds },
+  } = run;
+  const past = directory.history.past();
+  const saved = new Set([
+    ...(await checkpointNames(directory.checkpointsPath)),
+    resumed?.decision.start?.name,
+  ]);
+  // After a rollback, the best of the remaining steps may have been pruned long ago.
+  const isLost = (step: number): boolean =>
+    step <= (checkpoint?.cursor.step ?? -1) && !saved.has(stepName(step));
+  const scores = qualityImages > 0 ? 'on' : canScoreQuality(recipe) ? 'off' : 'never';
+  const lastEvaluation =
+    qualityImages > 0 ? qualityName : (recipe.evaluations?.at(-1)?.name ?? qualityName);
+  return {
+    best:
+      metric === undefined
+        ? undefined
+        : createBest(
+            { metric, patience, totalSteps, lastEvaluation, formerEnds, isLost, log },
+            past.evaluations,
+          ),
+    watch: createCollapseWatch({ scores, totalSteps, isLost }, past),
   };
-  const best = createBest(options, directory.history.past().evaluations);
-  // --step may remove the best evaluation: the event of the one that is the best then is written
-  // again.
-  void goneBack?.then(() => best.found() && record(best.found()!));
-  return best;
 }
 
 /** Reads the model for best-model/: of the best checkpoint by `--keep-best` that can be read. */
@@ -82,7 +100,7 @@ async function readBestModel(
   { checkpointsPath }: RunDirectory,
   log: Logger,
 ) {
-  const wanted = best?.found();
+  const wanted = best && findBestEvaluations(best.metric, best.evaluations)[0];
   if (wanted === undefined) return undefined;
   const names = new Set(await checkpointNames(checkpointsPath));
   if (!names.has(stepName(wanted.step)))

@@ -1,21 +1,19 @@
 /** Tells of a run that has collapsed: when it happens, and at its end with a way back. */
 import { findOutputKind } from '@lockstep/outputs';
 import { commandFor, type Logger, shellWord } from '@lockstep/shared';
-import type { Advice } from '../../options/advice.ts';
-import { valueAfter } from '../../options/changes.ts';
+import { type Advice, formatFlags } from '../../options/advice.ts';
+import { valuesAfter } from '../../options/changes.ts';
 import { shortPath } from '../../options/short-path.ts';
 import { handleEvents } from '../../reporting/run-events.ts';
-import type { Metrics } from '../../reporting/metrics/metrics.ts';
 import { weightsPath } from '../../planning/advice/new-run.ts';
 import { stepName } from '../../storage/checkpoint/name.ts';
 import { checkpointNames } from '../../storage/checkpoint/read.ts';
 import { findBestCheckpoints } from '../../storage/run/best-checkpoints.ts';
-import { findBestEvaluations } from '../../storage/run/best-evaluations.ts';
-import { collapseSigns, findLastingCollapse, lowestFid } from '../../storage/run/collapse.ts';
+import { collapseSigns, findLastingCollapse } from '../../storage/run/collapse.ts';
 import { totalLoss } from '../../storage/run/line-files.ts';
 import { resumeCommand } from '../../planning/place-workers.ts';
 import type { RunJudges } from './best-checkpoints.ts';
-import type { Callback } from '../../reporting/callback.ts';
+import type { Callback, StartedRun } from '../../reporting/callback.ts';
 import type { Watched } from './watched.ts';
 import { adviseTrainingAgain } from './train-again.ts';
 
@@ -27,16 +25,19 @@ export async function watchCollapse(
   training: Watched,
   log: Logger,
 ): Promise<Callback> {
-  const { best, watch } = judges;
+  const { watch } = judges;
   const { directory } = training.run;
   let checkpoints: readonly string[] = await checkpointNames(directory.checkpointsPath);
-  let metrics: Metrics;
+  let started: StartedRun;
   let resume: string;
   let wasCollapsed = findLastingCollapse(watch) !== undefined;
   let warnedStep = watch.first()?.step ?? -Infinity;
   const report = (): void => {
     for (const sign of collapseSigns)
-      metrics.instruments.runCollapsed.set({ sign }, watch.present(sign) === undefined ? 0 : 1);
+      started.metrics.instruments.runCollapsed.set(
+        { sign },
+        watch.present(sign) === undefined ? 0 : 1,
+      );
     const collapse = findLastingCollapse(watch);
     const isNew = collapse !== undefined && !wasCollapsed;
     wasCollapsed = collapse !== undefined;
@@ -44,12 +45,12 @@ export async function watchCollapse(
     warnedStep = collapse.step;
     const reason = `The training has collapsed by step ${collapse.step}: ${collapse.facts}. Training continues, and may recover. If not, ${adviseGoingBack(judges, training, checkpoints, resume)}`;
     log.warn(reason);
-    directory.appendEvent({ event: 'collapsed', step: collapse.step, reason });
+    started.record({ event: 'collapsed', step: collapse.step, reason });
   };
   return {
     onPlan: (placement) => void (resume = resumeCommand(directory.path, placement)),
-    onStart(started) {
-      metrics = started.metrics;
+    onStart(run) {
+      started = run;
       report();
     },
     onEvent: handleEvents({
@@ -65,12 +66,6 @@ export async function watchCollapse(
     onEvaluation(line) {
       const isBest = watch.takeEvaluation(line);
       report();
-      // With --keep-best, its metric decides which step the live page names.
-      if (isBest && best === undefined)
-        directory.appendEvent({
-          event: 'best-evaluation',
-          ...findBestEvaluations(lowestFid, [line])[0],
-        });
       return isBest ? { isBest } : {};
     },
     keptSteps(names) {
@@ -102,19 +97,24 @@ function adviseGoingBack(
   // A private run cannot change its rate.
   if (best?.isSound !== true || training.planned.plan.run.privacy !== undefined)
     return 'train with a lower --learning-rate.';
-  return `stop it, and go back at a lower rate: ${resume} --step ${best.step} --learning-rate ${findLowerRate(training)}`;
+  return `stop it, and go back at a lower rate: ${resume} --step ${best.step} ${formatFlags(findLowerRate(training))}`;
 }
 
-function findLowerRate({ planned, run }: Watched): number {
-  // The flag sets the rate of all networks, and is to raise none.
-  const rates = Object.values(planned.recipe.optimizers).map(({ learningRate }) => learningRate);
-  const ownRate = Math.min(...rates.filter((each) => each > 0));
-  const present =
-    valueAfter(run.steering.changes, 'learningRate', Infinity) ??
-    planned.plan.resolvedFlags.learningRate ??
-    ownRate;
-  // Half of a rate that is far too high would collapse again.
-  return Number(Math.min(ownRate, present / 2).toPrecision(3));
+/** The option that halves the learning rates, and keeps their ratio between the networks. */
+function findLowerRate({ planned, run }: Watched): Advice['add'] {
+  const { learningRate = planned.plan.resolvedFlags.learningRate, learningRateFactor = 1 } =
+    valuesAfter(run.steering.changes, Infinity);
+  // Half of a rate that is far too high would collapse again, so the recipe's rates are the limit.
+  const halve = (value: number, limit: number): number =>
+    Number(Math.min(limit, value / 2).toPrecision(3));
+  if (learningRate === undefined) return { learningRateFactor: halve(learningRateFactor, 1) };
+  const ownRates = Object.values(planned.recipe.optimizers).map((each) => each.learningRate);
+  return {
+    learningRate: halve(
+      learningRate * learningRateFactor,
+      Math.min(...ownRates.filter((each) => each > 0)),
+    ),
+  };
 }
 
 /**
@@ -134,10 +134,10 @@ async function adviseAfterCollapse(
   const collapse = findLastingCollapse(judges.watch);
   if (collapse === undefined || run.privacy !== undefined) return;
   const verdict = `The last model has collapsed: ${collapse.facts}.`;
-  const learningRate = findLowerRate(training);
+  const lowerRate = findLowerRate(training);
   const warn = async (facts: string, lead: string, start: Advice['add'] = {}): Promise<void> => {
     const finding = { topic: 'collapse', problem: `${verdict} ${facts}` } as const;
-    log.warn(await adviseTrainingAgain(training, finding, lead, { ...start, learningRate }));
+    log.warn(await adviseTrainingAgain(training, finding, lead, { ...start, ...lowerRate }));
   };
   const [best] = findBestCheckpoints(judges, await checkpointNames(checkpointsPath));
   if (best?.isSound !== true)

@@ -25,7 +25,7 @@ export async function listCallbacks(
   { log, onStep }: Pick<TrainingProgram, 'log' | 'onStep'>,
   training?: Watched,
 ): Promise<Callback[]> {
-  const judges = training && openJudges(training, log);
+  const judges = training && (await openJudges(training, log));
   return [
     training && options.epsilon !== undefined && reportPrivacy(training, log),
     training && adviseOnPlan(training.planned, log),
@@ -39,6 +39,6 @@ export async function listCallbacks(
     training && suggestNextCommands(training, log),
     judges && (await watchCollapse(judges, training, log)),
     judges?.best && keepBest(judges.best, log),
-    judges && keepBestCheckpoints(judges, training.run.directory, log),
+    judges && keepBestCheckpoints(judges, training.run, log),
   ].filter((each) => typeof each === 'object');
 }

@@ -1,7 +1,8 @@
 import type { UserMessage } from '@lockstep/shared';
 import type { Advice } from '../../options/advice.ts';
 import { advise, type Finding } from '../../planning/advice/advise.ts';
-import { readBase, repeatRun } from '../../planning/advice/new-run.ts';
+import { repeatRun } from '../../planning/advice/new-run.ts';
+import { readBase } from '../../storage/lifecycle/survey.ts';
 import type { Watched } from './watched.ts';
 
 /** The message of a run that has ended badly, with the command that repeats it with other options. */

@@ -43,7 +43,7 @@ export function openWorkerPool(setup: PoolSetup, program: Program): WorkerPool {
 }
 
 async function recordEnd(
-  { runtime: { state }, recording }: Session,
+  { runtime: { state }, recording, record }: Session,
   { outcome, reason }: Ending,
   log: Logger,
 ): Promise<void> {
@@ -51,7 +51,7 @@ async function recordEnd(
   const { roster, directory } = recording;
   const { step } = state.cursor;
   const shardsCommitted = roster.shardsCommitted(state);
-  directory.appendEvent({ event: 'coordinator-ended', outcome, reason, step, shardsCommitted });
+  record({ event: 'coordinator-ended', outcome, reason, step, shardsCommitted });
   await persistently(directory.flush, log.warn);
   if (outcome === 'stopped') log.info(`Stopped after step ${step}: ${reason}.`);
 }

@@ -14,6 +14,9 @@ import {
   invalid,
 } from './header.ts';
 
+/** The files of a checkpoint by their names, with checkpoint.json last. */
+export type CheckpointFiles = ReadonlyMap<string, Uint8Array>;
+
 export interface EncodedCheckpoint {
   /**
    * The contents of all files but checkpoint.json, by file name. They share memory with the

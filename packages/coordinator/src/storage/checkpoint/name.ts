@@ -1,4 +1,5 @@
 /** Names of checkpoints and of other files made after a step, and their order. Pure. */
+import { LockstepError } from '@lockstep/shared';
 import { stepName } from '../../options/step-name.ts';
 
 export { stepName };
@@ -38,3 +39,35 @@ export function newestStepUpTo(names: readonly string[], last: number): number |
   });
   return steps.length === 0 ? undefined : steps.reduce((newest, step) => Math.max(newest, step));
 }
+
+/** Sorts the names of checkpoints from old to new. */
+export function compareNames(one: string, other: string): number {
+  return comparePositions(parseCheckpointName(one)!, parseCheckpointName(other)!);
+}
+
+/** The completed steps of the checkpoint with this name; 0 without one. */
+export function stepOf(name: string | undefined): number {
+  return name === undefined ? 0 : parseCheckpointName(name)!.step;
+}
+
+/** The checkpoint that `--step` means: the one at the end of that step, or else the first within the next. */
+export function findNameOfStep(names: readonly string[], step: number): string | undefined {
+  return names.toSorted(compareNames).find((name) => stepOf(name) === step);
+}
+
+/** The refusal of a `--step` that no checkpoint in `directory` has. */
+export function missingStep(
+  directory: string,
+  names: readonly string[],
+  step: number,
+): LockstepError {
+  const found =
+    names.length === 0
+      ? 'has no checkpoint'
+      : `has these checkpoints: ${names.toSorted(compareNames).join(', ')}`;
+  const sentence = `There is no checkpoint of step ${step}: ${directory} ${found}. --keep and --keep-older say how many are kept.`;
+  return new LockstepError('resume-invalid', sentence);
+}
+
+/** An empty file of this name in a checkpoint keeps it from being pruned. */
+export const keepFileName = 'keep';

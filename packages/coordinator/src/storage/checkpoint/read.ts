@@ -21,7 +21,13 @@ import {
   invalid,
   maximumHeaderBytes,
 } from './header.ts';
-import { checkpointName, comparePositions, parseCheckpointName } from './name.ts';
+import {
+  checkpointName,
+  compareNames,
+  findNameOfStep,
+  missingStep,
+  parseCheckpointName,
+} from './name.ts';
 
 export interface Latest {
   readonly path: string;
@@ -59,22 +65,18 @@ export async function latestCheckpoint(directory: string) {
 }
 
 /**
- * Reads the newest checkpoint with so many completed steps. Throws `resume-invalid` if there is
+ * Reads the checkpoint with so many completed steps. Throws `resume-invalid` if there is
  * none, naming the others.
  */
 export async function checkpointOfStep(directory: string, step: number): Promise<Latest> {
   const names = await checkpointNames(directory);
-  const name = names.find((each) => parseCheckpointName(each)!.step === step);
-  if (name !== undefined) return readNamed(join(directory, name));
-  const found =
-    names.length === 0
-      ? 'has no checkpoint'
-      : `has these checkpoints: ${names.toReversed().join(', ')}`;
-  const sentence = `There is no checkpoint of step ${step}: ${directory} ${found}. --keep and --keep-older say how many are kept.`;
-  throw new LockstepError('resume-invalid', sentence);
+  const name = findNameOfStep(names, step);
+  if (name === undefined) throw missingStep(directory, names, step);
+  return readNamed(join(directory, name));
 }
 
-async function readNamed(path: string): Promise<Latest> {
+/** Reads a checkpoint, and checks that its directory has its name. Throws `resume-invalid`. */
+export async function readNamed(path: string): Promise<Latest> {
   const checkpoint = await readCheckpoint(path);
   checkName(path, checkpoint);
   return { path, checkpoint };
@@ -110,7 +112,7 @@ export async function checkpointNames(directory: string): Promise<string[]> {
   const names = await onDisk(directory, () => ignoring(readdir(directory), 'ENOENT'));
   return (names ?? [])
     .filter((name) => parseCheckpointName(name) !== undefined)
-    .toSorted((a, b) => comparePositions(parseCheckpointName(b)!, parseCheckpointName(a)!));
+    .toSorted((a, b) => compareNames(b, a));
 }
 
 /** Reads checkpoint.json alone. Throws `resume-invalid`. */

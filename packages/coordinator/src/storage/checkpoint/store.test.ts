@@ -21,7 +21,7 @@ import { LockstepError } from '@lockstep/shared';
 import { bundledProgram } from '../../../../../test/support/bundled-program.ts';
 import { scratchDirectory, smallDisk } from '../../../../shared/src/disk/testing.ts';
 import { checkpointOfStep, latestCheckpoint, readCheckpoint } from './read.ts';
-import { openCheckpointStore, removeNewer } from './store.ts';
+import { openCheckpointStore } from './store.ts';
 import { exampleCheckpoint } from './testing.ts';
 
 const fileNames = readdirSync;
@@ -82,7 +82,7 @@ describe('checkpoint store', () => {
     assert.deepEqual(skipped, []);
   });
 
-  test('rolls back to a step, and deletes newer checkpoints only on request', async (t) => {
+  test('finds the checkpoint at the end of a step, not one within the next', async (t) => {
     const store = await openCheckpointStore(scratchDirectory(t), 9);
     for (const [step, round] of [
       [1, 0],
@@ -92,20 +92,14 @@ describe('checkpoint store', () => {
     ] as const)
       await store.write(exampleCheckpoint(step, round));
     const { path, checkpoint } = await checkpointOfStep(store.directory, 2);
-    assert.equal(basename(path), 'step-000002-round-1');
-    assert.deepEqual(checkpoint.cursor, exampleCheckpoint(2, 1).cursor);
+    assert.equal(basename(path), 'step-000002');
+    assert.deepEqual(checkpoint.cursor, exampleCheckpoint(2).cursor);
     assert.equal(basename((await latestCheckpoint(store.directory)).latest!.path), 'step-000003');
-    assert.deepEqual(await removeNewer((await checkpointOfStep(store.directory, 1)).path), [
-      'step-000003',
-      'step-000002-round-1',
-      'step-000002',
-    ]);
-    assert.deepEqual(fileNames(store.directory), ['step-000001']);
     await assert.rejects(
-      checkpointOfStep(store.directory, 2),
+      checkpointOfStep(store.directory, 4),
       (error) =>
         error instanceof LockstepError &&
-        /no checkpoint of step 2.*step-000001/.test(error.message),
+        /no checkpoint of step 4.*step-000001/.test(error.message),
     );
   });
 

@@ -3,10 +3,10 @@
  * (invariant I5), and removes old ones. Only for the process that holds the run directory's lock.
  */
 import { writeFile } from 'node:fs/promises';
-import { basename, dirname, join } from 'node:path';
+import { join } from 'node:path';
 import {
+  exists,
   makeDirectory,
-  removeDirectory,
   sha256InPieces,
   sweepTemporaries,
   systemErrorCode,
@@ -16,9 +16,8 @@ import { freeBytesAt } from '../disk/disk-space.ts';
 import { sha256OfFiles } from '../disk/hash-files.ts';
 import { type EncodedCheckpoint, encodeCheckpoint } from './format.ts';
 import { type Checkpoint, headerFileName, historyFileName } from './header.ts';
-import { checkpointName } from './name.ts';
-import { createPruner } from './prune.ts';
-import { checkpointNames } from './read.ts';
+import { checkpointName, keepFileName } from './name.ts';
+import { createPruner, type Surroundings } from './prune.ts';
 import { reservedCheckpoints } from './thinning.ts';
 
 /**
@@ -44,6 +43,8 @@ export interface CheckpointWriteOptions {
 export interface WrittenCheckpoint {
   readonly path: string;
   readonly bytes: number;
+  /** Whether it is never pruned, because somebody asked for it. */
+  readonly isKept?: boolean;
 }
 
 export interface CheckpointStore {
@@ -55,6 +56,13 @@ export interface CheckpointStore {
   write(checkpoint: Checkpoint, taking?: CheckpointWriteOptions): Promise<WrittenCheckpoint>;
   /** Does work on the files of a checkpoint, which is not pruned until the work has ended. */
   whilePinned<T>(name: string, work: () => Promise<T>): Promise<T>;
+}
+
+export interface PruningStore extends CheckpointStore {
+  /** Has the next checkpoint kept for good. */
+  keepNext(): void;
+  /** The checkpoints, and the paths in set-aside/, that were pruned for another reason than a full disk. */
+  unwanted(): readonly string[];
 }
 
 /**
@@ -74,14 +82,16 @@ export async function openCheckpointStore(
   keep = 3,
   olderBytes = 0,
   freeBytes: (path: string) => Promise<number> = freeBytesAt,
-): Promise<CheckpointStore> {
+  surroundings: Surroundings = {},
+): Promise<PruningStore> {
   if (!Number.isInteger(keep) || keep < 1)
     throw new Error(
       `The number of checkpoints to keep is ${keep}; it must be an integer of at least 1`,
     );
   await makeDirectory(directory);
   await sweepTemporaries(directory);
-  const pruner = createPruner(directory, { keep, olderBytes, freeBytes });
+  const pruner = createPruner(directory, { keep, olderBytes, freeBytes, ...surroundings });
+  let requests = 0;
   let previous: Promise<unknown> = Promise.resolve();
 
   function inTurn<T>(work: () => Promise<T>): Promise<T> {
@@ -100,22 +110,27 @@ export async function openCheckpointStore(
     const path = join(directory, name);
     const encoded = encodeCheckpoint(checkpoint);
     const flatBytes = sizeOfFlats(encoded);
+    const answered = requests;
+    const isKept = answered > 0 || (await exists(join(path, keepFileName)));
     // Others may have filled the disk since the last checkpoint.
-    if (olderBytes > 0 && (await freeBytes(directory)) < reservedCheckpoints * flatBytes)
+    if ((await freeBytes(directory)) < reservedCheckpoints * flatBytes)
       await pruner.prune(name, flatBytes, taking?.spare);
-    const bytes = await writeFiles(path, encoded, taking).catch(async (error: unknown) => {
+    const bytes = await writeFiles(path, encoded, isKept, taking).catch(async (error: unknown) => {
       // A quota does not show in the free space. The next attempt gets the room of older ones.
-      if (olderBytes > 0 && /^(ENOSPC|EDQUOT)$/.test(systemErrorCode((error as Error).cause) ?? ''))
+      if (/^(ENOSPC|EDQUOT)$/.test(systemErrorCode((error as Error).cause) ?? ''))
         await pruner.prune(name, flatBytes, taking?.spare, true).catch(() => {});
       throw error;
     });
-    pruner.noteUsable(name);
+    requests -= answered;
+    pruner.noteWritten(name);
     await pruner.prune(name, bytes, taking?.spare);
-    return { path, bytes };
+    return { path, bytes, isKept };
   }
   return {
     directory,
     write: (checkpoint, taking) => inTurn(() => writeAndPrune(checkpoint, taking)),
+    keepNext: () => void (requests += 1),
+    unwanted: pruner.unwanted,
     async whilePinned(name, work) {
       const unpin = pruner.pin(name);
       try {
@@ -128,13 +143,6 @@ export async function openCheckpointStore(
   };
 }
 
-export async function removeNewer(path: string): Promise<string[]> {
-  const names = await checkpointNames(dirname(path));
-  const newer = names.slice(0, names.indexOf(basename(path)));
-  for (const name of newer) await removeDirectory(join(dirname(path), name));
-  return newer;
-}
-
 function sizeOfFlats({ flats }: EncodedCheckpoint): number {
   return [...flats.values()].reduce((sum, { byteLength }) => sum + byteLength, 0);
 }
@@ -143,6 +151,7 @@ function sizeOfFlats({ flats }: EncodedCheckpoint): number {
 async function writeFiles(
   path: string,
   encoded: EncodedCheckpoint,
+  isKept: boolean,
   taking?: CheckpointWriteOptions,
 ): Promise<number> {
   const { flats, headerOf } = encoded;
@@ -163,6 +172,7 @@ async function writeFiles(
     headerBytes = header.byteLength + Buffer.byteLength(history ?? '');
     await writeFile(join(directory, headerFileName), header);
     if (history !== undefined) await writeFile(join(directory, historyFileName), history);
+    if (isKept) await writeFile(join(directory, keepFileName), '');
   };
   try {
     await writeDirectoryAtomically(path, flats, { ...taking, complete });

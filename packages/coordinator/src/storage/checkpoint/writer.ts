@@ -95,6 +95,9 @@ export function createCheckpointWriter({
       await writing;
       return unwritten?.error;
     },
+    /** The run's last checkpoint, if it could not be written. */
+    unsaved: (): Checkpoint | undefined =>
+      unwritten?.isLast === true ? unwritten.checkpoint : undefined,
     /**
      * Waits until no checkpoint is being written. If the run's last one failed, writes it once
      * more, and throws if that fails too.

@@ -4,7 +4,6 @@
  * credentials, region and other stores in variables, ~/.aws or the machine's role.
  */
 import { createHash } from 'node:crypto';
-import type { FileHandle } from 'node:fs/promises';
 import { Readable } from 'node:stream';
 import type * as Aws from '@aws-sdk/client-s3';
 import { LockstepError, readAt, withFile } from '@lockstep/shared';
@@ -25,10 +24,10 @@ export interface Bucket {
   /** All files in the bucket, without the empty objects that consoles make for folders. */
   list(): Promise<StoredObject[]>;
   /**
-   * Uploads the bytes from `start` to `end` of a file, which may be growing; fewer if it ends
-   * before.
+   * Uploads the bytes from `start` to `end` of an array, or of a file, which may be growing; fewer if
+   * it ends before.
    */
-  put(name: string, path: string, start: number, end: number): Promise<void>;
+  put(name: string, source: string | Uint8Array, start: number, end: number): Promise<void>;
   /**
    * Whether an object has the bytes of a file from `start` on, by its tag, without a request. False
    * also where tags are no hashes of the content, as with keys from KMS.
@@ -115,17 +114,16 @@ export async function openBucket(
             objects.push({ name: Key!.slice(prefix.length), bytes: Size, tag: ETag });
         return objects.filter(({ name }) => name !== '' && !name.endsWith('/'));
       }),
-    put: (name, path, start, end) =>
-      withFile(path, 'r', async (file) => {
-        const content = { file, start, end: Math.min(end, (await file.stat()).size), partBytes };
-        await asking('upload', name, () => upload(aws, client, at(name), content));
+    put: (name, source, start, end) =>
+      reading(source, (read, size) => {
+        const content = { read, start, end: Math.min(end, size), partBytes };
+        return asking('upload', name, () => upload(aws, client, at(name), content));
       }),
     holds: ({ bytes, tag }, path, start) =>
-      withFile(
+      reading(
         path,
-        'r',
-        async (file) =>
-          tag.replaceAll('"', '') === (await tagOf({ file, start, end: start + bytes, partBytes })),
+        async (read) =>
+          tag.replaceAll('"', '') === (await tagOf({ read, start, end: start + bytes, partBytes })),
       ),
     get: (name) =>
       asking('download', name, async () =>
@@ -143,10 +141,21 @@ export async function openBucket(
 }
 
 interface Content {
-  readonly file: FileHandle;
+  readonly read: (start: number, end: number) => Promise<Uint8Array>;
   readonly start: number;
   readonly end: number;
   readonly partBytes: number;
+}
+
+function reading<T>(
+  source: string | Uint8Array,
+  work: (read: Content['read'], size: number) => Promise<T>,
+): Promise<T> {
+  if (typeof source !== 'string')
+    return work(async (start, end) => source.subarray(start, end), source.length);
+  return withFile(source, 'r', async (file) =>
+    work((start, end) => readAt(file, start, end), (await file.stat()).size),
+  );
 }
 
 const partLength = ({ start, end, partBytes }: Content): number =>
@@ -162,11 +171,11 @@ const withChecksum = (Body: Uint8Array): { Body: Uint8Array; ContentMD5: string 
 
 /** The ETag that `upload` gets: the MD5 of the content, or that of the MD5s of its parts. */
 async function tagOf(content: Content): Promise<string> {
-  const { file, start, end, partBytes } = content;
-  if (end - start <= partBytes) return md5(await readAt(file, start, end)).toString('hex');
+  const { read, start, end, partBytes } = content;
+  if (end - start <= partBytes) return md5(await read(start, end)).toString('hex');
   const parts: Buffer[] = [];
   for (let from = start; from < end; from += partLength(content))
-    parts.push(md5(await readAt(file, from, Math.min(end, from + partLength(content)))));
+    parts.push(md5(await read(from, Math.min(end, from + partLength(content)))));
   return `${md5(Buffer.concat(parts)).toString('hex')}-${parts.length}`;
 }
 
@@ -177,10 +186,10 @@ async function upload(
   object: { readonly Bucket: string; readonly Key: string },
   content: Content,
 ): Promise<void> {
-  const { file, start, end, partBytes } = content;
+  const { read, start, end, partBytes } = content;
   if (end - start <= partBytes)
     return void (await client.send(
-      new aws.PutObjectCommand({ ...object, ...withChecksum(await readAt(file, start, end)) }),
+      new aws.PutObjectCommand({ ...object, ...withChecksum(await read(start, end)) }),
     ));
   const step = partLength(content);
   const { UploadId } = await client.send(new aws.CreateMultipartUploadCommand(object));
@@ -188,7 +197,7 @@ async function upload(
     const Parts: Aws.CompletedPart[] = [];
     for (let from = start; from < end; from += step) {
       const PartNumber = Parts.length + 1;
-      const part = withChecksum(await readAt(file, from, Math.min(end, from + step)));
+      const part = withChecksum(await read(from, Math.min(end, from + step)));
       const { ETag } = await client.send(
         new aws.UploadPartCommand({ ...object, UploadId, PartNumber, ...part }),
       );

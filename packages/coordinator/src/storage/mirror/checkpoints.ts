@@ -7,34 +7,37 @@ import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
 import { exists, ignoring, objectIn, onDisk } from '@lockstep/shared';
+import type { CheckpointFiles } from '../checkpoint/format.ts';
 import { headerFileName, historyFileName } from '../checkpoint/header.ts';
-import { comparePositions, parseCheckpointName } from '../checkpoint/name.ts';
+import { compareNames, keepFileName } from '../checkpoint/name.ts';
 import { checkpointNames, isUsable, readHeader } from '../checkpoint/read.ts';
-import type { CheckpointStore } from '../checkpoint/store.ts';
-import { decodeHistory } from '../run/history-file.ts';
+import type { PruningStore } from '../checkpoint/store.ts';
+import { checkpointOf } from '../run/file-table.ts';
 import { type Contents, forEachConcurrently } from './contents.ts';
 
-/** The name of the checkpoint that an object belongs to, if any. */
-export function checkpointOf(object: string): string | undefined {
-  const name = /^checkpoints\/([^/]+)\//.exec(object)?.[1];
-  return name !== undefined && parseCheckpointName(name) !== undefined ? name : undefined;
-}
+/** An empty object of this name marks a checkpoint that its run directory could not take. */
+export const rescuedFileName = 'rescued';
 
 export const objectName = (checkpoint: string, file: string): string =>
   `checkpoints/${checkpoint}/${file}`;
 
-const isOlder = (one: string, other: string): boolean =>
-  comparePositions(parseCheckpointName(one)!, parseCheckpointName(other)!) < 0;
+const isOlder = (one: string, other: string): boolean => compareNames(one, other) < 0;
 
-type PinningStore = Pick<CheckpointStore, 'directory' | 'whilePinned'>;
+/** The checkpoints that have this file among a bucket's objects, newest first. With a header, they are whole. */
+export function checkpointsWith(objects: readonly string[], file = headerFileName): string[] {
+  return objects
+    .filter((object) => object.endsWith(`/${file}`))
+    .flatMap((object) => checkpointOf(object) ?? [])
+    .toSorted((one, other) => compareNames(other, one));
+}
+
+type PinningStore = Pick<PruningStore, 'directory' | 'whilePinned' | 'unwanted'>;
 /** The files, with their hashes, of the checkpoints that are known to be whole in the bucket. */
 type KnownFiles = Map<string, unknown>;
 
 export function mirrorCheckpoints(store: PinningStore, contents: Contents) {
   const known: KnownFiles = new Map();
   const upload = createUpload(store, contents, known);
-  /** For checkpoints of earlier coordinators: in which term their run had last gone back. */
-  const branches = new Map<string, number>();
   const names = (): string[] => [
     ...new Set(contents.names().flatMap((object) => checkpointOf(object) ?? [])),
   ];
@@ -49,40 +52,31 @@ export function mirrorCheckpoints(store: PinningStore, contents: Contents) {
       contents.remove,
     );
   }
-  async function isAbandoned(name: string, wentBackInTerm: number): Promise<boolean> {
-    if (wentBackInTerm === 0) return false;
-    if (!branches.has(name)) {
-      const history = await contents.readListed(objectName(name, historyFileName));
-      branches.set(name, decodeHistory(history ?? '')?.events.wentBackInTerm ?? 0);
-    }
-    return branches.get(name)! < wentBackInTerm;
-  }
 
   return {
     upload,
-    /** The last checkpoint after `newest`, unless the run has gone back from it. */
-    async findLater(
-      newest: string | undefined,
-      wentBackInTerm: number,
-    ): Promise<string | undefined> {
-      const last = names()
-        .filter((name) => contents.listed(objectName(name, headerFileName)))
-        .reduce((one, other) => (one === undefined || isOlder(one, other) ? other : one), newest);
-      return last === newest || (await isAbandoned(last!, wentBackInTerm)) ? undefined : last;
+    /** Removes the checkpoints after `last`. The newest goes last, so that a restore meanwhile loses no step. */
+    async removeAfter(last: string): Promise<void> {
+      for (const name of names().toSorted(compareNames))
+        if (isOlder(last, name)) await remove(name);
     },
     /**
-     * Removes the checkpoints after `newest` from which the run has gone back. Others stay: this
-     * run directory may only be behind the bucket, and then comes to them again.
+     * Removes the checkpoints before `newest`, which is whole in the bucket, that are torn or that
+     * the run no longer wants. Those that only its disk had no room for stay.
      */
-    async removeAbandoned(newest: string, wentBackInTerm: number): Promise<void> {
-      for (const name of names())
-        if (isOlder(newest, name) && (await isAbandoned(name, wentBackInTerm))) await remove(name);
-    },
-    /** Removes the checkpoints before `newest`, which is whole in the bucket, that the run has pruned. */
     async removePruned(newest: string): Promise<void> {
-      const kept = await checkpointNames(store.directory);
+      const onDisk = await checkpointNames(store.directory);
+      const wanted = checkpointsWith(contents.names()).filter(
+        (name) => !store.unwanted().includes(name),
+      );
       for (const name of names())
-        if (isOlder(name, newest) && !kept.includes(name)) await remove(name);
+        if (isOlder(name, newest) && !onDisk.includes(name) && !wanted.includes(name))
+          await remove(name);
+    },
+    /** Uploads a checkpoint from memory. */
+    async rescue(name: string, files: CheckpointFiles): Promise<void> {
+      await contents.put(objectName(name, rescuedFileName), new Uint8Array());
+      for (const [file, bytes] of files) await contents.put(objectName(name, file), bytes);
     },
     /** Uploads the checkpoints before `newest` that the run keeps, and the bucket lacks. */
     async uploadOlder(newest: string): Promise<void> {
@@ -120,7 +114,7 @@ function createUpload(
     const [object, path] = [objectName(name, file), join(store.directory, name, file)];
     const listed = contents.listed(object);
     const bytes = await ignoring(readFile(path), 'ENOENT');
-    if (bytes === undefined && file === historyFileName) return;
+    if (bytes === undefined && file !== headerFileName) return;
     if (
       listed?.bytes !== bytes?.length ||
       listed === undefined ||
@@ -140,8 +134,8 @@ function createUpload(
         contents.put(objectName(name, file), join(path, file)),
       );
     }
-    await putIfChanged(name, historyFileName);
-    await putIfChanged(name, headerFileName);
+    for (const file of [historyFileName, keepFileName, headerFileName])
+      await putIfChanged(name, file);
     known.set(name, files);
     return true;
   }

@@ -20,24 +20,27 @@ export function trackContents(bucket: Bucket, listed: readonly StoredObject[]) {
   const checkOpen = (): void => {
     if (isClosed) throw new LockstepError('disk', `The upload to ${bucket.url} was cancelled.`);
   };
+  async function remove(name: string): Promise<void> {
+    checkOpen();
+    objects.set(name, undefined);
+    await bucket.remove(name);
+    objects.delete(name);
+  }
   return {
     /** The names of all objects that the bucket may have. */
     names: (): string[] => [...objects.keys()],
     /** An object as it was listed, unless this process has touched it since. */
     listed: (name: string): StoredObject | undefined => objects.get(name),
     holds: bucket.holds,
-    async put(name: string, path: string, start = 0, end = Infinity): Promise<void> {
+    async put(name: string, source: string | Uint8Array, start = 0, end = Infinity): Promise<void> {
       checkOpen();
       // A request that fails may still have arrived.
       objects.set(name, undefined);
-      await bucket.put(name, path, start, end);
+      await bucket.put(name, source, start, end);
     },
-    async remove(name: string): Promise<void> {
-      checkOpen();
-      objects.set(name, undefined);
-      await bucket.remove(name);
-      objects.delete(name);
-    },
+    remove,
+    removeWhere: (isChosen: (name: string) => boolean): Promise<void> =>
+      forEachConcurrently([...objects.keys()].filter(isChosen), remove),
     /** The text of an object that is still as it was listed; undefined for any other. */
     readListed: async (name: string): Promise<string | undefined> =>
       objects.get(name) && text(await bucket.get(name)),

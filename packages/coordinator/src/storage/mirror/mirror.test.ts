@@ -103,15 +103,68 @@ describe('mirror', () => {
     await first.train(90);
     await first.mirror.finish(false).then(first.kill);
 
-    await assert.rejects(openMirroredRun(stale, bucket), /has a later checkpoint .*: step-000100/);
+    await assert.rejects(openMirroredRun(stale, bucket), /has a later checkpoint .*, step-000100/);
     assert.deepEqual(stepsIn(bucket), [10, 100]);
 
-    await rm(join(path, 'grids/step-000100.png'));
     const back = await openMirroredRun(path, bucket, { keep: 9, backTo: 10 });
     await back.train(5);
     await back.mirror.finish(false).then(back.kill);
     assert.deepEqual(stepsIn(bucket), [10, 15]);
     assert.ok(!bucket.objects.has('grids/step-000100.png'));
+    const [saved, removed] = ['put set-aside/1-step-000100/', 'remove '].map((start) =>
+      bucket.requests.indexOf(`${start}checkpoints/step-000100/checkpoint.json`),
+    );
+    assert.ok(
+      saved! >= 0 && saved! < removed!,
+      'what is given up is set aside in the bucket first',
+    );
+    await assert.rejects(openMirroredRun(stale, bucket), /has gone back/);
+  });
+
+  test('keeps what a full disk gives up, and a rollback fetches it', async (t) => {
+    const [path, bucket] = [scratchDirectory(t), memoryBucket()];
+    let free = 1e9;
+    const options = { keepOlder: 1, freeBytes: async () => free };
+    const run = await openMirroredRun(path, bucket, options);
+    for (free of [1e9, 1e9, 1e9, 0]) await run.train(10).then(run.mirror.settled);
+    assert.deepEqual(await localCheckpoints(path), ['step-000040']);
+    assert.deepEqual(stepsIn(bucket), [10, 20, 30, 40]);
+    assert.match(run.warnings.join(), /deletes step-000020, step-000010\..* The mirror keeps/);
+    free = 1e9;
+    await run.train(10).then(run.mirror.settled).then(run.kill);
+    assert.deepEqual(await localCheckpoints(path), ['step-000040', 'step-000050']);
+
+    const back = await openMirroredRun(path, bucket, { ...options, backTo: 10 });
+    await back.mirror.finish(false).then(back.kill);
+    assert.deepEqual([await localCheckpoints(path), stepsIn(bucket)], [['step-000010'], [10]]);
+  });
+
+  test('prunes earlier rollbacks beyond the budget, but no foreign file and no requested checkpoint', async (t) => {
+    const [path, bucket] = [scratchDirectory(t), memoryBucket()];
+    for (const attempt of [0, 1, 2, 3]) {
+      const run = await openMirroredRun(path, bucket, {
+        spared: 10,
+        attempt,
+        backTo: attempt === 0 ? undefined : 10,
+      });
+      if (attempt === 0) await run.train(10).then(run.mirror.store.keepNext);
+      if (attempt === 2) await writeFile(join(path, 'set-aside/2-step-000030/notes.txt'), 'mine');
+      for (const steps of [10, 10]) await run.train(steps).then(run.mirror.settled);
+      await run.kill();
+    }
+    const aside = (name: string) => join(path, 'set-aside', `${name}-step-000030`);
+    assert.deepEqual(
+      [
+        await localCheckpoints(aside('1')),
+        await readdir(aside('2')),
+        await localCheckpoints(aside('3')),
+      ],
+      [['step-000020', 'step-000030'], ['notes.txt'], ['step-000030']],
+    );
+    assert.deepEqual(
+      [...bucket.objects.keys()].filter((name) => name.startsWith('set-aside/2')),
+      ['set-aside/2-step-000030/notes.txt'],
+    );
   });
 
   test('warns of a failing store, and catches up at the next checkpoint', async (t) => {
@@ -197,7 +250,7 @@ describe('mirror', () => {
       const options = { keep: 1, spared: 10 };
       let run = await openMirroredRun(path, bucket, options);
       await run.train(10);
-      for (const each of actions) {
+      for (const [attempt, each] of actions.entries()) {
         if (each === 'train') await run.train(10);
         else if (each === 'wait') await whileReleasing(run.mirror.settled());
         else {
@@ -213,6 +266,7 @@ describe('mirror', () => {
           if (goesBack) wentBackTo = 10;
           run = await openMirroredRun(path, bucket, {
             ...options,
+            attempt,
             backTo: goesBack ? 10 : undefined,
           });
         }
@@ -311,9 +365,30 @@ describe('restoreRun', () => {
       join('checkpoints', 'step-000001'),
       join('checkpoints', 'step-000001', 'checkpoint.json'),
       'config.json',
+      'mirrored-from.json',
       'outside',
     ]);
     assert.deepEqual(await readdir(join(directory, '..')), ['run']);
+  });
+
+  test('replaces no file that is in the directory already', async (t) => {
+    const directory = scratchDirectory(t);
+    for (const name of ['README.md', 'tokenizer.json'])
+      await writeFile(join(directory, name), 'mine');
+    const warnings: string[] = [];
+    await restoreRun(
+      directory,
+      bucketWith({ 'README.md': 'old', 'tokenizer.json': 'old' }),
+      (each) => warnings.push(each),
+    );
+    const kept = warnings.map((each) => /kept as (.*)\.$/.exec(each)![1]!);
+    const paths = [join(directory, 'README.md'), join(directory, 'tokenizer.json'), ...kept];
+    assert.deepEqual(await Promise.all(paths.map((path) => readFile(path, 'utf8'))), [
+      'mine',
+      'old',
+      'old',
+      'mine',
+    ]);
   });
 
   test('joins pieces up to the first gap, ignoring superseded ones', async (t) => {

@@ -5,9 +5,7 @@
  * Uploads go in three lanes, so that nothing waits behind what matters less: the newest checkpoint;
  * after it the line files; and all else. A lane that falls behind skips to the newest state.
  */
-import { realpath } from 'node:fs/promises';
-import { basename, join } from 'node:path';
-import { text } from 'node:stream/consumers';
+import { basename } from 'node:path';
 import {
   type Clock,
   LockstepError,
@@ -17,10 +15,10 @@ import {
   systemClock,
   type Timer,
 } from '@lockstep/shared';
+import type { CheckpointFiles } from '../checkpoint/format.ts';
 import type { CheckpointStore } from '../checkpoint/store.ts';
 import { bytesBelow } from '../disk/disk-space.ts';
-import { configName, readRunConfig } from '../run/run-directory.ts';
-import { type Bucket, NoAnswer, openBucket, type StoredObject } from './bucket.ts';
+import { type Bucket, NoAnswer, type StoredObject } from './bucket.ts';
 import { trackContents } from './contents.ts';
 import { createLane } from './lane.ts';
 import { createUploads, type MirroredRun } from './uploads.ts';
@@ -31,62 +29,7 @@ export type Mirror = ReturnType<typeof createMirror>;
 const leastFinishMs = 300_000;
 const finishBytesPerMs = 1000;
 
-/**
- * Opens a bucket for the copy of a run. Throws `run-exists` if another run is there, `disk` if the
- * bucket cannot be used.
- */
-export async function openMirror(
-  url: string,
-  run: MirroredRun & { readonly runId: string },
-  log: Logger,
-  bases?: RunBases,
-): Promise<Mirror> {
-  await refuseCopy(url, run);
-  const bucket = await openBucket(url);
-  const listed = await bucket.list();
-  const held = await runIdIn(bucket, listed);
-  if (held === undefined || held === run.runId)
-    return createMirror(run, { bucket, listed, log, bases });
-  const sentence = `${url} holds another run, ${held}. Continue that one with --resume and a new --run-dir, or choose another --mirror-to.`;
-  throw new LockstepError('run-exists', sentence);
-}
-
-/** Refuses a copy of a run whose original, which wrote its last checkpoint, has this mirror. */
-async function refuseCopy(
-  url: string,
-  { directory: { path, history } }: MirroredRun,
-): Promise<void> {
-  const saved = history.events().entries.findLast(({ event }) => event === 'checkpoint')?.['path'];
-  if (typeof saved !== 'string') return;
-  const original = join(saved, '../..');
-  const config = (await readRunConfig(original).catch(() => ({}))) as { mirrorTo?: string };
-  if (config.mirrorTo === url && (await realpath(original)) !== (await realpath(path)))
-    throw new LockstepError(
-      'run-exists',
-      `${url} is the mirror of ${original}. Choose another --mirror-to.`,
-    );
-}
-
-/**
- * The run that a bucket holds; undefined if it is empty. Objects that cannot be read count as a
- * run, which must not be overwritten.
- */
-async function runIdIn(
-  bucket: Bucket,
-  listed: readonly StoredObject[],
-): Promise<string | undefined> {
-  if (listed.length === 0) return undefined;
-  const hasConfig = listed.some(({ name }) => name === configName);
-  const config = hasConfig ? await text(await bucket.get(configName)) : '';
-  try {
-    const { about } = JSON.parse(config) as { about: { runId: string } };
-    return about.runId;
-  } catch {
-    return 'whose config.json cannot be read';
-  }
-}
-
-interface MirrorOptions {
+export interface MirrorOptions {
   readonly bucket: Bucket;
   /** What the bucket holds now. */
   readonly listed: readonly StoredObject[];
@@ -99,9 +42,10 @@ export function createMirror(
   run: MirroredRun,
   { bucket, listed, log, bases = {}, clock = systemClock }: MirrorOptions,
 ) {
-  const { path } = run.directory;
+  const { path } = run;
   const contents = trackContents(bucket, listed);
   const uploads = createUploads(run, contents, bases);
+  let isStarted = false;
   let isFinishing = false;
   let warnedOf: unknown;
   const warn = (error: Error): void => {
@@ -147,21 +91,20 @@ export function createMirror(
   };
 
   return {
-    /** Uploads what an earlier coordinator has left undone, and throws if the bucket is ahead. */
-    async start(): Promise<void> {
-      const ahead = await uploads.findAhead();
-      if (ahead !== undefined) {
-        isFinishing = true;
-        throw new LockstepError(
-          'run-exists',
-          `${bucket.url} has a later checkpoint than ${path}: ${ahead}. Resume with a new --run-dir, or choose another --mirror-to.`,
-        );
-      }
+    /** Uploads what an earlier coordinator has left undone. Until then, the bucket is left alone. */
+    start(): void {
+      isStarted = true;
       if (uploads.newest() !== undefined) first.run();
     },
     /** The run's store, which also has each checkpoint uploaded, while training goes on. */
     store: { ...run.store, write },
+    url: bucket.url,
     mirrored: uploads.mirrored,
+    checkpoints: uploads.checkpoints,
+    isBeforeRollback: uploads.isBeforeRollback,
+    /** Uploads a checkpoint that the run directory could not take. Throws `disk`. */
+    rescue: (name: string, files: CheckpointFiles): Promise<void> =>
+      first.settled().then(() => uploads.rescue(name, files)),
     /** Resolves when no upload is under way. */
     async settled(): Promise<void> {
       for (const lane of [first, lines, rest]) await lane.settled();
@@ -169,7 +112,7 @@ export function createMirror(
     finish,
     /** Tries to save the last checkpoint of a run that has failed, unless the mirror has ended. */
     async finishAfterFailure(): Promise<void> {
-      if (!isFinishing && uploads.newest() !== undefined) await finish(false);
+      if (isStarted && !isFinishing && uploads.newest() !== undefined) await finish(false);
     },
     /** Ends all uploads. Nothing is sent after the requests that are under way. */
     close(): void {

@@ -1,8 +1,9 @@
 import { createWriteStream } from 'node:fs';
-import { mkdir, readdir, stat } from 'node:fs/promises';
+import { mkdir, stat } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { pipeline } from 'node:stream/promises';
 import {
+  exists,
   makeDirectory,
   onDisk,
   removeDirectory,
@@ -10,16 +11,28 @@ import {
   temporaryPrefix,
 } from '@lockstep/shared';
 import { headerFileName } from '../checkpoint/header.ts';
+import { filesBelow } from '../disk/disk-space.ts';
+import { sha256OfFiles } from '../disk/hash-files.ts';
+import { checkpointOf, roleOf } from '../run/file-table.ts';
 import type { Bucket } from './bucket.ts';
-import { checkpointOf, objectName } from './checkpoints.ts';
+import { objectName } from './checkpoints.ts';
 import { forEachConcurrently } from './contents.ts';
+import { markHome } from './home.ts';
 import { pieceName, pieceOf } from './pieces.ts';
 
-/**
- * Brings a run back from a bucket; false if that holds none. All files appear at once: a part is
- * never taken for a run.
- */
-export async function restoreRun(directory: string, bucket: Bucket): Promise<boolean> {
+/** Where a download lies once it is whole, until all its files are in their places. */
+const downloadIn = (directory: string): string => join(directory, `${temporaryPrefix}downloaded`);
+
+/** Whether a kill has interrupted a restore after its download: `completeRestore` goes on with it. */
+export const isBeingRestored = (directory: string): Promise<boolean> =>
+  exists(downloadIn(directory));
+
+/** Brings a run back from a bucket; false if that holds none. It replaces no file in the directory. */
+export async function restoreRun(
+  directory: string,
+  bucket: Bucket,
+  warn: (sentence: string) => void = () => {},
+): Promise<boolean> {
   const names = new Set((await bucket.list()).map(({ name }) => name));
   if (names.size === 0) return false;
   /** The starts of each file's pieces. */
@@ -47,9 +60,35 @@ export async function restoreRun(directory: string, bucket: Bucket): Promise<boo
         await pipeline(piece, createWriteStream(path, { flags: 'a' }));
       }
     });
-    for (const name of await readdir(staging))
-      await renamePatiently(join(staging, name), join(directory, name));
+    await renamePatiently(staging, downloadIn(directory));
   });
-  await removeDirectory(staging);
+  await completeRestore(directory, warn);
   return true;
+}
+
+export async function completeRestore(
+  directory: string,
+  warn: (sentence: string) => void,
+): Promise<void> {
+  for (const file of await filesBelow(downloadIn(directory))) {
+    const [from, to] = [join(downloadIn(directory), file), join(directory, file)];
+    await makeDirectory(dirname(to));
+    await onDisk(to, async () => {
+      if (!(await exists(to))) return renamePatiently(from, to);
+      const [own, mirrored] = await sha256OfFiles([to, from]);
+      if (own === mirrored) return;
+      // The run needs its own files under their names. Any other file keeps its place.
+      const isOfRun = roleOf(file) !== undefined;
+      const beside = isOfRun
+        ? `${to}.local-${own!.slice(0, 8)}`
+        : `${to}.mirrored-${mirrored!.slice(0, 8)}`;
+      await renamePatiently(isOfRun ? to : from, beside);
+      if (isOfRun) await renamePatiently(from, to);
+      warn(
+        `${to} was there already, and differs from the mirror's. ${isOfRun ? 'It' : "The mirror's"} is kept as ${beside}.`,
+      );
+    });
+  }
+  await markHome(directory);
+  await removeDirectory(downloadIn(directory));
 }

@@ -1,15 +1,21 @@
 /** A bucket in memory, and a run that is mirrored to it without training. */
 import { appendFile, readFile } from 'node:fs/promises';
-import { join } from 'node:path';
 import { Readable } from 'node:stream';
-import { type Clock, printed, type RunBases, sha256 } from '@lockstep/shared';
+import { type Clock, printed, type RunBases, sha256, type UserMessage } from '@lockstep/shared';
 import type { Checkpoint } from '../checkpoint/header.ts';
-import { checkpointOfStep, latestCheckpoint } from '../checkpoint/read.ts';
-import { openCheckpointStore, removeNewer } from '../checkpoint/store.ts';
 import { exampleCheckpoint } from '../checkpoint/testing.ts';
-import { createRunDirectory, holdsRun, resumeRunDirectory } from '../run/run-directory.ts';
+import { carryOut } from '../lifecycle/carry-out.ts';
+import { readStart } from '../lifecycle/read-start.ts';
+import { openStores } from '../lifecycle/stores.ts';
+import { surveyDirectory } from '../lifecycle/survey.ts';
+import {
+  createRunDirectory,
+  holdsRun,
+  recoverTemporaries,
+  resumeRunDirectory,
+} from '../run/run-directory.ts';
 import type { Bucket } from './bucket.ts';
-import { createMirror } from './mirror.ts';
+import { surveyBucket } from './survey.ts';
 
 export type MemoryBucket = ReturnType<typeof memoryBucket>;
 
@@ -24,8 +30,15 @@ export function memoryBucket() {
     network: async (_request: string, arrive: () => void): Promise<void> => arrive(),
     list: async () =>
       [...objects].map(([name, bytes]) => ({ name, bytes: bytes.length, tag: sha256(bytes) })),
-    async put(name: string, path: string, start: number, end: number): Promise<void> {
-      const bytes = (await readFile(path)).subarray(start, end);
+    async put(
+      name: string,
+      source: string | Uint8Array,
+      start: number,
+      end: number,
+    ): Promise<void> {
+      const bytes = (
+        typeof source === 'string' ? await readFile(source) : Buffer.from(source)
+      ).subarray(start, end);
       bucket.requests.push(`put ${name}`);
       bucket.sentBytes += bytes.length;
       await bucket.network(`put ${name}`, () => objects.set(name, bytes));
@@ -44,7 +57,7 @@ export function memoryBucket() {
 /** The steps of the checkpoints that have a header in the bucket, ascending. Throws if one is torn. */
 export function stepsIn({ objects }: MemoryBucket): number[] {
   const steps = [...objects].flatMap(([name, bytes]) => {
-    if (!name.endsWith('/checkpoint.json')) return [];
+    if (!/^checkpoints\/.*\/checkpoint\.json$/.test(name)) return [];
     const { files, cursor } = JSON.parse(bytes.toString()) as Pick<Checkpoint, 'cursor'> & {
       files: Record<string, { sha256: string }>;
     };
@@ -58,6 +71,9 @@ export function stepsIn({ objects }: MemoryBucket): number[] {
 
 interface RunOptions {
   readonly keep?: number;
+  readonly keepOlder?: number;
+  readonly freeBytes?: () => Promise<number>;
+  readonly attempt?: number;
   /** A step whose checkpoint is kept, as the best. */
   readonly spared?: number;
   /** As `--step`. */
@@ -68,28 +84,43 @@ interface RunOptions {
 
 /** Starts or resumes a run, as a coordinator does. */
 export async function openMirroredRun(path: string, bucket: Bucket, options: RunOptions = {}) {
-  const { keep = 1, spared, backTo, ...others } = options;
-  const isResumed = await holdsRun(path);
-  const created = isResumed ? undefined : await createRunDirectory(path, {});
-  const store = await openCheckpointStore(join(path, 'checkpoints'), keep);
-  const latest =
-    backTo === undefined
-      ? (await latestCheckpoint(store.directory)).latest
-      : await checkpointOfStep(store.directory, backTo);
-  let step = latest?.checkpoint.cursor.step ?? 0;
-  if (backTo !== undefined) await removeNewer(latest!.path);
-  const directory = created ?? (await resumeRunDirectory(path, step, {}));
-  const term = await directory.recordStart({});
-  if (backTo !== undefined) directory.appendEvent({ event: 'went-back', term });
-  await directory.flush();
-  await directory.history.follow(step);
+  const { keep = 1, keepOlder = 0, attempt = 1, spared, backTo, ...others } = options;
   const warnings: string[] = [];
-  const log = { info() {}, warn: (sentence: never) => void warnings.push(printed(sentence)) };
-  const mirror = createMirror(
-    { directory, store, checkpoint: latest?.checkpoint },
-    { bucket, listed: await bucket.list(), log: log as never, ...others },
+  const log = {
+    info() {},
+    warn: (sentence: UserMessage | string) => void warnings.push(printed(sentence)),
+  };
+  if (!(await holdsRun(path)))
+    await (await createRunDirectory(path, { about: { runId: 'run' } })).close();
+  await recoverTemporaries(path);
+  const surveyed = await surveyBucket(bucket);
+  const request = {
+    step: backTo,
+    attempt,
+    totalSteps: 1e6,
+    evaluateEvery: undefined,
+    first: {},
+    typed: {},
+  };
+  const resumed = await readStart(await surveyDirectory(path), surveyed, request, log.warn);
+  const { rollbacks } = resumed.decision.record;
+  let step = resumed.latest?.checkpoint.cursor.step ?? 0;
+  const directory = await resumeRunDirectory(path, step, {});
+  const stores = await openStores({ path, ...resumed.decision }, surveyed, {
+    keep,
+    keepOlder,
+    log,
+    ...others,
+  });
+  const mirror = stores.mirror!;
+  await directory.recordStart({});
+  await carryOut(directory, resumed, { about: { runId: 'run', rollbacks } }).catch(
+    async (error: unknown) => {
+      await directory.close();
+      throw error;
+    },
   );
-  await mirror.start();
+  mirror.start();
   return {
     mirror,
     warnings,
@@ -102,7 +133,7 @@ export async function openMirroredRun(path: string, bucket: Bucket, options: Run
       await appendFile(directory.logPath, `step ${step}\n`);
       await directory.flush();
       await directory.history.follow(step);
-      const length = 4 + directory.history.events().wentBackInTerm;
+      const length = 4 + rollbacks.length;
       await mirror.store.write(exampleCheckpoint(step, 0, length), {
         taken() {},
         signal: new AbortController().signal,

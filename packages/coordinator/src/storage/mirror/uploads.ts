@@ -1,25 +1,25 @@
 /** What a mirror uploads in each of its lanes (`mirror.ts`). */
-import { tokenizerConfigName } from '@lockstep/data';
-import { type BaseFile, isTemporary, onDisk, type RunBases, tokenizerName } from '@lockstep/shared';
-import type { Checkpoint } from '../checkpoint/header.ts';
-import { checkpointName, parseCheckpointName } from '../checkpoint/name.ts';
-import { checkpointNames } from '../checkpoint/read.ts';
-import type { CheckpointStore } from '../checkpoint/store.ts';
+import { type BaseFile, isTemporary, onDisk, type RunBases } from '@lockstep/shared';
+import type { CheckpointFiles } from '../checkpoint/format.ts';
+import { compareNames, stepOf } from '../checkpoint/name.ts';
+import type { PruningStore } from '../checkpoint/store.ts';
 import { filesBelow } from '../disk/disk-space.ts';
-import { leaseName } from '../disk/lease.ts';
-import { checkpointRequestName } from '../run/checkpoint-request.ts';
-import { evaluationsName, eventsName, lossesName } from '../run/line-files.ts';
-import { secretName } from '../run/privacy-secret.ts';
-import { configName, previewStep, recipeFolder, type RunDirectory } from '../run/run-directory.ts';
-import { mirrorCheckpoints } from './checkpoints.ts';
-import { type Contents, forEachConcurrently } from './contents.ts';
+import type { ResumeDecision } from '../lifecycle/decide.ts';
+import {
+  configName,
+  isLocal,
+  isPreviewAfter,
+  lineFiles,
+  roleOf,
+  summaryName,
+} from '../run/file-table.ts';
+import { checkpointsWith, mirrorCheckpoints } from './checkpoints.ts';
+import type { Contents } from './contents.ts';
 import { createCopy } from './copy.ts';
 
-export interface MirroredRun {
-  readonly directory: Pick<RunDirectory, 'path' | 'history'>;
-  readonly store: CheckpointStore;
-  /** The checkpoint that the run resumes. */
-  readonly checkpoint: Pick<Checkpoint, 'cursor' | 'roundsIntoStep'> | undefined;
+export interface MirroredRun extends Partial<Pick<ResumeDecision, 'start' | 'bucketEndsAt'>> {
+  readonly path: string;
+  readonly store: PruningStore;
 }
 
 export interface NotedCheckpoint {
@@ -29,15 +29,6 @@ export interface NotedCheckpoint {
   readonly timeMs: number;
 }
 
-const lineFiles = [lossesName, evaluationsName, eventsName];
-/** Files that belong to one process, or must not leave the machine. */
-const localFiles = [leaseName, checkpointRequestName, secretName];
-
-/** Whether a checkpoint is of no use without this file. */
-const isNeededToResume = (name: string): boolean =>
-  [configName, tokenizerName, tokenizerConfigName].includes(name) ||
-  name.startsWith(`${recipeFolder}/`);
-
 /** The name of a base's file in a mirror, and so in a run directory that was restored from one. */
 export function copyNameOf({ sha256 }: BaseFile): string {
   return `bases/${sha256}.safetensors`;
@@ -45,12 +36,12 @@ export function copyNameOf({ sha256 }: BaseFile): string {
 
 const note = (name: string): NotedCheckpoint => ({
   name,
-  step: parseCheckpointName(name)!.step,
+  step: stepOf(name),
   timeMs: Date.now(),
 });
 
 export function createUploads(
-  { directory: { path, history }, store, checkpoint }: MirroredRun,
+  { path, store, start, bucketEndsAt }: MirroredRun,
   contents: Contents,
   bases: RunBases,
 ) {
@@ -63,11 +54,32 @@ export function createUploads(
       .map((file) => [copyNameOf(file), file.path]),
   );
   const missingBases = new Map([...baseFiles].filter(([name]) => !contents.listed(name)));
-  let newest = checkpoint && note(checkpointName({ ...checkpoint, step: checkpoint.cursor.step }));
+  let newest = start && note(start.name);
+  /** Set until the bucket has gone back as the run has. */
+  let rollbackTo = bucketEndsAt;
   let mirrored: NotedCheckpoint | undefined;
   let hasConfig = contents.listed(configName) !== undefined;
   const isLeftOut = (name: string, file: string): boolean =>
-    isTemporary(name) || file === 'checkpoints' || localFiles.includes(file) || baseFiles.has(file);
+    isTemporary(name) || file === 'checkpoints' || isLocal(file) || baseFiles.has(file);
+
+  /** Uploads what a resume needs beside a checkpoint. */
+  async function copyInputs(): Promise<void> {
+    // A bucket without config.json would count as another run's.
+    if (!hasConfig) await copy([configName]);
+    hasConfig = true;
+    const names = await filesBelow(path, isLeftOut);
+    if (rollbackTo !== undefined)
+      await followRollback(rollbackTo, names, contents, copy, checkpoints);
+    rollbackTo = undefined;
+    await copy(
+      names.filter((name) => roleOf(name) === 'input'),
+      { whole: true },
+    );
+    for (const [name, file] of missingBases) {
+      await onDisk(file, () => contents.put(name, file));
+      missingBases.delete(name);
+    }
+  }
 
   return {
     /** The checkpoint that this process has last written or resumed. */
@@ -75,25 +87,21 @@ export function createUploads(
     noteWritten: (name: string): void => void (newest = note(name)),
     /** The newest checkpoint that is known to be whole in the bucket. */
     mirrored: (): NotedCheckpoint | undefined => mirrored,
-    /** A checkpoint in the bucket that is later than all of the run directory. */
-    async findAhead(): Promise<string | undefined> {
-      const [own] = await checkpointNames(store.directory);
-      return checkpoints.findLater(own, history.events().wentBackInTerm);
-    },
+    /** Whether the bucket has yet to get what a rollback has set aside. */
+    isBeforeRollback: (): boolean => rollbackTo !== undefined,
+    /** The checkpoints in the bucket that the run has not gone back from. */
+    checkpoints: (): string[] =>
+      checkpointsWith(contents.names()).filter(
+        (name) => compareNames(name, rollbackTo ?? name) <= 0,
+      ),
+    rescue: (name: string, files: CheckpointFiles): Promise<void> =>
+      copyInputs().then(() => checkpoints.rescue(name, files)),
     /** Uploads the newest checkpoint, after what a resume needs beside it. */
     async copyNewest(): Promise<void> {
-      // A bucket without config.json would count as another run's.
-      if (!hasConfig) await copy([configName]);
-      hasConfig = true;
-      await copy((await filesBelow(path, isLeftOut)).filter(isNeededToResume), { whole: true });
-      for (const [name, file] of missingBases) {
-        await onDisk(file, () => contents.put(name, file));
-        missingBases.delete(name);
-      }
+      await copyInputs();
       const wanted = newest;
       if (wanted === undefined || wanted === mirrored) return;
       if (!(await checkpoints.upload(wanted.name))) return;
-      await checkpoints.removeAbandoned(wanted.name, history.events().wentBackInTerm);
       mirrored = wanted;
     },
     /** Uploads the line files, and then removes the checkpoints that the run has pruned. */
@@ -107,12 +115,38 @@ export function createUploads(
       const saved = mirrored;
       if (saved !== undefined) await checkpoints.uploadOlder(saved.name);
       const names = await filesBelow(path, isLeftOut);
-      const rest = names.filter((name) => !isNeededToResume(name) && !lineFiles.includes(name));
+      const rest = names.filter((name) => roleOf(name) !== 'input' && roleOf(name) !== 'lines');
       await copy(rest, { whole });
-      if (saved === undefined || history.events().wentBackInTerm === 0) return;
-      const isAbandoned = (name: string): boolean =>
-        (previewStep(name) ?? 0) > saved.step && !names.includes(name);
-      await forEachConcurrently(contents.names().filter(isAbandoned), contents.remove);
+      // A preview from after the checkpoint that the run resumed may not be drawn again.
+      const isOutdated = (name: string): boolean =>
+        (isPreviewAfter(name, stepOf(start?.name)) && contents.listed(name) !== undefined) ||
+        store.unwanted().some((part) => name.startsWith(`${part}/`));
+      await contents.removeWhere((name) => isOutdated(name) && !names.includes(name));
     },
   };
+}
+
+/**
+ * Takes the bucket back to a checkpoint. What was set aside arrives before anything is removed,
+ * and config.json only afterwards, so the bucket holds one whole run at every moment.
+ */
+async function followRollback(
+  to: string,
+  files: readonly string[],
+  { removeWhere, names }: Contents,
+  copy: ReturnType<typeof createCopy>,
+  checkpoints: ReturnType<typeof mirrorCheckpoints>,
+): Promise<void> {
+  await copy(files.filter((name) => roleOf(name) === 'setAside'));
+  await checkpoints.upload(to);
+  if (
+    checkpointsWith(names()).some((name) => compareNames(name, to) > 0) ||
+    !files.includes(summaryName)
+  ) {
+    await removeWhere((name) => name === summaryName);
+    await removeWhere((name) => roleOf(name) === 'result');
+  }
+  await checkpoints.removeAfter(to);
+  await removeWhere((name) => isPreviewAfter(name, stepOf(to)));
+  await copy(lineFiles, { whole: true });
 }

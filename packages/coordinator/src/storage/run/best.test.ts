@@ -18,7 +18,6 @@ function judged(metric: string, values: readonly number[], patience?: number, na
     patience,
     totalSteps: 99,
     lastEvaluation: 'test',
-    better: () => {},
     log: plainLogger((sentence) => logged.push(sentence)),
   };
   const lines = values.map((value, index) => line(index + 1, { [name]: value }));
@@ -51,6 +50,21 @@ describe('best model tracking', () => {
       judged('accuracy:max', [0.5]).logged[0]!,
       /^The highest accuracy so far: the checkpoint of step 1 is kept/,
     );
+  });
+
+  test('the evaluation at a former end uses up no patience', () => {
+    const { options, lines } = judged('accuracy:max', [0.5, 0.4, 0.4, 0.4], 2);
+    const best = createBest({ ...options, formerEnds: [2] }, []);
+    assert.deepEqual(
+      lines.map((each) => best.take(each).stopsEarly),
+      [undefined, undefined, undefined, true],
+    );
+  });
+
+  test('a new best need not beat a record whose weights are gone', () => {
+    const { options, lines } = judged('accuracy:max', [0.9, 0.4, 0.6]);
+    const best = createBest({ ...options, isLost: (step) => step === 1 }, lines.slice(0, 2));
+    assert.deepEqual(best.take(lines[2]!), { isBest: true });
   });
 
   test('patience counts consecutive evaluations, and survives a resume', () => {

@@ -28,7 +28,10 @@ export interface BestOptions {
    * is missing.
    */
   readonly lastEvaluation: string;
-  readonly better: (found: BestEvaluation) => void;
+  /** Steps that are evaluated only because the run once ended there. They use up no patience. */
+  readonly formerEnds?: readonly number[];
+  /** Whether the weights of a step are gone, so that a new best need not beat its evaluation. */
+  readonly isLost?: (step: number) => boolean;
   readonly log: Pick<Logger, 'info' | 'warn'>;
 }
 
@@ -36,14 +39,17 @@ export interface BestOptions {
  * Keeps track of the best evaluation, by evaluations alone, so that a resumed run ends at the same
  * step. `history`: its earlier ones.
  */
-export function createBest(
-  { metric, patience = Infinity, totalSteps, lastEvaluation, better, log }: BestOptions,
-  history: readonly KeptEvaluation[],
-) {
+export function createBest(options: BestOptions, history: readonly KeptEvaluation[]) {
+  const { metric, patience = Infinity, totalSteps, lastEvaluation } = options;
+  const { formerEnds = [], isLost, log } = options;
   const judged = judgedMetric(metric)!;
   const { name, order } = judged;
   let evaluations = [...history];
-  const findBest = (): BestEvaluation | undefined => findBestEvaluations(metric, evaluations)[0];
+  const findBest = (): BestEvaluation | undefined =>
+    findBestEvaluations(
+      metric,
+      evaluations.filter(({ step }) => !isLost?.(step)),
+    )[0];
   /** The best evaluation after training began, by its number of samples: --patience counts from it. */
   const records = new Map<number, EvaluationLine>();
   /** How many evaluations there were since the last record. */
@@ -57,12 +63,13 @@ export function createBest(
     const value = judgedValue(judged, line);
     // If several evaluations of a step have the metric, the first counts.
     if (value === undefined || step === lastStep) return undefined;
+    const { length: ends } = formerEnds.filter((end) => end > (lastStep ?? 0) && end <= step);
     lastStep = step;
     if (step === 0) return {};
     const rivals = [records.get(line.samples) ?? [], line].flat();
     const isRecord = findBestEvaluations(metric, rivals)[0]?.step === step;
     if (isRecord) records.set(line.samples, line);
-    worse = isRecord ? 0 : worse + 1 + (line.omittedBefore ?? 0);
+    worse = isRecord ? 0 : worse + 1 + (line.omittedBefore ?? 0) - ends;
     return worse >= patience ? { stopsEarly: true } : {};
   };
   for (const line of history) judge(line);
@@ -92,12 +99,11 @@ export function createBest(
         log.info(
           `The ${extreme} ${name} so far: the checkpoint of step ${line.step} is kept (--keep-best ${metric}).`,
         );
-        better(best);
       }
       if (verdict?.stopsEarly) {
         const since = worse === 1 ? 'The evaluation was' : `${worse} evaluations in a row were`;
         log.info(
-          `${since} no better than that of step ${best?.step ?? 0}: the run ends here (--patience).`,
+          `${since} no better than that of step ${findBestEvaluations(metric, evaluations)[0]?.step ?? 0}: the run ends here (--patience).`,
         );
       }
       return { ...verdict, ...(isBest && { isBest }) };
@@ -113,6 +119,7 @@ export function createBest(
     condense(names: readonly string[]): void {
       evaluations = condenseEvaluations(evaluations, names);
     },
+    /** The best evaluation whose weights are not lost. */
     found: findBest,
     /** Whether --patience ended the run after this step. */
     endedWith: (step: number) => step === lastStep && worse >= patience,

@@ -4,7 +4,7 @@
  */
 import { qualityName } from '@lockstep/shared';
 import type { EvaluationLine } from '../../training/arithmetic/evaluation.ts';
-import { findBestEvaluations } from './best-evaluations.ts';
+import { type BestEvaluation, findBestEvaluations } from './best-evaluations.ts';
 import type { Collapse } from './collapse-sign.ts';
 import { condenseEvaluations } from './condense.ts';
 import { createLossState, findCalmStep, judgeLoss, type LossState } from './loss-watch.ts';
@@ -32,6 +32,8 @@ export interface WatchOptions {
    */
   readonly scores: 'on' | 'off' | 'never';
   readonly totalSteps: number;
+  /** Whether the weights of a step are gone, so that a new best need not beat its scores. */
+  readonly isLost?: (step: number) => boolean;
 }
 
 /** The steps that are done already, as the run's history has judged them. */
@@ -42,13 +44,19 @@ export interface WatchedPast {
 }
 
 /** Creates the watch that finds signs of a collapse in losses and scores. */
-export function createCollapseWatch({ scores, totalSteps }: WatchOptions, past?: WatchedPast) {
+export function createCollapseWatch(
+  { scores, totalSteps, isLost }: WatchOptions,
+  past?: WatchedPast,
+) {
   const scored = scores === 'never' ? undefined : past;
   const loss = structuredClone(past?.lossState) ?? createLossState();
   const quality = structuredClone(scored?.scoreState) ?? createScoreState(totalSteps);
   let evaluations = (scored?.evaluations ?? []).filter((line) => line.evaluation === qualityName);
-  const findBestStep = (): number | undefined =>
-    findBestEvaluations(lowestFid, evaluations)[0]?.step;
+  const findBest = (): BestEvaluation | undefined =>
+    findBestEvaluations(
+      lowestFid,
+      evaluations.filter(({ step }) => !isLost?.(step)),
+    )[0];
   return {
     /** `value`: the sum over `phases`, which are those that ran in the step. */
     takeLoss: (step: number, value: number, phases: readonly string[] = []): void =>
@@ -58,8 +66,10 @@ export function createCollapseWatch({ scores, totalSteps }: WatchOptions, past?:
       if (scores === 'never' || line.evaluation !== qualityName) return false;
       evaluations.push(line);
       judgeScores(quality, line);
-      return findBestStep() === line.step;
+      return findBest()?.step === line.step;
     },
+    /** The evaluation with the lowest fid whose weights are not lost. */
+    found: findBest,
     /** The evaluations `quality` that still matter. */
     get evaluations(): readonly EvaluationLine[] {
       return evaluations;
@@ -80,7 +90,7 @@ export function createCollapseWatch({ scores, totalSteps }: WatchOptions, past?:
     calmStep: (): number | undefined => findCalmStep(loss),
     /** The last scores of `quality`, and those with the lowest fid of as many images. */
     scores(): (ScoredStep & { readonly best: ScoredStep | undefined }) | undefined {
-      const bestStep = findBestStep();
+      const bestStep = findBest()?.step;
       const [last, best] = [evaluations.at(-1), evaluations.find(({ step }) => step === bestStep)];
       return last && { ...readScores(last), best: best && readScores(best) };
     },

@@ -54,12 +54,12 @@ function findExtremeSteps(lines: readonly EvaluationLine[]): number[] {
 export const recentEvents = 100;
 /** How many earlier ones are kept at most: two for each of the most workers that a run can have. */
 const maximumLandmarks = 2048;
-const ofRun = new Set(['coordinator-started', 'coordinator-ended', 'best-evaluation']);
+const ofRun = new Set(['coordinator-started', 'coordinator-ended', 'best-evaluation', 'went-back']);
 const ofWorker = new Set(['worker-joined', 'worker-left']);
 
 /**
- * Keeps the last events, and those earlier ones that say how the run stands: its last start, end
- * and best evaluation, and when each worker of that start last joined and left.
+ * Keeps the last events, and those earlier ones that say how the run stands: its last start, end,
+ * rollback and best evaluation, and when each worker of that start last joined and left.
  */
 export function condenseEvents(events: readonly EventLine[]): EventLine[] {
   const seen = new Set<string>();

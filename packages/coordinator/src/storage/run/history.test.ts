@@ -70,6 +70,7 @@ describe('run history', () => {
       const readers = {
         resume: async () => {
           const run = await resumeRunDirectory(path, steps, { ...options, warn: assert.fail });
+          await run.rewind();
           assert.deepEqual([run.term(), run.evaluated.length], [4, 1]);
           await run.close();
         },
@@ -135,6 +136,7 @@ describe('run history', () => {
       ...options,
       warn: (each) => warnings.push(each),
     });
+    await run.rewind();
     assert.deepEqual(
       [run.history.past().evaluations, run.term(), warnings.length],
       [evaluations, 4, 1],
@@ -196,7 +198,6 @@ describe('condenseEvaluations', () => {
               patience,
               totalSteps: 99,
               lastEvaluation: 'test',
-              better() {},
               log,
             },
             list,

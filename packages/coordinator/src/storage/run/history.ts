@@ -116,6 +116,8 @@ export function createHistory(
     },
     /** The length of evaluations.jsonl up to the history's step. */
     evaluationBytes: (): number => evaluations.bookmark().bytes,
+    /** The length of events.jsonl when it was last read. */
+    eventBytes: (): number => events.bookmark().bytes,
     past: (): WatchedPast => ({
       lossState: losses.summary().watch,
       scoreState: evaluations.summary().watch,

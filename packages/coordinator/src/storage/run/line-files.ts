@@ -198,10 +198,18 @@ export async function readFirstDevice(directory: string): Promise<string | undef
   return undefined;
 }
 
-/** All events of one kind in a run's events.jsonl. */
-export async function* readEvents(directory: string, kind: string): AsyncGenerator<EventLine> {
-  for await (const line of linesOf(join(directory, eventsName))) {
-    const entry = line.text.includes(kind) ? parseLine(line) : undefined;
-    if (entry?.['event'] === kind) yield entry as EventLine;
+/** The events of one kind in a run's events.jsonl, from byte `start` on, up to any damage. */
+export async function* readEvents(
+  directory: string,
+  kind: string,
+  start = 0,
+): AsyncGenerator<EventLine> {
+  try {
+    for await (const line of linesOf(join(directory, eventsName), start)) {
+      const entry = line.text.includes(kind) ? parseLine(line) : undefined;
+      if (entry?.['event'] === kind) yield entry as EventLine;
+    }
+  } catch (error) {
+    if (!(error instanceof LockstepError) || error.code === 'disk') throw error;
   }
 }

@@ -4,6 +4,7 @@ import { join } from 'node:path';
 import { describe, test } from 'node:test';
 import type { ErrorCode } from '@lockstep/shared';
 import { LockstepError } from '@lockstep/shared';
+import { removeUnused } from '../lifecycle/carry-out.ts';
 import { openCheckpointStore } from '../checkpoint/store.ts';
 import { exampleCheckpoint } from '../checkpoint/testing.ts';
 import { scratchDirectory } from '../../../../shared/src/disk/testing.ts';
@@ -13,6 +14,7 @@ import {
   createRunDirectory,
   holdsRun,
   readRunConfig,
+  recoverTemporaries,
   resumeRunDirectory,
 } from './run-directory.ts';
 
@@ -24,6 +26,13 @@ const linesIn = (path: string): unknown[] =>
     .trimEnd()
     .split('\n')
     .map((line): unknown => JSON.parse(line));
+
+const resume: typeof resumeRunDirectory = async (path, steps, options) => {
+  await recoverTemporaries(path);
+  const run = await resumeRunDirectory(path, steps, options);
+  await run.rewind();
+  return run;
+};
 
 describe('a new run directory', () => {
   test('holds every file and folder of a run', async (t) => {
@@ -62,18 +71,20 @@ describe('a new run directory', () => {
     const refused = await createRunDirectory(join(scratch, 'runs', 'one'), {});
     await refused.recordStart({});
     await refused.close();
-    await refused.remove();
+    await removeUnused(refused.path, [], join(scratch, 'runs'));
     assert.deepEqual(readdirSync(scratch), []);
 
     mkdirSync(join(scratch, 'mine', 'grids'), { recursive: true });
     writeFileSync(join(scratch, 'mine', 'grids', 'cat.png'), '');
+    writeFileSync(join(scratch, 'mine', 'tokenizer.json'), '');
     const beside = await createRunDirectory(join(scratch, 'mine'), {});
     await beside.close();
-    await beside.remove();
-    assert.deepEqual(readdirSync(scratch, { recursive: true }), [
+    await removeUnused(beside.path, ['tokenizer.json'], undefined);
+    assert.deepEqual(readdirSync(scratch, { recursive: true, encoding: 'utf8' }).toSorted(), [
       'mine',
       join('mine', 'grids'),
       join('mine', 'grids', 'cat.png'),
+      join('mine', 'tokenizer.json'),
     ]);
   });
 
@@ -189,7 +200,7 @@ describe('resuming', () => {
       [lines(2, 3, 4), 3, lines(2, 3)],
     ] as const) {
       const path = await runWith(t, losses);
-      const run = await resumeRunDirectory(path, steps, { warn: assert.fail });
+      const run = await resume(path, steps, { warn: assert.fail });
       assert.equal(readFileSync(join(path, 'losses.jsonl'), 'utf8'), kept);
       assert.throws(() => run.appendLoss({ step: steps + 2, images: 1 }), /losses of step/);
       run.appendLoss({ step: steps + 1, images: (steps + 1) * 128 });
@@ -216,7 +227,7 @@ describe('resuming', () => {
       for (const [round, kept] of [aside, aside.replace('.jsonl', '-2.jsonl')].entries()) {
         const logged: string[] = [];
         if (round > 0) writeFileSync(join(path, 'losses.jsonl'), losses);
-        const run = await resumeRunDirectory(path, 3, { warn: (text) => logged.push(text) });
+        const run = await resume(path, 3, { warn: (text) => logged.push(text) });
         run.appendLoss({ step: 4, images: 4 * 128 });
         await run.close();
         assert.equal(logged.length, 1);
@@ -233,7 +244,7 @@ describe('resuming', () => {
       const path = await runWith(t, '');
       if (losses === undefined) rmSync(join(path, 'losses.jsonl'));
       const logged: string[] = [];
-      await (await resumeRunDirectory(path, 3, { warn: (text) => logged.push(text) })).close();
+      await (await resume(path, 3, { warn: (text) => logged.push(text) })).close();
       assert.match(
         logged.join(),
         /losses\.jsonl is missing or empty, but the checkpoint is of step 3\. It begins again with step 4; the weights are not affected\.$/,
@@ -254,7 +265,7 @@ describe('resuming', () => {
     writeFileSync(join(path, '.tmp-summary.json'), '{');
     writeFileSync(join(path, 'grids', '.tmp-step-000001.png'), '');
     mkdirSync(join(path, 'model', '.tmp-generator'));
-    await (await resumeRunDirectory(path, 0, { warn: assert.fail })).close();
+    await (await resume(path, 0, { warn: assert.fail })).close();
     for (const gone of ['.tmp-summary.json', 'grids/.tmp-step-000001.png', 'model/.tmp-generator'])
       assert.equal(existsSync(join(path, gone)), false, gone);
   });
@@ -278,7 +289,7 @@ describe('coordinator terms', () => {
         flag: 'a',
       },
     );
-    const second = await resumeRunDirectory(path, 0, { warn: assert.fail });
+    const second = await resume(path, 0, { warn: assert.fail });
     assert.equal(await second.recordStart({}), 2);
     assert.equal(await second.recordStart({}), 3);
     await second.close();
@@ -306,7 +317,7 @@ test('workers banned by an audit stay banned for later coordinators of the run',
   });
   first.appendEvent({ event: 'worker-failed', worker: 'c', reason: 'worker-wrong' });
   await first.close();
-  const second = await resumeRunDirectory(path, 0, { warn: assert.fail });
+  const second = await resume(path, 0, { warn: assert.fail });
   assert.deepEqual(second.wrongWorkers, ['a']);
   await second.close();
 });
@@ -369,13 +380,13 @@ test("a resume truncates evaluations.jsonl to its step and counts that step's ev
     lines[2],
     '{"step":2,"evaluation":"a","split":"test","samples":2,"metrics":{"loss":null}}',
   );
-  const resumed = await resumeRunDirectory(path, 2, { warn: assert.fail });
+  const resumed = await resume(path, 2, { warn: assert.fail });
   assert.equal(resumed.evaluated.length, 2);
   await resumed.close();
   assert.deepEqual(readFileSync(file, 'utf8').split('\n'), [...lines.slice(0, 4), '']);
   // A crash in the middle of a line.
   writeFileSync(file, `${lines.slice(0, 3).join('\n')}\n{"step":2,"eval`);
-  const torn = await resumeRunDirectory(path, 2, { warn: assert.fail, evaluates: true });
+  const torn = await resume(path, 2, { warn: assert.fail, evaluates: true });
   assert.equal(torn.evaluated.length, 1);
   torn.appendEvaluation(line(2, 'b'));
   await torn.close();

@@ -1,7 +1,7 @@
 /**
  * The run directory `runs/<name>/`: the files that a run writes for people and for its own resume.
  */
-import { mkdir, readdir, readFile, rm, rmdir, stat } from 'node:fs/promises';
+import { mkdir, readFile, stat } from 'node:fs/promises';
 import { dirname, join, parse, resolve } from 'node:path';
 import { tokenizerConfigName } from '@lockstep/data';
 import {
@@ -17,10 +17,18 @@ import {
   writeFileAtomically,
 } from '@lockstep/shared';
 import type { EvaluationLine } from '../../training/arithmetic/evaluation.ts';
-import { parseCheckpointName, stepName } from '../checkpoint/name.ts';
+import { parseCheckpointName } from '../checkpoint/name.ts';
 import { checkpointNames } from '../checkpoint/read.ts';
-import { leaseName } from '../disk/lease.ts';
 import { type LineFile, openLineFile } from '../disk/line-file.ts';
+import {
+  configName,
+  logName,
+  previewFolders,
+  type PreviewFormat,
+  previewPath,
+  recipeFolder,
+  summaryName,
+} from './file-table.ts';
 import { type History, type HistoryOptions, readHistory } from './history.ts';
 import {
   cutLines,
@@ -32,22 +40,7 @@ import {
   lossesName,
   type EventLine,
 } from './line-files.ts';
-import { secretName } from './privacy-secret.ts';
 import type { Summary } from './summary.ts';
-
-const previewFolders = { png: 'grids', txt: 'texts' } as const;
-type PreviewFormat = keyof typeof previewFolders;
-
-/** Returns the path, within the run directory, of a step's preview or of the file beside it. */
-export function previewPath(step: number, format: PreviewFormat, ending: string = format): string {
-  return `${previewFolders[format]}/${stepName(step)}.${ending}`;
-}
-
-/** The step of a preview, or of the file beside it, by its path within the run directory. */
-export function previewStep(path: string): number | undefined {
-  const [, folder, step] = /^(\w+)\/step-(\d{6,15})\.\w+$/.exec(path) ?? [];
-  return Object.values(previewFolders).some((each) => each === folder) ? Number(step) : undefined;
-}
 
 export interface RunDirectory {
   readonly path: string;
@@ -66,7 +59,7 @@ export interface RunDirectory {
    */
   readonly evaluated: readonly EvaluationLine[];
   /**
-   * Removes what the run had recorded after the checkpoint that it resumes, unless that is done.
+   * Cuts the losses and evaluations after the checkpoint that the run resumes, unless that is done.
    * The first new line does so too.
    */
   rewind(): Promise<void>;
@@ -104,11 +97,6 @@ export interface RunDirectory {
   ): Promise<string>;
   writeSummary(summary: Summary): Promise<void>;
   close(): Promise<void>;
-  /**
-   * Removes the directory of a new run that never began, after `close`: only what
-   * `createRunDirectory` made. Never throws.
-   */
-  remove(): Promise<void>;
 }
 
 export interface RunDirectoryOptions extends HistoryOptions {
@@ -120,21 +108,10 @@ export interface RunDirectoryOptions extends HistoryOptions {
   readonly recipeFiles?: ReadonlyMap<string, Uint8Array> | undefined;
   readonly tokenizer?: string | undefined;
   readonly tokenizerConfig?: string | undefined;
-  /** The outermost directory that was made for this run already, to be removed with it. */
-  readonly firstMade?: string | undefined;
-  /**
-   * Removes later checkpoints, for a run that goes back. Nothing is removed before `rewind`: the
-   * run may yet fail to start.
-   */
-  readonly removeLater?: (() => Promise<void>) | undefined;
 }
 
-export const configName = 'config.json';
-/** The folder with the run's copy of its recipe, if that is a file. */
-export const recipeFolder = 'recipe-copy';
-const summaryName = 'summary.json';
-const logName = 'coordinator.log';
-const folders = ['grids', 'checkpoints', 'model'];
+/** The folders that every run has from its start. */
+export const runFolders = ['grids', 'checkpoints', 'model'];
 const maximumConfigBytes = 1024 * 1024;
 
 /** Makes the directory of a new run. Throws `run-exists` if it holds a run already, or `disk`. */
@@ -148,56 +125,35 @@ export async function createRunDirectory(
       'run-exists',
       `${path} holds a run already. Add --resume to continue it, or choose another --run-dir.`,
     );
-  const firstMade = options.firstMade ?? (await makeDirectory(path));
-  const isCopyOwn = !(await exists(join(path, recipeFolder)));
   await makeContents(path, options);
   await writeJson(join(path, configName), config);
-  return {
-    ...(await openRunDirectory(path, 0, await readHistory(path, 0, options), options)),
-    remove: () => removeUnused(path, firstMade, isCopyOwn),
-  };
+  return openRunDirectory(path, 0, await readHistory(path, 0, options), options);
 }
 
-/**
- * Continues a run from a checkpoint of `completedSteps`: removes later losses and evaluations, and
- * what a killed process left.
- */
+/** Removes what a killed process left unfinished, and puts back what it was replacing. */
+export async function recoverTemporaries(path: string): Promise<void> {
+  for (const name of ['', ...runFolders, 'texts', 'best-model'])
+    if (await exists(join(path, name))) await sweepTemporaries(join(path, name));
+}
+
+/** Opens a run at a checkpoint of `completedSteps`. Later lines stay until `rewind`: the command may yet be refused. */
 export async function resumeRunDirectory(
   path: string,
   completedSteps: number,
   options: RunDirectoryOptions,
 ): Promise<RunDirectory> {
   await makeContents(path, options);
-  for (const name of ['', 'grids', 'model', 'texts', 'best-model'])
-    if (await exists(join(path, name))) await sweepTemporaries(join(path, name));
   const history = await readHistory(path, completedSteps, options);
   const cut = async (): Promise<void> => {
-    // Checkpoints first: after a crash in between, none lacks its losses.
-    await options.removeLater?.();
-    if (isDeferred) await removePreviewsAfter(path, completedSteps);
     const missing = await cutLosses(join(path, lossesName), completedSteps, history.lossBytes());
     await cutLines(join(path, evaluationsName), history.evaluationBytes());
     if (missing === undefined) return;
+    await writeFileAtomically(join(path, lossesName), '');
     options.warn?.(missing);
     history.restartLosses();
   };
   let cutting: Promise<void> | undefined;
-  const rewind = (): Promise<void> =>
-    (cutting ??= cut().catch((error: unknown) => {
-      // The next call tries again.
-      cutting = undefined;
-      throw error;
-    }));
-  const isDeferred = options.removeLater !== undefined;
-  if (!isDeferred) await rewind();
-  return openRunDirectory(path, completedSteps, history, options, isDeferred ? rewind : undefined);
-}
-
-async function removePreviewsAfter(path: string, step: number): Promise<void> {
-  for (const folder of Object.values(previewFolders))
-    for (const name of await readdir(join(path, folder)).catch(() => []))
-      if ((previewStep(`${folder}/${name}`) ?? 0) > step)
-        await onDisk(path, () => rm(join(path, folder, name), { force: true }));
+  return openRunDirectory(path, completedSteps, history, options, () => (cutting ??= cut()));
 }
 
 /**
@@ -248,14 +204,6 @@ export async function hasTrained(path: string): Promise<boolean> {
   return names.some((name) => parseCheckpointName(name)!.step > 0);
 }
 
-/** Makes room for a new run in the directory of one that has not trained. Its logs stay. */
-export async function removeUntrained(path: string): Promise<void> {
-  const checkpoints = await checkpointNames(join(path, 'checkpoints'));
-  const names = [evaluationsName, eventsName, lossesName, configName];
-  for (const name of [...checkpoints.map((each) => join('checkpoints', each)), ...names])
-    await onDisk(path, () => rm(join(path, name), { recursive: true, force: true }));
-}
-
 async function openRunDirectory(
   path: string,
   completedSteps: number,
@@ -281,7 +229,6 @@ async function openRunDirectory(
     handedOver += 1;
   };
   const appendEvent = (event: EventLine): void => append(events, eventLine(event, now()));
-  const previews = shownFiles(path, () => void (handedOver += 1));
   let lastStep = completedSteps;
   let { term } = history.events();
   return {
@@ -320,14 +267,9 @@ async function openRunDirectory(
       for (const file of files) await file.flush();
     },
     writeConfig: (config) => writeJson(join(path, configName), config),
-    async writePreview(step, ...rest) {
-      // Going back removes the later previews, which this one must not be among.
-      if (step > completedSteps) await rewind?.();
-      return previews.writePreview(step, ...rest);
-    },
+    ...shownFiles(path, () => void (handedOver += 1)),
     writeSummary: (summary) => writeJson(join(path, summaryName), summary),
     close: () => closeAll(files),
-    remove: async () => {},
   };
 }
 
@@ -358,7 +300,7 @@ async function makeContents(
   path: string,
   { recipeFiles, tokenizer, tokenizerConfig }: RunDirectoryOptions,
 ): Promise<void> {
-  for (const name of folders) await makeDirectory(join(path, name));
+  for (const name of runFolders) await makeDirectory(join(path, name));
   for (const [name, bytes] of recipeFiles ?? []) {
     const file = join(path, recipeFolder, name);
     // The mirror would upload a file again that was written again.
@@ -371,38 +313,7 @@ async function makeContents(
     await writeFileAtomically(join(path, tokenizerConfigName), tokenizerConfig);
 }
 
-/**
- * Removes the directory of a run that never began, up to the first that was made. Only empty ones
- * go: others may use them.
- */
-async function removeUnused(
-  path: string,
-  firstMade: string | undefined,
-  isCopyOwn: boolean,
-): Promise<void> {
-  if (isCopyOwn)
-    await rm(join(path, recipeFolder), { recursive: true, force: true }).catch(() => {});
-  // config.json is written first and removed last: a directory without it is not a run that --resume
-  // could continue.
-  for (const name of [
-    lossesName,
-    evaluationsName,
-    eventsName,
-    logName,
-    tokenizerName,
-    tokenizerConfigName,
-    secretName,
-    configName,
-    leaseName,
-  ])
-    await rm(join(path, name), { force: true }).catch(() => {});
-  for (const name of folders) await rmdir(join(path, name)).catch(() => {});
-  if (firstMade === undefined) return;
-  for (let directory = path; directory.length >= firstMade.length; directory = dirname(directory))
-    await rmdir(directory).catch(() => {});
-}
-
-async function writeJson(path: string, value: object): Promise<void> {
+export async function writeJson(path: string, value: object): Promise<void> {
   await writeFileAtomically(path, `${JSON.stringify(value, undefined, 2)}\n`);
 }
 

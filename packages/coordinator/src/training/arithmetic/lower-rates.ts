@@ -1,6 +1,6 @@
 /** Learning rates that follow an evaluation (`reduceOnPlateau`), or a change by the user. */
 import type { Failure, Recipe, RunSettings } from '@lockstep/shared';
-import { type OptionChange, valueAfter } from '../../options/changes.ts';
+import { type OptionChange, valuesAfter } from '../../options/changes.ts';
 import type { EvaluationLine } from './evaluation.ts';
 import type { Model } from './model.ts';
 
@@ -45,7 +45,8 @@ export function changeRates(
   changes: readonly OptionChange[] | undefined,
   completedSteps: number,
 ): void {
-  const rate = changes && valueAfter(changes, 'learningRate', completedSteps);
-  if (rate !== undefined)
-    for (const { optimizer } of model.values()) optimizer.setLearningRate(rate);
+  if (changes === undefined || changes.length === 0) return;
+  const { learningRate, learningRateFactor = 1 } = valuesAfter(changes, completedSteps);
+  for (const { optimizer, initialRate } of model.values())
+    optimizer.setLearningRate((learningRate ?? initialRate) * learningRateFactor);
 }

@@ -35,6 +35,8 @@ export interface Network extends TrainedNetwork {
   sent: Float32Array | undefined;
   /** A rounded copy of the weights, if `--wire` asks for one. */
   rounded?: RoundedWeights;
+  /** The learning rate with which the run began, which `--learning-rate-factor` multiplies. */
+  readonly initialRate: number;
 }
 
 /** A network as a checkpoint holds it: everything it needs to continue as it was. */
@@ -95,7 +97,17 @@ export function* createModel(
     if (before !== undefined) optimizer.restore(before.optimizer);
     // The initial weights have been copied, so free their megabytes now.
     else free(initial);
-    model.set(name, { name, manifest, weights, shared, optimizer, state, sent: undefined });
+    const initialRate = optimizer.spec.learningRate;
+    model.set(name, {
+      name,
+      manifest,
+      weights,
+      shared,
+      optimizer,
+      initialRate,
+      state,
+      sent: undefined,
+    });
   }
   return model;
 }

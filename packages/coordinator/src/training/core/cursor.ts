@@ -129,9 +129,17 @@ export function firstEvaluation(
   cursor: Cursor,
   done = 0,
 ): EvaluationBatch | undefined {
-  if (plan.evaluate === undefined || !isDue(plan, cursor, plan.evaluate.everySteps))
-    return undefined;
-  return batchAt(plan, done, 0);
+  return isEvaluationDue(plan, cursor) ? batchAt(plan, done, 0) : undefined;
+}
+
+export function isEvaluationDue(
+  plan: Pick<Plan, 'evaluate' | 'totalSteps' | 'phases'>,
+  cursor: Cursor,
+): boolean {
+  if (plan.evaluate === undefined) return false;
+  const { everySteps, formerEnds } = plan.evaluate;
+  const wasEnd = formerEnds?.includes(cursor.step) === true && isStepBoundary(plan, cursor);
+  return wasEnd || isDue(plan, cursor, everySteps);
 }
 
 /** The first batch of the evaluation with this index. */

@@ -1,5 +1,5 @@
 /** Training rounds whose loss or gradient is not finite. */
-import { valueAfter } from '../../options/changes.ts';
+import { valuesAfter } from '../../options/changes.ts';
 import { checkpoint, finish } from './end.ts';
 import type { Event } from './events.ts';
 import { endRound } from './rounds.ts';
@@ -30,7 +30,7 @@ export function repeatOrSkip(
     return;
   }
   const { changes = [], run } = state.plan;
-  if ((valueAfter(changes, 'onNonfinite', cursor.step) ?? run.onNonfinite) !== 'skip') {
+  if ((valuesAfter(changes, cursor.step).onNonfinite ?? run.onNonfinite) !== 'skip') {
     // A checkpoint may be overdue, because the previous one was still being written.
     if (state.checkpointDue) checkpoint(state);
     return finish(state, { outcome: 'failed', reason, code: 'diverged' });

@@ -93,6 +93,8 @@ export interface Plan {
    */
   readonly evaluate?: {
     readonly everySteps: number;
+    /** Further steps: those at which the run, or the one that it repeats, once ended. */
+    readonly formerEnds?: readonly number[];
     readonly evaluations: readonly { readonly name: string; readonly samples: number }[];
   };
   /** Absent where nothing is trained. */

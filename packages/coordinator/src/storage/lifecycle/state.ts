@@ -1,0 +1,34 @@
+/** What a run directory and its bucket hold, as the decisions of this folder see it. Types only. */
+import type { RunRecord } from './record.ts';
+
+export interface StoredState extends RunRecord {
+  readonly runId: string | undefined;
+  /** The names of the checkpoints, newest first. */
+  readonly checkpoints: readonly string[];
+}
+
+export interface DirectoryState extends StoredState {
+  readonly path: string;
+  /** The length of the run in config.json. */
+  readonly steps: number | undefined;
+  /** The step that summary.json describes, if there is one. */
+  readonly summaryStep: number | undefined;
+  /** The rollbacks by 0.13.0, which only events.jsonl records. */
+  readonly formerRollbacks: readonly { readonly step: number; readonly term: number }[];
+}
+
+export interface BucketState extends StoredState {
+  readonly url: string;
+  /** The checkpoints that went straight to the bucket, because the directory could not be written. */
+  readonly rescued: readonly string[];
+  /** The `wentBackInTerm` of the newest checkpoint's history, if it has one. */
+  readonly wentBackInTerm: number | undefined;
+}
+
+/**
+ * Whether a directory is the one that last wrote to its mirror. `elsewhere`: it is not, and that
+ * one is not found, so the run was either moved or copied from another machine.
+ */
+export type Whereabouts =
+  | { readonly kind: 'home' | 'elsewhere' }
+  | { readonly kind: 'copy'; readonly original: string };

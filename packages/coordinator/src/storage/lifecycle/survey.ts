@@ -1,0 +1,61 @@
+/** Reads what a run directory holds, for `decide.ts`. Changes nothing. */
+import { join } from 'node:path';
+import type { Base, ConfigFile } from '../../options/resolve-options.ts';
+import { compareNames } from '../checkpoint/name.ts';
+import { checkpointNames } from '../checkpoint/read.ts';
+import { configName } from '../run/file-table.ts';
+import { readSavedHistory } from '../run/history-file.ts';
+import { readEvents } from '../run/line-files.ts';
+import { readRunConfig, readSummary } from '../run/run-directory.ts';
+import type { Summary } from '../run/summary.ts';
+import { parseRecord } from './record.ts';
+import type { DirectoryState } from './state.ts';
+
+export async function readBase(directory: string): Promise<Base> {
+  return {
+    path: join(directory, configName),
+    file: (await readRunConfig(directory)) as ConfigFile,
+  };
+}
+
+/** A rollback that a kill has interrupted counts as complete. */
+export async function surveyDirectory(path: string): Promise<DirectoryState> {
+  const base = await readBase(path);
+  const { runId, changes, formerEnds, rollbacks, isRollingBack } = parseRecord(base);
+  const unfinished = isRollingBack ? rollbacks.at(-1) : undefined;
+  const names = await checkpointNames(join(path, 'checkpoints'));
+  const summary = unfinished
+    ? undefined
+    : ((await readSummary(path)) as Partial<Summary> | undefined);
+  return {
+    path,
+    runId,
+    changes,
+    formerEnds,
+    rollbacks,
+    steps: base.file.steps as number | undefined,
+    checkpoints: names.filter((name) => !unfinished || compareNames(name, unfinished.to) <= 0),
+    summaryStep: summary?.steps,
+    formerRollbacks: await readFormerRollbacks(path),
+  };
+}
+
+async function readFormerRollbacks(path: string): Promise<DirectoryState['formerRollbacks']> {
+  const {
+    wentBackInTerm = 0,
+    bookmark,
+    entries = [],
+  } = (await readSavedHistory(path))?.events ?? {};
+  // events.jsonl of a restored run may lack the last events that its checkpoint has.
+  const events = entries.filter(({ event }) => event === 'went-back');
+  for await (const entry of readEvents(
+    path,
+    'went-back',
+    wentBackInTerm === 0 ? bookmark?.bytes : 0,
+  ))
+    events.push(entry);
+  return events
+    .filter((entry) => entry['rollback'] === undefined)
+    .map(({ step, term = 0 }) => ({ step: Number(step), term: Number(term) }))
+    .toSorted((one, other) => one.term - other.term);
+}

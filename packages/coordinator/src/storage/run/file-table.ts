@@ -1,0 +1,82 @@
+/**
+ * The files that Lockstep writes into a run directory. Whatever moves, deletes or mirrors files
+ * asks this table, and deletes none that it does not list. Pure.
+ */
+import { tokenizerConfigName } from '@lockstep/data';
+import { tokenizerName } from '@lockstep/shared';
+import { parseCheckpointName, stepName } from '../checkpoint/name.ts';
+import { leaseName } from '../disk/lease.ts';
+import { checkpointRequestName } from './checkpoint-request.ts';
+import { evaluationsName, eventsName, lossesName } from './line-files.ts';
+import { secretName } from './privacy-secret.ts';
+
+export const configName = 'config.json';
+export const summaryName = 'summary.json';
+export const logName = 'coordinator.log';
+/** Says where the directory was when it last took charge of its mirror. */
+export const homeName = 'mirrored-from.json';
+/** The folder with the run's copy of its recipe, if that is a file. */
+export const recipeFolder = 'recipe-copy';
+/** Holds a run directory for each rollback, with the steps that it gave up. */
+export const setAsideFolder = 'set-aside';
+export const previewFolders = { png: 'grids', txt: 'texts' } as const;
+export type PreviewFormat = keyof typeof previewFolders;
+
+export const lineFiles = [lossesName, evaluationsName, eventsName] as const;
+const setAsideRun = /^set-aside\/\d+-step-\d+\//;
+
+const fileTable = {
+  /** A checkpoint is of no use without these. */
+  input: [configName, tokenizerName, tokenizerConfigName, /^recipe-copy\//],
+  lines: lineFiles,
+  checkpoint: [/^checkpoints\/step-\d+(-round-\d+)?\//],
+  preview: [/^(grids|texts)\/step-\d{6,15}\.\w+$/],
+  /** Written at the end of a run, the summary last. */
+  result: [summaryName, /^(best-)?model\/[^/]+\/(model\.json|weights\.bin|state\.bin)$/],
+  log: [logName],
+  /** These belong to one process or place, or must not leave the machine. */
+  local: [leaseName, checkpointRequestName, secretName, homeName],
+  setAside: [setAsideRun],
+} as const;
+
+/** The files and folders at the top of a run directory that the table covers, without set-aside/. */
+export const runEntries: readonly string[] = [
+  ...Object.values(fileTable)
+    .flat()
+    .filter((each) => typeof each === 'string'),
+  ...Object.values(previewFolders),
+  recipeFolder,
+  'checkpoints',
+  'model',
+  'best-model',
+];
+
+export type FileRole = keyof typeof fileTable;
+
+/** The role of a file, by its path within the run directory. */
+export function roleOf(path: string): FileRole | undefined {
+  return (Object.keys(fileTable) as FileRole[]).find((role) =>
+    fileTable[role].some((each) => (typeof each === 'string' ? each === path : each.test(path))),
+  );
+}
+
+/** Whether a file is never mirrored, be it of the run or of one that it has set aside. */
+export function isLocal(path: string): boolean {
+  return roleOf(path.replace(setAsideRun, '')) === 'local';
+}
+
+/** Returns the path, within the run directory, of a step's preview or of the file beside it. */
+export function previewPath(step: number, format: PreviewFormat, ending: string = format): string {
+  return `${previewFolders[format]}/${stepName(step)}.${ending}`;
+}
+
+/** Whether a file is the preview of a later step than `step`, or lies beside one. */
+export function isPreviewAfter(path: string, step: number): boolean {
+  return roleOf(path) === 'preview' && Number(/\d+/.exec(path)![0]) > step;
+}
+
+/** The name of the checkpoint that a file belongs to, if any. */
+export function checkpointOf(path: string): string | undefined {
+  const name = /^checkpoints\/([^/]+)\//.exec(path)?.[1];
+  return name !== undefined && parseCheckpointName(name) !== undefined ? name : undefined;
+}
