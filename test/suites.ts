@@ -9,23 +9,27 @@ export const testRoots: readonly string[] = ['packages', 'test', 'bench'];
 /** The suites of `npm test`. `npm run test:all` adds the others. */
 export const quickSuites: readonly string[] = ['packages', 'repository', 'simulation', 'smoke'];
 
+/** The files of other suites that `npm test` runs too. */
+export const quickFiles: readonly string[] = ['test/lifecycle/long-runs.test.ts'];
+
 /**
  * The folders and files of the quick suites that `npm test` leaves to `npm run test:all`, to stay
- * within two minutes. They test features that the main job, a GAN on images, does not need.
+ * within two minutes. They test features that the main job, a GAN on MNIST, does not need.
+ * The training loop, checkpoints, the run directory and the mirror never belong here.
  */
 export const sideFeatures: readonly string[] = [
   'packages/coordinator/src/reporting/live/',
-  'packages/coordinator/src/storage/checkpoint/store.test.ts',
-  'packages/coordinator/src/storage/disk/',
-  'packages/coordinator/src/storage/mirror/',
-  'packages/coordinator/src/storage/run/',
   'packages/data/src/archives/',
+  'packages/data/src/arrays/arrays.isolated.test.ts',
   'packages/data/src/chats/',
   'packages/data/src/columns/',
+  'packages/data/src/images/',
   'packages/data/src/layouts/',
   'packages/data/src/legacy/',
   'packages/data/src/loading/captions.isolated.test.ts',
   'packages/data/src/loading/downloads.isolated.test.ts',
+  'packages/data/src/loading/image-folder.isolated.test.ts',
+  'packages/data/src/loading/published.isolated.test.ts',
   'packages/data/src/media/',
   'packages/data/src/pairs/',
   'packages/data/src/pixels/',
@@ -37,7 +41,11 @@ export const sideFeatures: readonly string[] = [
   'packages/models/src/formats/',
   'packages/models/src/hub/',
   'packages/models/src/inference/',
+  'packages/models/src/recipes/built-in-copy.test.ts',
+  'packages/models/src/recipes/recipe-file.test.ts',
+  'packages/outputs/src/common/grid.test.ts',
   'packages/outputs/src/music/',
+  'packages/outputs/src/scores/',
   'packages/outputs/src/sound/',
   'packages/outputs/src/table/',
   'packages/outputs/src/text/',
@@ -46,7 +54,6 @@ export const sideFeatures: readonly string[] = [
   'packages/tensorflow/src/binding/',
   'packages/tensorflow/src/installer/',
   'packages/worker/src/compute/generation/',
-  'packages/worker/src/compute/recipe/script-layers.test.ts',
   'packages/worker/src/networks/attention.isolated.test.ts',
   'packages/worker/src/networks/gelu.isolated.test.ts',
   'test/repository/runner.test.ts',
@@ -54,6 +61,7 @@ export const sideFeatures: readonly string[] = [
 
 /** Whether `npm test` runs a test file, given its path from the root. */
 export function isQuick(file: string): boolean {
+  if (quickFiles.includes(file)) return true;
   return (
     quickSuites.includes(findSuite(file)) && !sideFeatures.some((path) => file.startsWith(path))
   );
@@ -128,6 +136,8 @@ export const slowFiles: Readonly<Record<string, number>> = {
   'test/commands/bad-input.isolated.test.ts': 90,
   'test/onnx/operations.test.ts': 80,
   'test/numerics/layers/layers.isolated.test.ts': 120,
+  'test/lifecycle/long-runs.test.ts': 40,
+  'test/smoke/settings.test.ts': 40,
   'test/smoke/same-bits.test.ts': 30,
   'test/smoke/main-job.test.ts': 30,
 };

@@ -50,7 +50,7 @@ jobs:
           node-version: ${{ matrix.node }}
           cache: npm
       - run: npm ci
-      # Naming the quick suites includes the tests of side features, among them those of locks and files.
+      # Naming the quick suites includes the tests of side features.
       - run: npm test -- packages test/repository test/simulation test/smoke
       - name: The reference hashes of Linux on x64, kills and a resume, and an install of the package
         if: ${{ !cancelled() }}

@@ -8,20 +8,25 @@ import { describe, test, type TestContext } from 'node:test';
 import { promisify } from 'node:util';
 import { composeLayerNormalization, composeSwish } from '@lockstep/models';
 import {
+  elementCount,
+  initialFlat,
   inputRows,
   lastArithmeticWithout,
   newestArithmetic,
   type Tensor,
   type Tf,
 } from '@lockstep/shared';
-import { useArithmetic } from '@lockstep/tensorflow';
+import { type Backend, backendFor, useArithmetic } from '@lockstep/tensorflow';
 import fc from 'fast-check';
 import { compilePhase } from '../../packages/tensorflow/src/backends/compile/backend.ts';
 import { decodeRunGraph } from '../../packages/tensorflow/src/backends/compile/graph-def.ts';
 import { bindingOf } from '../../packages/tensorflow/src/binding/binding.ts';
+import { loadTensorflow } from '../../packages/tensorflow/src/backends/tensorflow.ts';
+import { createCompute } from '../../packages/worker/src/compute/compute.ts';
 import { scaleRuns } from '../support/form.ts';
-import { relativeDistance } from '../support/numerics.ts';
+import { busyWeights, relativeDistance } from '../support/numerics.ts';
 import { loadNative, repository, requireBuild } from '../support/tensorflow.ts';
+import { type RandomModel, randomModels, recipeOf } from './random-models.ts';
 
 type Image = ReturnType<Tf['tensor4d']>;
 
@@ -328,5 +333,72 @@ describe('closed gradients', () => {
       const [plain, closed] = countOps(tf, network, /Mul$/);
       assert.ok(closed! < plain!, `${closed} and ${plain}`);
     }
+  });
+});
+
+/** The gradient of each parameter, for two sets of weights in turn. */
+async function gradientsOf(
+  model: RandomModel,
+  backend: Backend,
+  way: Parameters<typeof backendFor>[0],
+): Promise<Float32Array[]> {
+  const run = {
+    seed: 3,
+    batchSize: model.batchSize,
+    shardCount: 1,
+    arithmetic: newestArithmetic,
+    ...way,
+  };
+  const worker = await createCompute({
+    backend: backendFor(run, backend),
+    recipe: recipeOf(model),
+    run,
+  });
+  const manifest = worker.manifests['net']!;
+  const gradients: Float32Array[] = [];
+  for (const round of [0, 1]) {
+    const state = manifest.state && initialFlat(manifest.state, run.seed, 0);
+    worker.setWeights('net', round, busyWeights(manifest, round), state);
+    const { flats } = await worker.gradient({
+      phase: 0,
+      round,
+      shards: [0],
+      samples: new Uint8Array(),
+    });
+    for (const { offset, shape } of manifest.parameters)
+      gradients.push(flats[0]!.slice(offset, offset + elementCount(shape)));
+  }
+  worker.dispose();
+  return gradients;
+}
+
+describe('random models', () => {
+  const normOf = (values: Float32Array): number =>
+    Math.sqrt(values.reduce((sum, value) => sum + value * value, 0));
+
+  test('have the gradients of eager execution, and the same bits with threads', async (t) => {
+    if (!requireBuild(t)) return;
+    const backend = await loadTensorflow();
+    const property = fc.asyncProperty(randomModels, async (model) => {
+      const plain = await gradientsOf(model, backend, {
+        execution: 'eager',
+        arithmeticWithout: 'rewritesCpuGraphs',
+      });
+      const graph = await gradientsOf(model, backend, { execution: 'graph' });
+      // A gradient near zero, such as that of a bias before a normalization, is all rounding.
+      const leastNorm = 0.01 * Math.max(...plain.map(normOf));
+      for (const [index, wanted] of plain.entries()) {
+        const distance = normOf(graph[index]!.map((value, at) => value - wanted[at]!));
+        assert.ok(
+          distance <= 1e-3 * Math.max(leastNorm, normOf(wanted)),
+          `parameter ${index} is off by ${distance}`,
+        );
+      }
+      assert.deepEqual(
+        await gradientsOf(model, backend, { execution: 'graph', threads: 3 }),
+        graph,
+      );
+    });
+    await fc.assert(property, { numRuns: scaleRuns(40) });
   });
 });

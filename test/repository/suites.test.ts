@@ -6,6 +6,7 @@ import { describe, test } from 'node:test';
 import {
   findGroup,
   findSuite,
+  quickFiles,
   quickSuites,
   sharingSuites,
   sideFeatures,
@@ -35,7 +36,7 @@ describe('test suites', () => {
       [],
     );
     assert.deepEqual(
-      [...Object.keys(slowFiles), ...sideFeatures].filter(
+      [...Object.keys(slowFiles), ...quickFiles, ...sideFeatures].filter(
         (path) => !files.some((file) => file.startsWith(path)),
       ),
       [],

@@ -230,6 +230,9 @@ describe('training loop', () => {
     assert.deepEqual([3000, 3999, 4000].map(stepAt), [true, false, false]);
     step(state, { type: 'checkpoint-settled' }, 4000);
     assert.equal(stepAt(4001), true);
+    // With no write under way, the interval counts from the last checkpoint.
+    step(state, { type: 'checkpoint-settled' }, 4100);
+    assert.deepEqual([4200, 5000, 5001].map(stepAt), [false, false, true]);
   });
 
   test('postpones a due checkpoint while another is written, except the final one', () => {

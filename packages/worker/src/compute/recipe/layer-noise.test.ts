@@ -105,12 +105,15 @@ describe('stochastic layers', () => {
               library.layers.flatten() as never,
             ]
           : [layer()];
-      const noisy = recipeWith(reshaped);
+      // `z` changes with the round too, and would hide noise that does not.
+      const ofOnes = (library: Tf, net: Apply, z: Tensor): Tensor =>
+        library.mean(net(library.onesLike(z)));
+      const noisy = recipeWith(reshaped, ofOnes);
       const whole = await ready(noisy);
       const first = await gradientOf(whole);
       assert.deepEqual(await gradientOf(whole), first);
       assert.notDeepEqual(await gradientOf(whole, 1), first);
-      const plain = await ready(recipeWith(() => []));
+      const plain = await ready(recipeWith(() => [], ofOnes));
       assert.notDeepEqual(await gradientOf(plain), first);
       // The noise of a row does not depend on how the batch is cut, so only the order of additions
       // differs.
