@@ -191,6 +191,8 @@ export {
 export { parseCommandLine, readOptions } from './program/command-line.ts';
 export { overridden } from './program/unread-options.ts';
 export { type Command, runCommand } from './program/run-command.ts';
+export { median, quantile } from './numbers/median.ts';
+export { formatBytes } from './program/format-bytes.ts';
 export type { HelpGroup, ProgramUsage } from './program/help.ts';
 export type {
   Duration,

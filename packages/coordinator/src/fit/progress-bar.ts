@@ -1,5 +1,5 @@
 /** The output of `verbose`: a line for each epoch and, on a terminal, a bar while it is trained. */
-import { formatDuration } from '../reporting/progress-line.ts';
+import { formatDuration } from '../reporting/format-duration.ts';
 import { isInteractive, type ProgressStream } from '../reporting/progress.ts';
 import type { Logs } from './callbacks.ts';
 

@@ -1,7 +1,8 @@
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import fc from 'fast-check';
-import { formatDuration, formatProgress, isLogDue, type ProgressView } from './progress-line.ts';
+import { formatDuration } from './format-duration.ts';
+import { formatProgress, isLogDue, type ProgressView } from './progress-line.ts';
 
 const view: ProgressView = {
   step: 1234,

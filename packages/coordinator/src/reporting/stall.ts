@@ -5,7 +5,7 @@
 import { type Clock, nameFirst, type Timer } from '@lockstep/shared';
 import { awaitedWorkers } from '../training/core/describe.ts';
 import type { State } from '../training/core/state.ts';
-import { formatDuration } from './progress-line.ts';
+import { formatDuration } from './format-duration.ts';
 
 const stallMs = 2000;
 const redrawEveryMs = 1000;

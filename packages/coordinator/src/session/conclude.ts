@@ -12,7 +12,7 @@ import {
 import { announceStart } from '../reporting/announce-start.ts';
 import { purgeTensorBoard } from '../reporting/tensorboard/writer.ts';
 import type { CheckpointWriter } from '../storage/checkpoint/writer.ts';
-import { formatDuration } from '../reporting/progress-line.ts';
+import { formatDuration } from '../reporting/format-duration.ts';
 import type { OpenRun } from '../planning/open-run.ts';
 import type { PlannedTraining } from '../planning/plan-training.ts';
 import { checkpointNames } from '../storage/checkpoint/read.ts';

@@ -1,14 +1,11 @@
 /** Numbers and files in sentences about the data. */
-import { nameFirst } from '@lockstep/shared';
+import { formatBytes, nameFirst } from '@lockstep/shared';
 import { bytesOf, grouped, type ListedFile } from './file-list.ts';
 
 export const counted = (count: number, one: string, many = `${one}s`): string =>
   `${count.toLocaleString('en')} ${count === 1 ? one : many}`;
 
-export function sized(bytes: number): string {
-  const power = Math.min(4, Math.floor((String(Math.round(bytes)).length - 1) / 3));
-  return `${Number((bytes / 1000 ** power).toPrecision(3))} ${['bytes', 'kB', 'MB', 'GB', 'TB'][power]}`;
-}
+export const sized = (bytes: number): string => formatBytes(bytes, 3);
 
 /**
  * The name of a listed file for people. The table of a Parquet file's rows is no file of the

@@ -1,8 +1,7 @@
 /** The text of `coordinator status`. Pure. */
-import { commandFor, shellWord } from '@lockstep/shared';
+import { commandFor, formatBytes, shellWord } from '@lockstep/shared';
 import { describeChanges } from '../../options/changes.ts';
-import { formatDuration } from '../../reporting/progress-line.ts';
-import { formatBytes } from '../../storage/disk/disk-space.ts';
+import { formatDuration } from '../../reporting/format-duration.ts';
 import type { RunStatus } from './read-status.ts';
 
 export function formatStatus(status: RunStatus, nowMs: number): string {

@@ -1,5 +1,5 @@
 import { type Clock, type Logger, systemClock } from '@lockstep/shared';
-import { formatDuration } from '../../reporting/progress-line.ts';
+import { formatDuration } from '../../reporting/format-duration.ts';
 
 const intervalMs = 5000;
 

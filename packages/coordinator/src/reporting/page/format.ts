@@ -35,13 +35,6 @@ export function formatMilliseconds(seconds: number | undefined): string {
   return `${milliseconds.toFixed(milliseconds < 10 ? 2 : 1)} ms`;
 }
 
-export function formatDuration(seconds: number | undefined): string {
-  if (seconds === undefined) return '';
-  if (seconds < 60) return `${Math.round(seconds)} s`;
-  const minutes = Math.round(seconds / 60);
-  return minutes < 60 ? `${minutes} min` : `${Math.floor(minutes / 60)} h ${minutes % 60} min`;
-}
-
 /** The time of day for people, with the date unless it is today. */
 export function formatTime(iso: string): string {
   const time = new Date(iso);

@@ -16,15 +16,9 @@ import {
   keepChildren,
   setText,
 } from './elements.ts';
-import {
-  formatCount,
-  formatDuration,
-  formatFigure,
-  formatMilliseconds,
-  formatTime,
-  perSecond,
-} from './format.ts';
+import { formatCount, formatFigure, formatMilliseconds, formatTime, perSecond } from './format.ts';
 import type { Run } from './runs.ts';
+import { formatDuration } from '../format-duration.ts';
 
 const states: Readonly<
   Record<
@@ -168,7 +162,10 @@ function drawFigures(head: Head): void {
   const figures = Object.entries({
     Step: stepOf(head),
     [perSecond(rate?.unit ?? '')]: formatCount(rate?.perSecond),
-    Remaining: isOver(head) ? '' : formatDuration(head.remainingSeconds),
+    Remaining:
+      isOver(head) || head.remainingSeconds === undefined
+        ? ''
+        : formatDuration(head.remainingSeconds),
     Best:
       best === undefined
         ? ''

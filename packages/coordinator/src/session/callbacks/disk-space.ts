@@ -1,9 +1,9 @@
 /** Warns of a run that will not fit its disk, as soon as its first step shows what it writes. */
-import type { Logger } from '@lockstep/shared';
+import { formatBytes, type Logger } from '@lockstep/shared';
 import { shortPath } from '../../options/short-path.ts';
 import { handleEvents } from '../../reporting/run-events.ts';
 import { checkpointNames } from '../../storage/checkpoint/read.ts';
-import { formatBytes, freeBytesAt } from '../../storage/disk/disk-space.ts';
+import { freeBytesAt } from '../../storage/disk/disk-space.ts';
 import { forecastDisk } from '../../storage/run/disk-forecast.ts';
 import type { Callback, StartedRun } from '../../reporting/callback.ts';
 import type { Watched } from './watched.ts';

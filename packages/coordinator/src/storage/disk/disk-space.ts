@@ -33,11 +33,3 @@ export async function bytesBelow(directory: string): Promise<number> {
   );
   return (await Promise.all(sizes)).reduce((sum, size) => sum + size, 0);
 }
-
-/** A size for people, such as `3.4 GB`. */
-export function formatBytes(bytes: number): string {
-  const units = ['B', 'kB', 'MB', 'GB', 'TB'];
-  const rounded = Number(bytes.toPrecision(2));
-  const power = Math.min(units.length - 1, Math.floor(Math.log10(Math.max(1, rounded)) / 3));
-  return `${rounded / 1000 ** power} ${units[power]}`;
-}

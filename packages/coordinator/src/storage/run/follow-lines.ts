@@ -1,8 +1,7 @@
 /** Sums up a file of lines as it grows, from where an earlier process has left off. */
 import { stat } from 'node:fs/promises';
 import { basename } from 'node:path';
-import { LockstepError } from '@lockstep/shared';
-import { formatBytes } from '../disk/disk-space.ts';
+import { formatBytes, LockstepError } from '@lockstep/shared';
 import { linesOf, parseLine } from '../disk/line-file.ts';
 import { type Bookmark, bookmarkAt, compareWithBookmark } from './history-file.ts';
 

@@ -6,6 +6,7 @@
 import {
   assignShards,
   leastSharedSegmentBytes,
+  median,
   modelSegmentsUnderWay,
   type RoundReport,
 } from '@lockstep/shared';
@@ -14,7 +15,7 @@ import { pausesAfterStep, roundsAfter } from './ahead.ts';
 import { advance, type Cursor, isStepBoundary } from './cursor.ts';
 import type { Event } from './events.ts';
 import { wantedMembers } from './lending.ts';
-import { learn, median } from './pace.ts';
+import { learn } from './pace.ts';
 import { noteInTime, noteLate } from './quarantine.ts';
 import { rebalance } from './rebalance.ts';
 import { advanceRound, countUpdate } from './rounds.ts';

@@ -2,7 +2,8 @@
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import fc from 'fast-check';
-import { lateAfterMs, learn, median } from './pace.ts';
+import { median } from '@lockstep/shared';
+import { lateAfterMs, learn } from './pace.ts';
 import type { Pace, WorkerPace } from './state.ts';
 
 const fresh = (): WorkerPace => ({ measured: 1, slowness: 1, compileMs: 0, recent: [] });

@@ -6,7 +6,7 @@
  * since both have the same bits. The whole WORK is copied, so no answer ever counts in part. The
  * late worker gets new work once it has answered.
  */
-import type { PeerId } from '@lockstep/shared';
+import { median, type PeerId } from '@lockstep/shared';
 import { mayCompute } from './audit.ts';
 import { canReturn } from './replicas.ts';
 import { noteLate } from './quarantine.ts';
@@ -40,16 +40,6 @@ const floorMs = 50;
  */
 const minFactor = 2;
 const deviations = 6;
-
-/** The middle one of the sorted values; with an even count, the lower of the two. */
-export function median(values: readonly number[]): number {
-  return quantile(values, 0.5);
-}
-
-export function quantile(values: readonly number[], share: number): number {
-  // Typed arrays sort by number, three times faster than arrays with a function that compares.
-  return new Float64Array(values).sort()[Math.floor((values.length - 1) * share)]!;
-}
 
 /**
  * The time after which a WORK with this many shards is late. Undefined while there are too few

@@ -4,8 +4,7 @@
  * adds up to that cost. Noisy timings then cause no moves, and the delay never wastes more than one
  * move costs.
  */
-import { shardQuotas } from '@lockstep/shared';
-import { median } from './pace.ts';
+import { median, shardQuotas } from '@lockstep/shared';
 import type { State, Worker } from './state.ts';
 
 /** The assumed cost of a move, if no worker had to compile after the previous one. */

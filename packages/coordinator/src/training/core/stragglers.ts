@@ -9,7 +9,7 @@
  * round that the worker missed counts like the better of its last two answers, so one long pause
  * does not make a straggler.
  */
-import { median, quantile } from './pace.ts';
+import { median, quantile } from '@lockstep/shared';
 
 export const stragglerCauses = ['compute', 'link'] as const;
 export type StragglerCause = (typeof stragglerCauses)[number];

@@ -199,7 +199,10 @@ function normalAbove(x: number): number {
   return density / (x + rest);
 }
 
-/** The discrete Fourier transform, in place (Cooley & Tukey 1965). */
+/**
+ * The discrete Fourier transform, in place (Cooley & Tukey 1965). That for sound has other last bits,
+ * and stored runs depend on both: here, for their noise multiplier and budget.
+ */
 function transform(real: Float64Array, imaginary: Float64Array): [Float64Array, Float64Array] {
   for (let index = 1, reversed = 0; index < points; index += 1) {
     let bit = points >> 1;

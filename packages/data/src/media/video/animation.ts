@@ -2,11 +2,12 @@
  * Plays an animation as browsers do. GIF, WebP and APNG all paint patches on a canvas, and say what
  * becomes of each after it was shown.
  */
+import { median } from '@lockstep/shared';
 import type { Extent, RasterImage } from '../../images/formats/format.ts';
 import { turnUpright } from '../../images/formats/orientation.ts';
 import { type FileHeader, layOverWhite, storedHeader } from '../../images/images.ts';
 import { UnusableSource } from '../medium.ts';
-import { decoding, everyStep, type Footage, median } from './footage.ts';
+import { decoding, everyStep, type Footage } from './footage.ts';
 
 export interface Patch extends Extent {
   readonly left: number;

@@ -65,10 +65,6 @@ export function hasColour({ rgba }: RasterImage): boolean {
 export const everyStep = (length: number, step: number): number[] =>
   Array.from({ length: Math.ceil(length / step) }, (_, index) => Math.floor(index * step));
 
-/** The lower median. */
-export const median = (values: readonly number[]): number =>
-  values.toSorted((one, other) => one - other)[(values.length - 1) >> 1]!;
-
 /** Runs a decoder, whose errors say what is wrong with a file. Throws them as `UnusableSource`. */
 export function decoding<Result>(decode: () => Result): Result {
   try {

@@ -1,10 +1,10 @@
 /** Chooses the size, colours and rate of clips from some of the videos. */
-import { LockstepError, type Settings } from '@lockstep/shared';
+import { LockstepError, median, type Settings } from '@lockstep/shared';
 import type { Extent } from '../../images/formats/format.ts';
 import { scaleInto } from '../../images/resize.ts';
 import { type Source, UnusableSource } from '../medium.ts';
 import { evenlySpaced } from './evenly-spaced.ts';
-import { type Footage, hasColour, median, stepOf } from './footage.ts';
+import { type Footage, hasColour, stepOf } from './footage.ts';
 import type { VideoFormat } from './format.ts';
 import { footageOf } from './open-footage.ts';
 import { hasTravellingSubject } from './subject.ts';

@@ -8,10 +8,10 @@ import * as tf from '@tensorflow/tfjs';
 import type { ExportedRun } from '../exported-run.ts';
 import { showFile } from './image.ts';
 import { withNetworks } from './model.ts';
+import { byId } from './by-id.ts';
 
 type Classifies = NonNullable<ExportedRun['classifies']>;
 
-const byId = (id: string): HTMLElement => document.getElementById(id)!;
 const classesShown = 5;
 
 /** Sets up the choice of an image. Resolves with the backend's name, once the model is loaded. */

@@ -28,6 +28,7 @@ import { showPlaying } from './playing.ts';
 import { showStyleControls } from './styles.ts';
 import { showTranslating } from './translating.ts';
 import { showWriting } from './writing.ts';
+import { byId } from './by-id.ts';
 
 const sliders = 6;
 /** How far a slider moves an image's latent vector to each side, in standard deviations. */
@@ -35,8 +36,6 @@ const farthest = 3;
 const step = 0.1;
 const probes = 32;
 const lastNumber = 2 ** 32 - 1;
-
-const byId = (id: string): HTMLElement => document.getElementById(id)!;
 
 async function start(): Promise<void> {
   const run = (await (await fetch('export.json')).json()) as ExportedRun;

@@ -7,8 +7,8 @@ import { latentOf } from './latent.ts';
 import { classesOf, loadModel } from './model.ts';
 import { showImage } from './image.ts';
 import { loadWriter } from './writer.ts';
+import { byId } from './by-id.ts';
 
-const byId = (id: string): HTMLElement => document.getElementById(id)!;
 const lastSeed = 2 ** 32 - 1;
 
 interface Generator {

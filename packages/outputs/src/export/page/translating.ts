@@ -13,8 +13,8 @@ import { type TiledTranslation, translateImage } from '../../translation/tiles.t
 import type { ExportedRun } from '../exported-run.ts';
 import { showFile, showImage } from './image.ts';
 import { withNetworks } from './model.ts';
+import { byId } from './by-id.ts';
 
-const byId = (id: string): HTMLElement => document.getElementById(id)!;
 const say = (text: string): void => void (byId('state').textContent = text);
 
 /** Sets up the choice of an image. Resolves with the backend's name, once the model is loaded. */

@@ -9,8 +9,7 @@ import {
 } from '@lockstep/shared';
 import type { ExportedRun } from '../exported-run.ts';
 import { loadWriter } from './writer.ts';
-
-const byId = (id: string): HTMLElement => document.getElementById(id)!;
+import { byId } from './by-id.ts';
 
 /**
  * Sets up the part of the page that writes texts. Resolves with the backend's name, once the model
