@@ -3,7 +3,7 @@
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { Application } from 'typedoc';
+import { Application, Converter, ReflectionKind } from 'typedoc';
 import { root } from './contents.mjs';
 
 export async function apiReference() {
@@ -38,7 +38,11 @@ export async function apiReference() {
       parametersFormat: 'table',
       propertiesFormat: 'table',
       typeDeclarationFormat: 'table',
+      tableColumnSettings: { hideModifiers: true, hideOverrides: true, hideInherited: true },
     });
+    typedoc.converter.on(Converter.EVENT_RESOLVE_BEGIN, ({ project }) =>
+      removeRepeatedProperties(project),
+    );
     await typedoc.generateOutputs(await typedoc.convert());
     const text = readFileSync(join(folder, 'out/README.md'), 'utf8');
     const unnamed = text.split(/^### /m).filter((part) => part.includes('__namedParameters'));
@@ -51,6 +55,18 @@ export async function apiReference() {
   } finally {
     rmSync(folder, { recursive: true, force: true });
   }
+}
+
+/** Leaves out a property that a type inherits from another on the page, which "Extends" links to. */
+function removeRepeatedProperties(project) {
+  const repeated = project
+    .getReflectionsByKind(ReflectionKind.Property)
+    .filter(
+      ({ name, inheritedFrom, parent }) =>
+        inheritedFrom &&
+        parent.extendedTypes?.some(({ reflection }) => reflection?.getChildByName([name])),
+    );
+  for (const property of repeated) project.removeReflection(property);
 }
 
 /**

@@ -51,14 +51,27 @@ function tableOf(name, title, rows) {
   return `${heading}\n|---|---|\n${lines.join('\n')}`;
 }
 
-function markdownOf(name, help) {
+/** `mainHelp`: that of `coordinator`, whose options a command names without explaining them again. */
+function markdownOf(name, help, mainHelp = '') {
+  const inOneLine = (text) => text.replace(/\s+/g, ' ');
+  const known = mainHelp.split(/\n(?= {0,2}\S)/).map((row) => inOneLine(row).trim());
+  const isKnown = (row) => known.includes(inOneLine(row.join(' ')));
   const [options, examples] = help.split('\n\nExamples:\n');
   const [usage, ...blocks] = options.split('\n\n');
   const parts = blocks.map((block) => {
     const [, title, lines] = /^(\S.*):\n( {2}[^]*)$/.exec(block) ?? [];
     // Where lines break depends on the length of this machine's paths.
     if (lines === undefined) return prose(block.replaceAll('\n', ' '));
-    return title === 'Help' ? '' : tableOf(name, title, rowsOf(lines));
+    if (title === 'Help') return '';
+    const rows = rowsOf(lines);
+    const shared = rows.filter(isKnown).map(([label]) => `\`${label.split(' ')[0]}\``);
+    if (shared.length < 4) return tableOf(name, title, rows);
+    const own = tableOf(
+      name,
+      title,
+      rows.filter((row) => !isKnown(row)),
+    );
+    return `${own}\n\nAs for [training](#coordinator): ${shared.join(', ')}.`;
   });
   return [
     `## ${name}`,
@@ -82,7 +95,7 @@ export function cliReference() {
       ])
       // Some have the options of training.
       .filter(([, help]) => help !== main)
-      .map(([name, help]) => markdownOf(name, help)),
+      .map(([name, help]) => markdownOf(name, help, main)),
     markdownOf('lockstep-native', helpOf('tensorflow', 'lockstep-native', '--help')),
   ].join('\n\n');
 }

@@ -1,7 +1,5 @@
-/**
- * The public interface of @lockstep/coordinator, for programs and recipes. The `coordinator`
- * program itself is `main.ts`.
- */
+// The public interface of @lockstep/coordinator, for programs and recipes. The `coordinator`
+// program itself is `main.ts`.
 export type {
   Apply,
   Augmentation,
