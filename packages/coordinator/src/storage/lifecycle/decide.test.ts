@@ -74,6 +74,7 @@ const commands = fc.array(
   fc.record({
     request: fc.record({
       step: fc.option(fc.integer({ min: 1, max: 6 }), { nil: undefined, freq: 2 }),
+      totalSteps: fc.constantFrom(99, 99, 8, 5),
       typed: fc.constantFrom<Steered>(
         {},
         { learningRate: 0.1 },
@@ -104,9 +105,14 @@ describe('decideResume', () => {
         );
         directory = train(directory, decision, steps);
         earlier.push(request);
-        assert.deepEqual(decide({ directory }, request).record, decision.record);
+        assert.deepEqual((tryToDecide({ directory }, request) ?? decision).record, decision.record);
+        // It is refused only if the run is past its length.
+        const newest = directory.checkpoints[0];
         for (const again of earlier)
-          assert.equal(decide({ directory }, again).start!.name, directory.checkpoints[0]);
+          assert.equal(
+            tryToDecide({ directory }, again)?.start!.name,
+            stepOf(newest) > again.totalSteps! ? undefined : newest,
+          );
       }
     });
     fc.assert(property, runs);

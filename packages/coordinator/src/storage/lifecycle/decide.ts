@@ -109,7 +109,7 @@ export function decideResume(
     record: {
       changes,
       formerEnds: listFormerEnds(directory, request, step, goesBack),
-      rollbacks: [...directory.rollbacks, ...added],
+      rollbacks: [...directory.rollbacks.map((each) => noteLength(each, request)), ...added],
     },
     rollback,
     bucketEndsAt: unmirrored?.toSorted(compareNames)[0],
@@ -137,16 +137,13 @@ function listCheckpoints({ directory, bucket }: Holdings): Start[] {
  */
 function asksToGoBack(
   { rollbacks, formerRollbacks, checkpoints, changes }: DirectoryState,
-  { step, attempt, totalSteps, first, typed }: ResumeRequest,
+  request: ResumeRequest,
 ): boolean {
+  const { step, attempt, totalSteps, first, typed } = request;
   if (step === undefined) return false;
   const canGoOn = !isPast(checkpoints[0], totalSteps);
   const isRecorded = rollbacks.some(
-    ({ to, asked }) =>
-      stepOf(to) === step &&
-      asked?.attempt === attempt &&
-      isDeepStrictEqual(asked.options, typed) &&
-      (canGoOn || asked.steps === totalSteps),
+    (each) => wasAskedBy(each, request) && (canGoOn || each.asked!.steps.includes(totalSteps)),
   );
   // 0.13.0 recorded only the step, so the request is known by its effect.
   const inForce = { ...first, ...valuesAfter(rollbacks[0]?.from.changes ?? changes, step + 1) };
@@ -156,6 +153,16 @@ function asksToGoBack(
     formerRollbacks.some((each) => each.step === step) &&
     isDeepStrictEqual({ ...inForce, ...typed }, inForce);
   return !isRecorded && !isFormer;
+}
+
+const wasAskedBy = ({ to, asked }: Rollback, { step, attempt, typed }: ResumeRequest): boolean =>
+  stepOf(to) === step && asked?.attempt === attempt && isDeepStrictEqual(asked.options, typed);
+
+/** Notes the length of a repeated request, so that it is still known once the run is past it. */
+function noteLength(rollback: Rollback, request: ResumeRequest): Rollback {
+  if (!wasAskedBy(rollback, request)) return rollback;
+  const steps = [...new Set([...rollback.asked!.steps, request.totalSteps])];
+  return { ...rollback, asked: { ...rollback.asked!, steps } };
 }
 
 function describeRepeat(
@@ -190,7 +197,7 @@ function planRollback(
   const setAside = `${rollbacks.length + 1}-${stepName(Math.max(stepOf(newest), summaryStep))}`;
   return {
     to,
-    ...(isAsked && { asked: { attempt, steps, options } }),
+    ...(isAsked && { asked: { attempt, steps: [steps], options } }),
     from: { newest, changes: [...changes] },
     ...((newest !== to || hasLaterResults) && { setAside }),
   };

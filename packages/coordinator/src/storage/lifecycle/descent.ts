@@ -68,7 +68,10 @@ export function findUnmirroredRollbacks(directory: DirectoryState, bucket: Bucke
   const hasOwnRollback =
     bucket.rollbacks.length === 0
       ? (wentBackInTerm ?? 0) > (formerRollbacks.at(-1)?.term ?? 0)
-      : !isDeepStrictEqual(bucket.rollbacks, rollbacks.slice(0, bucket.rollbacks.length));
+      : bucket.rollbacks.some(
+          ({ to, from }, index) =>
+            to !== rollbacks[index]?.to || !isDeepStrictEqual(from, rollbacks[index].from),
+        );
   if (hasOwnRollback) refuse(`has gone back to an earlier step, which ${path} has not`);
 
   const unmirrored = rollbacks.slice(bucket.rollbacks.length);

@@ -10,8 +10,13 @@ const checkpoint = z.string().refine((name) => parseCheckpointName(name) !== und
 const rollbackSchema = z.object({
   /** The checkpoint to which the run went back. */
   to: checkpoint,
-  /** The request. It is absent if the run went back because it could use no later checkpoint. */
-  asked: z.object({ attempt: z.int(), steps: z.int(), options: steeredSchema }).exactOptional(),
+  /**
+   * The request, with each length that it has come with. It is absent if the run went back because
+   * it could use no later checkpoint.
+   */
+  asked: z
+    .object({ attempt: z.int(), steps: z.array(z.int()), options: steeredSchema })
+    .exactOptional(),
   /** Where the run stood. A mirror that is no further than this loses nothing by following. */
   from: z.object({ newest: checkpoint, changes: changesSchema }),
   /** The folder in set-aside/ with the steps that were given up, if there were any. */
