@@ -52,6 +52,7 @@ describe('long runs', { concurrency: false }, () => {
         [live.state, live.coordinator?.pid, live.workers.length, live.checkpoints[0]?.name],
         ['training', run.child.pid, 1, name],
       );
+      assert.equal(live.checkpoints[0]!.keptAs, 'requested');
       assert.ok(live.step >= live.checkpoints[0]!.step && live.disk.neededBytes > 1e7);
 
       await stopWith(run, 'SIGINT', 0);

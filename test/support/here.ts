@@ -46,6 +46,10 @@ interface HereArguments extends Pick<RunArguments, 'args' | 'directory'> {
   readonly ballot?: Ballot;
   /** Takes the warnings of the workers' computations. */
   readonly warn?: (sentence: string) => void;
+  /** Saves the workers' checks at their start, which take longer than a tiny run. */
+  readonly skipsFingerprint?: boolean;
+  /** Asked at the start and after each step, with the steps of this command: true stops it as Ctrl-C does. */
+  readonly stopsAfter?: (steps: number) => boolean;
 }
 
 /**
@@ -54,7 +58,7 @@ interface HereArguments extends Pick<RunArguments, 'args' | 'directory'> {
  */
 export async function trainHere(
   t: TestContext,
-  { args, directory, inherits = false, ...workerOptions }: HereArguments,
+  { args, directory, inherits = false, stopsAfter, ...workerOptions }: HereArguments,
 ): Promise<Finished> {
   const scratch = await temporaryDirectory(t);
   const runDirectory = directory ?? join(scratch, 'run');
@@ -98,19 +102,30 @@ export async function trainHere(
       ),
     ),
   );
+  let interrupt = ignore;
+  const stop = new Promise<Stop>((resolve) => (interrupt = () => resolve({ reason: 'Ctrl-C' })));
+  let steps = 0;
+  const onStep = (): void => {
+    if (stopsAfter?.(steps++) === true) interrupt();
+  };
+  const startProgress: typeof console.startProgress = (...given) => {
+    onStep();
+    return console.startProgress(...given);
+  };
+  const program = { logFile, ...console, stop, ...(stopsAfter && { startProgress, onStep }) };
   try {
     // A worker that fails ends the test, since the run would wait for another.
     await Promise.race([
-      runTraining({ ...request, options: resolved }, { logFile, ...console, stop: never }),
+      runTraining({ ...request, options: resolved }, program),
       computing.then(() => never),
     ]);
   } finally {
     // Those that nobody needed, since nothing was left to train or the run failed, are still
     // looking for a coordinator.
     endWorkers({ reason: 'the run is over' });
+    logFile.close();
   }
   await computing;
-  logFile.close();
   const files = filesOf(runDirectory);
   return { ...files, directory: runDirectory, output: () => output, completed: files.summary };
 }
@@ -134,7 +149,7 @@ export function cacheIn(t: TestContext, directory: string): void {
  */
 async function work(
   name: string,
-  { backendOf = wasm, ballot, warn }: Pick<HereArguments, 'backendOf' | 'ballot' | 'warn'>,
+  { backendOf = wasm, ballot, warn, skipsFingerprint }: Omit<HereArguments, 'args'>,
   endpoint: string,
   recipeFile: string | undefined,
   stopRequested: Promise<Stop>,
@@ -156,13 +171,15 @@ async function work(
     reconnectTimeoutMs: 600_000,
     stopTimeoutMs: 25_000,
     sharing: createSharing(),
-    createCompute: async (run) =>
-      createCompute({
+    createCompute: async (run) => {
+      const compute = await createCompute({
         backend: backendFor(run, backend),
         recipe: await findRecipe(run.recipe, recipeFile),
         run,
         warn,
-      }),
+      });
+      return skipsFingerprint ? { ...compute, fingerprint: async () => '0'.repeat(64) } : compute;
+    },
     openMesh: async () =>
       createMesh(
         await openListener(endpoint, peer, undefined),
