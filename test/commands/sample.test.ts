@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { readdir, readFile } from 'node:fs/promises';
+import { readdir, readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { describe, test } from 'node:test';
 import { PNG } from 'pngjs';
@@ -59,7 +59,11 @@ describe('sampling images', { concurrency: 1 }, () => {
       await readFile(join(first, 'all.png')),
       await readFile(join(run.directory, 'grids/step-000004.png')),
     );
-    assert.equal((await readdir(first)).length, 64 + 2);
+    assert.equal((await readdir(first)).filter((name) => !name.startsWith('.')).length, 64 + 2);
+    await writeFile(join(first, 'all.png'), 'retouched');
+    const over = start(t, 'coordinator', ['sample', run.directory, '--to', first, '--seed', '1']);
+    assert.equal((await over.exited).code, 2);
+    assert.match(over.output(), /would overwrite \S+all\.png, which has changed/);
     // Nothing of the run itself has changed.
     assert.deepEqual((await run.summary()).steps, 4);
 

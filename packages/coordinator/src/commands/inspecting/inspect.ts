@@ -13,7 +13,7 @@ import {
   parseCommandLine,
   plainLogger,
   whole,
-  writeFileAtomically,
+  type ResultFiles,
 } from '@lockstep/shared';
 import {
   checkFields,
@@ -39,6 +39,7 @@ import { planModel } from '../../planning/plan-run.ts';
 import type { ConfiguredModel } from '../../planning/plan.ts';
 import { inheritOptions } from '../../planning/fine-tuning/earlier-run.ts';
 import { gridOf, mediaOf, readSamples, sampleLines, type Samples } from './samples.ts';
+import { openNamedResults } from '../named-results.ts';
 
 const ownTable = {
   count: { default: 8, describe: 'Number of samples to show', check: whole(0, 1024) },
@@ -158,7 +159,13 @@ export async function inspect(argv: readonly string[]): Promise<number> {
     for (const line of sampleLines(samples, dataset, tokenizer && (await tokenizerOf(tokenizer))))
       print(`    ${line}`);
     const medium = mediumOf(model.recipe);
-    if (out !== undefined) await writeSamples(samples, medium && withOutput(medium), out);
+    if (out !== undefined)
+      await writeSamples(
+        samples,
+        medium && withOutput(medium),
+        out,
+        openNamedResults('--out', options.data, log),
+      );
   } finally {
     dataset.close();
   }
@@ -171,8 +178,9 @@ async function writeSamples(
   samples: Samples,
   media: RecipeMedia | undefined,
   out: string,
+  results: ResultFiles,
 ): Promise<void> {
-  await writeFileAtomically(
+  await results.write(
     out,
     await (media === undefined ? gridOf(samples) : encodeDrawings(media, mediaOf(samples, media))),
   );
@@ -180,7 +188,7 @@ async function writeSamples(
   if (media === undefined) return;
   const { ending, bytes } = await encodePlayable(media, mediaOf(samples, media));
   const path = `${out.replace(/\.png$/i, '')}.${ending}`;
-  await writeFileAtomically(path, bytes);
+  await results.write(path, bytes);
   print(`To play them: ${path}`);
 }
 

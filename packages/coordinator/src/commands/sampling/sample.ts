@@ -1,7 +1,15 @@
 /** `coordinator sample`: writes what a model generates. The same seed gives the same files. */
 import { join } from 'node:path';
 import { refuseCommand } from '@lockstep/outputs';
-import { makeDirectory, type OptionTable, whole, writeFileAtomically } from '@lockstep/shared';
+import {
+  LockstepError,
+  makeDirectory,
+  type OptionTable,
+  systemErrorCode,
+  whole,
+  writeFileAtomically,
+} from '@lockstep/shared';
+import { openNamedResults } from '../named-results.ts';
 import { readCommandFlags, samplingTable, withTrained } from '../trained/with-trained.ts';
 
 const sampleTable = {
@@ -54,12 +62,22 @@ export async function sample(argv: readonly string[]): Promise<number> {
     log.info(
       `Sampling ${model.recipe.name} after step ${model.step}: count ${count}, seed ${seed}.`,
     );
-    const { values, backend } = await model.generate({ sampleSeed: seed, ...request });
-    const made = files(values);
     const directory = directoryIn('samples', suffix);
-    await makeDirectory(directory);
-    for await (const [name, content] of made)
-      await writeFileAtomically(join(directory, name), content);
+    await makeDirectory(directory).catch((error: Error) => {
+      const reason = systemErrorCode(error.cause) ?? error.message;
+      throw new LockstepError(
+        'disk',
+        `Cannot make the folder ${directory} for the samples (${reason}). Choose another with --to.`,
+        { cause: error },
+      );
+    });
+    // The default folder is Lockstep's own, and needs no record of what it wrote there.
+    const write =
+      options.to === undefined
+        ? writeFileAtomically
+        : openNamedResults('--to', model.dataRequest.path, log).write;
+    const { values, backend } = await model.generate({ sampleSeed: seed, ...request });
+    for await (const [name, content] of files(values)) await write(join(directory, name), content);
     log.info(
       `${count === 1 ? 'A sample' : `${count} ${noun}`} in ${directory}, made by ${backend}.`,
     );
