@@ -10,6 +10,7 @@ import { describe, test, type TestContext } from 'node:test';
 import { unzipSync } from 'fflate';
 import { writeFiles } from '../../packages/data/src/testing.ts';
 import { standIn, withoutCuda } from '../gpu/stand-in/stand-in.ts';
+import { writeTinyRun } from '../histories/tiny-run.ts';
 import { fewDigits } from '../support/few-digits.ts';
 import { longOnly } from '../support/form.ts';
 import {
@@ -21,6 +22,7 @@ import {
 } from '../support/harness.ts';
 import { cacheIn, trainHere } from '../support/here.ts';
 import { tinyTranslation, writeImagePairs } from '../support/image-pairs.ts';
+import { startObjectStore } from '../support/object-store.ts';
 import { eventsNamed } from '../support/scenarios.ts';
 import { nativeStore, requireBuild } from '../support/tensorflow.ts';
 import { tinyStylegan } from '../support/tiny-stylegan.ts';
@@ -69,6 +71,40 @@ const nativeRuns: readonly NativeRun[] = [
   { recipe: 'stylegan', flags: tinyStylegan, backends: [] },
 ];
 
+/** The release goes back in a mirrored run. Today's code gets the same command, at home and from the bucket. */
+async function assertKeepsRollback(t: TestContext, bin: string): Promise<void> {
+  const { environment, objects, close } = await startObjectStore();
+  t.after(close);
+  const folder = await temporaryDirectory(t);
+  const train = async (name: string, args: string[], program?: { bin: string }) => {
+    const run = await startRun(t, {
+      ...program,
+      directory: join(folder, name),
+      args,
+      environment,
+      timeoutMs,
+    });
+    await run.completed();
+    return run;
+  };
+  const tiny = await writeTinyRun(folder);
+  const mirror = '--mirror-to=s3://bucket/run';
+  const back = [...tiny, ...words('--resume --step 2 --learning-rate 0.001')];
+  await train('run', [...tiny, ...threeSteps, '--backend', 'wasm', mirror], { bin });
+  await train('run', [...back, '--steps=4'], { bin });
+  await cp(join(folder, 'run'), join(folder, 'copy'), { recursive: true });
+  assert.match((await train('copy', back)).output(), /is a copy of/);
+  assert.match((await train('run', back)).output(), /goes on from step 4[^]*The run is in s3/);
+  const restored = await train('restored', [...back, '--steps=6', mirror]);
+  assert.match(restored.output(), /goes on from step 4/);
+  assert.ok(objects.has('run/checkpoints/step-000006/checkpoint.json'));
+  const expected = await train('copy', [...tiny, '--resume', '--steps=6'], { bin });
+  assert.deepEqual(
+    (await restored.summary()).weightsSha256,
+    (await expected.summary()).weightsSha256,
+  );
+}
+
 describe('runs of releases', () => {
   for (const { version } of releases)
     test(`the stored run of ${version} resumes to its weights`, async (t) => {
@@ -95,6 +131,7 @@ describe('runs of releases', () => {
   test('native runs of the last release resume to its weights', async (suite) => {
     const bin = requireBuild(suite) ? await buildLastRelease(suite) : undefined;
     if (bin === undefined) return;
+    await suite.test('a mirrored run that has gone back', (t) => assertKeepsRollback(t, bin));
     for (const { recipe, flags, backends } of nativeRuns)
       for (const backend of ['tensorflow', 'cuda']) {
         const isOnGpu = backend === 'cuda';
