@@ -10,7 +10,9 @@ import {
   refusal,
   startRun,
   temporaryDirectory,
+  within,
 } from '../support/harness.ts';
+import { startObjectStore } from '../support/object-store.ts';
 import { freePort } from '../support/processes.ts';
 import { pythonPrograms } from '../support/python.ts';
 import { eventsNamed, quick, spawnOne, steps, undisturbed } from '../support/scenarios.ts';
@@ -97,4 +99,29 @@ describe('--mirror-to', { concurrency: false }, () => {
       /Cannot list s3:\/\/nowhere\/: .*bucket does not exist.* Check the bucket/,
     );
   });
+});
+
+test('--mirror-to needs the right to write but not to delete, and status shows what arrived', async (t) => {
+  let denied = /^PUT/;
+  const { environment, objects, close } = await startObjectStore((request) => denied.test(request));
+  t.after(close);
+  const directory = join(await temporaryDirectory(t), 'run');
+  const args = [...quick, ...spawnOne, '--steps', '4', '--mirror-to', 's3://runs/mine'];
+  async function run(exitCode: number, ...flags: string[]): Promise<string> {
+    const started = await startRun(t, { args: [...args, ...flags], directory, environment });
+    assert.equal((await within(started, 'its end', started.exited, 240_000)).code, exitCode);
+    return started.output();
+  }
+  const status = async (): Promise<string> =>
+    (await refusal(t, 'coordinator', ['status', directory])).output;
+  assert.match(await run(10), /Cannot upload \S+write-test: .*s3:PutObject/);
+
+  denied = /^DELETE|^PUT .*checkpoints/;
+  assert.match(await run(10), /WARN Cannot delete .*s3:DeleteObject/);
+  assert.match(await status(), /has no checkpoint\n +Failed .*Cannot upload .*\n.* incomplete/);
+
+  denied = /^DELETE/;
+  await run(0, '--resume');
+  assert.ok(objects.has('mine/summary.json'));
+  assert.match(await status(), /mine has step 4 \(.* ago\), and all other files\nDisk/);
 });

@@ -14,7 +14,10 @@ export interface ObjectStore {
   close(): void;
 }
 
-export async function startObjectStore(): Promise<ObjectStore> {
+/** `denies`: whether the store's policy forbids a request, such as `PUT /runs/mine/config.json`. */
+export async function startObjectStore(
+  denies: (request: string) => boolean = () => false,
+): Promise<ObjectStore> {
   const objects = new Map<string, Buffer>();
   const requests: string[] = [];
   const answer = (method: string, url: URL, body: Buffer): Buffer | string => {
@@ -34,7 +37,10 @@ export async function startObjectStore(): Promise<ObjectStore> {
   };
   const server = createServer((request, response) => {
     buffer(request).then(
-      (body) => response.end(answer(request.method!, new URL(request.url!, 'http://store'), body)),
+      (body) =>
+        denies(`${request.method} ${request.url}`)
+          ? response.writeHead(403).end('<Error><Code>AccessDenied</Code></Error>')
+          : response.end(answer(request.method!, new URL(request.url!, 'http://store'), body)),
       // Its coordinator was killed during the upload.
       () => response.destroy(),
     );

@@ -86,6 +86,7 @@ export async function openRun(
     log,
     bases: plan.run.bases,
   });
+  await mirror?.checkPermissions();
   // The bucket belongs to the coordinator that has taken the run over.
   void lost.then(mirror?.close);
   // A run that has failed comes here with its mirror unfinished, and keeps its own error.

@@ -5,7 +5,7 @@ import { formatDuration } from '../../reporting/format-duration.ts';
 import type { RunStatus } from './read-status.ts';
 
 export function formatStatus(status: RunStatus, nowMs: number): string {
-  const { directory, recipe, state, collapse, changes, mirrorTo } = status;
+  const { directory, recipe, state, collapse, changes } = status;
   const losses = Object.entries(status.loss).map(
     ([phase, value]) => `${phase} ${value === null ? 'NaN' : Number(value.toPrecision(4))}`,
   );
@@ -18,7 +18,7 @@ export function formatStatus(status: RunStatus, nowMs: number): string {
     Warning: collapse === null ? '' : `The run has collapsed: ${collapse}.`,
     Changes: describeChanges(changes),
     Checkpoints: listCheckpoints(status, nowMs),
-    Mirror: mirrorTo ?? '',
+    Mirror: describeMirror(status, nowMs),
     Disk: describeDisk(status),
     Resume: canResume ? `${commandFor('coordinator')} --resume ${shellWord(directory)}` : '',
   };
@@ -49,7 +49,7 @@ function listCheckpoints({ checkpoints }: RunStatus, nowMs: number): string {
   const rows = checkpoints.map(({ step, bytes, time, keptAs }) => [
     `step ${step}`,
     formatBytes(bytes),
-    `${formatDuration(Math.max(0, nowMs - Date.parse(time)) / 1000)} ago`,
+    describeAge(time, nowMs),
     keptAs ?? '',
   ]);
   const widthOf = (column: number): number => Math.max(...rows.map((row) => row[column]!.length));
@@ -61,6 +61,28 @@ function listCheckpoints({ checkpoints }: RunStatus, nowMs: number): string {
         .trimEnd(),
     )
     .join('\n');
+}
+
+const describeAge = (time: string, nowMs: number): string =>
+  `${formatDuration(Math.max(0, nowMs - Date.parse(time)) / 1000)} ago`;
+
+function describeMirror({ mirrorTo, mirror, coordinator, step }: RunStatus, nowMs: number): string {
+  if (mirrorTo === null) return '';
+  if (mirror === null) return `${mirrorTo}: this directory has no record of what it holds`;
+  const { checkpoint, isComplete, error } = mirror;
+  const behind = step - (checkpoint?.step ?? 0);
+  const lag = behind > 0 ? `, ${behind} step${behind === 1 ? '' : 's'} behind` : '';
+  const held =
+    checkpoint === null
+      ? 'no checkpoint'
+      : `step ${checkpoint.step} (${describeAge(checkpoint.time, nowMs)}${lag})`;
+  const lines = [
+    `${mirrorTo} has ${held}${isComplete && behind === 0 ? ', and all other files' : ''}`,
+  ];
+  if (error !== null) lines.push(`Failed ${describeAge(error.time, nowMs)}: ${error.message}`);
+  if (coordinator === null && !isComplete)
+    lines.push('The copy is incomplete. If the coordinator has exited, --resume completes it.');
+  return lines.join('\n');
 }
 
 function describeDisk({ disk, checkpoints }: RunStatus): string {

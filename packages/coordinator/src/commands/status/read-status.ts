@@ -11,6 +11,7 @@ import { keepFileName, parseCheckpointName, stepName } from '../../storage/check
 import { checkpointNames } from '../../storage/checkpoint/read.ts';
 import { bytesBelow, freeBytesAt } from '../../storage/disk/disk-space.ts';
 import { findLeaseHolder } from '../../storage/disk/lease.ts';
+import { type MirrorState, readMirrorState } from '../../storage/mirror/mirror-state.ts';
 import { findBestCheckpoints } from '../../storage/run/best-checkpoints.ts';
 import { findLastingCollapse } from '../../storage/run/collapse.ts';
 import { type DiskForecast, forecastDisk } from '../../storage/run/disk-forecast.ts';
@@ -42,6 +43,8 @@ export interface RunStatus {
   /** The newest first. */
   readonly checkpoints: readonly CheckpointStatus[];
   readonly mirrorTo: string | null;
+  /** What the coordinator last knew of its mirror; null if it has recorded nothing. */
+  readonly mirror: MirrorState | null;
   /** `freeBytes` is null if the disk does not say. */
   readonly disk: DiskForecast & { readonly usedBytes: number; readonly freeBytes: number | null };
 }
@@ -128,6 +131,7 @@ export async function readStatus(path: string, info: HistoryOptions['info']): Pr
     changes: fileChanges(base),
     checkpoints,
     mirrorTo: options.mirrorTo ?? null,
+    mirror: (await readMirrorState(path, options.mirrorTo)) ?? null,
     disk: {
       usedBytes: await bytesBelow(path),
       ...forecast,

@@ -25,7 +25,9 @@ async function killedCopies(t: TestContext, path: string, work: () => Promise<un
 }
 
 async function contentsOf(path: string) {
-  const files = await filesBelow(path, (name) => /^(events|mirrored-from)\.|\.log$/.test(name));
+  const files = await filesBelow(path, (name) =>
+    /^(events|mirrored-from|mirror-state)\.|\.log$/.test(name),
+  );
   return files.map((file) => [file, fs.readFileSync(join(path, file), 'latin1')]);
 }
 
@@ -52,6 +54,7 @@ describe('a kill at any point', { concurrency: false }, () => {
       [
         'config.json',
         'grids/step-000010.png',
+        'mirror-state.json',
         'model/notes.txt',
         ...['config.json', 'grids/step-000020.png', 'model/net/weights.bin', 'summary.json'].map(
           (name) => `set-aside/1-step-000020/${name}`,

@@ -13,6 +13,8 @@ export interface StoredObject {
   readonly bytes: number;
   /** The store's ETag. */
   readonly tag: string;
+  /** When it was uploaded, in milliseconds since 1970. */
+  readonly timeMs?: number | undefined;
 }
 
 /**
@@ -67,6 +69,14 @@ export class NoAnswer extends Error {
   override readonly name = 'NoAnswer';
 }
 
+/** Whether an error of a `Bucket` is the store's refusal, which asking again would not change. */
+export const isRefused = (error: unknown): error is LockstepError =>
+  error instanceof LockstepError && isRefusal(error.cause);
+
+/** Whether an error of a `Bucket` is about an object in a storage class such as Glacier. */
+export const isArchived = (error: unknown): error is LockstepError =>
+  isRefused(error) && (error.cause as Error).name === 'InvalidObjectState';
+
 /** The permission that each operation needs, as policies name it. */
 const permissions = {
   list: 's3:ListBucket',
@@ -110,8 +120,13 @@ export async function openBucket(
         const objects: StoredObject[] = [];
         const pages = aws.paginateListObjectsV2({ client }, { Bucket: bucketName, Prefix: prefix });
         for await (const { Contents = [] } of pages)
-          for (const { Key, Size = 0, ETag = '' } of Contents)
-            objects.push({ name: Key!.slice(prefix.length), bytes: Size, tag: ETag });
+          for (const { Key, Size = 0, ETag = '', LastModified } of Contents)
+            objects.push({
+              name: Key!.slice(prefix.length),
+              bytes: Size,
+              tag: ETag,
+              timeMs: LastModified?.getTime(),
+            });
         return objects.filter(({ name }) => name !== '' && !name.endsWith('/'));
       }),
     put: (name, source, start, end) =>

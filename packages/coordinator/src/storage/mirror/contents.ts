@@ -4,26 +4,42 @@
  */
 import { text } from 'node:stream/consumers';
 import { LockstepError } from '@lockstep/shared';
-import type { Bucket, StoredObject } from './bucket.ts';
+import { type Bucket, isArchived, isRefused, type StoredObject } from './bucket.ts';
+import { liveObjects, markedNames, markerFolder } from './markers.ts';
 
 export type Contents = ReturnType<typeof trackContents>;
 
 /** How many requests of one kind are under way at a time. Each may hold 16 MB. */
 const concurrentRequests = 8;
 
-export function trackContents(bucket: Bucket, listed: readonly StoredObject[]) {
+export function trackContents(
+  bucket: Bucket,
+  listed: readonly StoredObject[],
+  onRefusedDeletion: (error: Error) => void = () => {},
+) {
   /** Undefined for an object that this process has written, or has tried to. */
   const objects = new Map<string, StoredObject | undefined>(
-    listed.map((each) => [each.name, each]),
+    liveObjects(listed).map((each) => [each.name, each]),
   );
+  /** The names that may have a deletion marker. */
+  const marked = markedNames(listed);
   let isClosed = false;
   const checkOpen = (): void => {
     if (isClosed) throw new LockstepError('disk', `The upload to ${bucket.url} was cancelled.`);
   };
+  async function putMarker(name: string, content: string): Promise<void> {
+    checkOpen();
+    await bucket.put(markerFolder + name, Buffer.from(content), 0, content.length);
+  }
   async function remove(name: string): Promise<void> {
     checkOpen();
     objects.set(name, undefined);
-    await bucket.remove(name);
+    await bucket.remove(name).catch(async (error: unknown) => {
+      if (!isRefused(error)) throw error;
+      marked.add(name);
+      await putMarker(name, 'deleted\n');
+      onRefusedDeletion(error);
+    });
     objects.delete(name);
   }
   return {
@@ -37,13 +53,18 @@ export function trackContents(bucket: Bucket, listed: readonly StoredObject[]) {
       // A request that fails may still have arrived.
       objects.set(name, undefined);
       await bucket.put(name, source, start, end);
+      if (marked.has(name)) await putMarker(name, '');
+      marked.delete(name);
     },
     remove,
     removeWhere: (isChosen: (name: string) => boolean): Promise<void> =>
       forEachConcurrently([...objects.keys()].filter(isChosen), remove),
-    /** The text of an object that is still as it was listed; undefined for any other. */
+    /** The text of an object that is still as it was listed, and not archived; undefined otherwise. */
     readListed: async (name: string): Promise<string | undefined> =>
-      objects.get(name) && text(await bucket.get(name)),
+      objects.get(name) &&
+      bucket
+        .get(name)
+        .then(text, (error: Error) => (isArchived(error) ? undefined : Promise.reject(error))),
     /** Makes every further request fail. */
     close: (): void => void (isClosed = true),
   };

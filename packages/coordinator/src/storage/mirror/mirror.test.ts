@@ -11,8 +11,9 @@ import { withOwnCopies } from '../../planning/initial-weights/bases.ts';
 import { latestCheckpoint } from '../checkpoint/read.ts';
 import { trackContents } from './contents.ts';
 import { createCopy } from './copy.ts';
+import { readMirrorState } from './mirror-state.ts';
 import { restoreRun } from './restore.ts';
-import { memoryBucket, type MemoryBucket, openMirroredRun, stepsIn } from './testing.ts';
+import { memoryBucket, type MemoryBucket, openMirroredRun, refusalOf, stepsIn } from './testing.ts';
 
 /** Holds back the requests that match, until they are released. */
 function stall(bucket: MemoryBucket, pattern: RegExp) {
@@ -25,6 +26,18 @@ function stall(bucket: MemoryBucket, pattern: RegExp) {
     arrive();
   };
   return { reached, release };
+}
+
+function refuseDeletions(bucket: MemoryBucket): void {
+  bucket.remove = (name) => Promise.reject(refusalOf(`delete ${name}`));
+}
+
+function archive(bucket: MemoryBucket, pattern: RegExp): void {
+  const { get } = bucket;
+  bucket.get = (name) =>
+    pattern.test(name)
+      ? Promise.reject(refusalOf(`download ${name}`, 'InvalidObjectState'))
+      : get(name);
 }
 
 const localCheckpoints = (path: string) => readdir(join(path, 'checkpoints'));
@@ -181,6 +194,60 @@ describe('mirror', () => {
     assert.deepEqual(stepsIn(bucket), [20]);
   });
 
+  test('goes back without the right to delete, and restores no abandoned file', async (t) => {
+    const [path, restored, bucket] = [scratchDirectory(t), scratchDirectory(t), memoryBucket()];
+    refuseDeletions(bucket);
+    const first = await openMirroredRun(path, bucket, { spared: 10 });
+    for (let count = 0; count < 3; count += 1) await first.train(10).then(first.mirror.settled);
+    await writeFile(join(path, 'summary.json'), '{"steps":30}');
+    await first.mirror.finish(true).then(first.kill);
+    assert.match(first.warnings.join('\n'), /^Cannot delete checkpoints.step-000020.*$/);
+
+    const back = await openMirroredRun(path, bucket, { spared: 10, backTo: 10 });
+    await back.train(10);
+    await back.mirror.finish(false).then(back.kill);
+    await restoreRun(restored, bucket);
+    assert.deepEqual(await localCheckpoints(restored), ['step-000010', 'step-000020']);
+    assert.deepEqual((await latestCheckpoint(join(restored, 'checkpoints'))).skipped, []);
+    assert.doesNotMatch((await readdir(restored)).join(), /summary|deleted/);
+    assert.equal(String(bucket.objects.get('summary.json')), '{"steps":30}');
+  });
+
+  test('uploads an older checkpoint again whose header is archived', async (t) => {
+    const [path, bucket] = [scratchDirectory(t), memoryBucket()];
+    for (let count = 0; count < 2; count += 1) {
+      const run = await openMirroredRun(path, bucket, { keep: 9 });
+      for (const steps of [10, 10]) await run.train(steps).then(run.mirror.settled);
+      await run.kill();
+      assert.deepEqual(run.warnings, []);
+      archive(bucket, /step-000010/);
+    }
+    assert.deepEqual(stepsIn(bucket), [10, 20, 30, 40]);
+  });
+
+  test('records its step and its error, across coordinators, until it has caught up', async (t) => {
+    const [path, bucket] = [scratchDirectory(t), memoryBucket()];
+    const { network } = bucket;
+    let run = await openMirroredRun(path, bucket);
+    const recorded = async (): Promise<unknown[]> => {
+      await run.mirror.settled();
+      const { checkpoint, error, isComplete } = (await readMirrorState(path, bucket.url))!;
+      return [checkpoint?.step, error?.message, isComplete];
+    };
+    assert.deepEqual(await recorded(), [undefined, undefined, false]);
+    assert.deepEqual(await run.train(10).then(recorded), [10, undefined, false]);
+    bucket.network = () => Promise.reject(refusalOf('upload'));
+    assert.deepEqual(await run.train(10).then(recorded), [10, 'Cannot upload.', false]);
+    await run.kill();
+    run = await openMirroredRun(path, bucket);
+    assert.deepEqual(await recorded(), [10, 'Cannot upload.', false]);
+    bucket.network = network;
+    assert.deepEqual(await run.train(10).then(recorded), [30, undefined, false]);
+    assert.deepEqual(await run.mirror.finish(false).then(recorded), [30, undefined, true]);
+    assert.equal(await readMirrorState(path, 's3://another'), undefined);
+    await run.kill();
+  });
+
   test('gives up its last upload at a deadline', async (t) => {
     const bucket = memoryBucket();
     const clock = {
@@ -221,10 +288,12 @@ describe('mirror', () => {
     const world = fc.tuple(
       fc.array(action, { minLength: 8, maxLength: 14 }),
       fc.infiniteStream(fate),
+      fc.boolean(),
     );
-    const property = fc.asyncProperty(world, async ([actions, fates]) => {
+    const property = fc.asyncProperty(world, async ([actions, fates, mayDelete]) => {
       const [path, bucket] = [scratchDirectory(t), memoryBucket()];
       const { network: healthy } = bucket;
+      if (!mayDelete) refuseDeletions(bucket);
       const faults: unknown[] = [];
       /** The step that the bucket must not fall below. */
       let secured = 0;
@@ -389,6 +458,25 @@ describe('restoreRun', () => {
       'old',
       'mine',
     ]);
+  });
+
+  test('leaves out archived previews with one warning, but nothing that training needs', async (t) => {
+    const bucket = bucketWith({
+      'config.json': '{}',
+      'grids/step-000001.png': '',
+      'grids/step-000002.png': '',
+      'bases/a.safetensors': '',
+    });
+    const warnings: string[] = [];
+    archive(bucket, /grids/);
+    assert.ok(await restoreRun(scratchDirectory(t), bucket, (each) => warnings.push(each)));
+    assert.match(warnings.join('\n'), /^Cannot download grids.* and 1 more.*$/);
+    archive(bucket, /bases/);
+    await assert.rejects(restoreRun(scratchDirectory(t), bucket), /Cannot download bases/);
+  });
+
+  test('finds no run in a bucket that has only the test of permissions', async (t) => {
+    assert.equal(await restoreRun(scratchDirectory(t), bucketWith({ '.write-test': '' })), false);
   });
 
   test('joins pieces up to the first gap, ignoring superseded ones', async (t) => {

@@ -21,7 +21,9 @@ import { bytesBelow } from '../disk/disk-space.ts';
 import { type Bucket, NoAnswer, type StoredObject } from './bucket.ts';
 import { trackContents } from './contents.ts';
 import { createLane } from './lane.ts';
-import { createUploads, type MirroredRun } from './uploads.ts';
+import { recordMirrorState } from './mirror-state.ts';
+import { watchPermissions } from './permissions.ts';
+import { createUploads, type MirroredRun, newestInBucket } from './uploads.ts';
 
 export type Mirror = ReturnType<typeof createMirror>;
 
@@ -43,8 +45,10 @@ export function createMirror(
   { bucket, listed, log, bases = {}, clock = systemClock }: MirrorOptions,
 ) {
   const { path } = run;
-  const contents = trackContents(bucket, listed);
+  const permissions = watchPermissions(bucket, log.warn);
+  const contents = trackContents(bucket, listed, permissions.noteRefusedDeletion);
   const uploads = createUploads(run, contents, bases);
+  const state = recordMirrorState(path, bucket.url, () => newestInBucket(uploads, contents));
   let isStarted = false;
   let isFinishing = false;
   let warnedOf: unknown;
@@ -56,11 +60,12 @@ export function createMirror(
       `The --mirror-to copy of this run is not up to date: ${error.message} Training goes on; the next checkpoint tries again.`,
     );
   };
-  const [lines, rest] = [createLane(uploads.copyLines, warn), createLane(uploads.copyRest, warn)];
-  const first = createLane(async () => {
+  const laneOf = (upload: () => Promise<void>) => createLane(state.watch(upload), warn);
+  const [lines, rest] = [laneOf(uploads.copyLines), laneOf(uploads.copyRest)];
+  const first = laneOf(async () => {
     await uploads.copyNewest();
     if (!isFinishing) for (const lane of [lines, rest]) lane.run();
-  }, warn);
+  });
 
   /**
    * Completes the copy of a run whose coordinator ends, its last checkpoint first. Tries for a
@@ -69,16 +74,16 @@ export function createMirror(
   async function finish(isComplete: boolean): Promise<void> {
     isFinishing = true;
     const copyAll = async (): Promise<void> => {
-      await first.stop().then(uploads.copyNewest);
+      await first.stop().then(uploads.copyNewest).then(state.update);
       await lines.stop().then(() => uploads.copyLines(isComplete));
       await rest.stop().then(() => uploads.copyRest(isComplete));
       // An older checkpoint may have been pinned until now.
       await uploads.copyLines(isComplete);
     };
     const limitMs = leastFinishMs + (await bytesBelow(path)) / finishBytesPerMs;
-    const failure = await tryWithin(limitMs, copyAll, { bucket, log, clock }).finally(
-      contents.close,
-    );
+    const failure = await tryWithin(limitMs, state.watch(copyAll), { bucket, log, clock });
+    contents.close();
+    await state.end(failure);
     if (failure === undefined) return log.info(`The run is in ${bucket.url} as well.`);
     const advice = `The run is complete in ${path}; --resume with this --run-dir completes its copy.`;
     throw new LockstepError('disk', `${failure.message} ${advice}`, { cause: failure });
@@ -94,11 +99,13 @@ export function createMirror(
     /** Uploads what an earlier coordinator has left undone. Until then, the bucket is left alone. */
     start(): void {
       isStarted = true;
+      state.update();
       if (uploads.newest() !== undefined) first.run();
     },
     /** The run's store, which also has each checkpoint uploaded, while training goes on. */
     store: { ...run.store, write },
     url: bucket.url,
+    checkPermissions: permissions.check,
     mirrored: uploads.mirrored,
     checkpoints: uploads.checkpoints,
     isBeforeRollback: uploads.isBeforeRollback,
@@ -107,7 +114,7 @@ export function createMirror(
       first.settled().then(() => uploads.rescue(name, files)),
     /** Resolves when no upload is under way. */
     async settled(): Promise<void> {
-      for (const lane of [first, lines, rest]) await lane.settled();
+      for (const lane of [first, lines, rest, state]) await lane.settled();
     },
     finish,
     /** Tries to save the last checkpoint of a run that has failed, unless the mirror has ended. */
@@ -118,11 +125,12 @@ export function createMirror(
     close(): void {
       isFinishing = true;
       contents.close();
+      state.close();
     },
   };
 }
 
-/** Repeats `copy` while it fails. Resolves with an error if the store is silent, or too slow. */
+/** Repeats `copy` while it fails. Resolves with the last error if it gives up. */
 async function tryWithin(
   limitMs: number,
   copy: () => Promise<void>,
@@ -145,7 +153,7 @@ async function tryWithin(
       );
     });
   });
-  return Promise.race([persistently(copyOrGiveUp, log.warn, clock), overdue]).finally(() =>
-    timer!.cancel(),
-  );
+  return Promise.race([persistently(copyOrGiveUp, log.warn, clock), overdue])
+    .catch((error: Error) => (error instanceof LockstepError ? error : Promise.reject(error)))
+    .finally(() => timer!.cancel());
 }

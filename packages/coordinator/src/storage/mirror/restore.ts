@@ -13,11 +13,12 @@ import {
 import { headerFileName } from '../checkpoint/header.ts';
 import { filesBelow } from '../disk/disk-space.ts';
 import { sha256OfFiles } from '../disk/hash-files.ts';
-import { checkpointOf, roleOf } from '../run/file-table.ts';
-import type { Bucket } from './bucket.ts';
+import { basesFolder, checkpointOf, roleOf } from '../run/file-table.ts';
+import { type Bucket, isArchived } from './bucket.ts';
 import { objectName } from './checkpoints.ts';
 import { forEachConcurrently } from './contents.ts';
 import { markHome } from './home.ts';
+import { liveObjects } from './markers.ts';
 import { pieceName, pieceOf } from './pieces.ts';
 
 /** Where a download lies once it is whole, until all its files are in their places. */
@@ -27,13 +28,20 @@ const downloadIn = (directory: string): string => join(directory, `${temporaryPr
 export const isBeingRestored = (directory: string): Promise<boolean> =>
   exists(downloadIn(directory));
 
+/** Whether a run goes on to the same results without a file. */
+function isExpendable(file: string): boolean {
+  const role = roleOf(file);
+  if (role === undefined) return !file.startsWith(`${basesFolder}/`);
+  return role === 'preview' || role === 'log' || role === 'setAside';
+}
+
 /** Brings a run back from a bucket; false if that holds none. It replaces no file in the directory. */
 export async function restoreRun(
   directory: string,
   bucket: Bucket,
   warn: (sentence: string) => void = () => {},
 ): Promise<boolean> {
-  const names = new Set((await bucket.list()).map(({ name }) => name));
+  const names = new Set(liveObjects(await bucket.list()).map(({ name }) => name));
   if (names.size === 0) return false;
   /** The starts of each file's pieces. */
   const files = new Map<string, number[]>();
@@ -47,6 +55,7 @@ export async function restoreRun(
   await makeDirectory(directory);
   const staging = join(directory, `${temporaryPrefix}restored`);
   await removeDirectory(staging);
+  const archived: Error[] = [];
   await onDisk(directory, async () => {
     await mkdir(staging);
     await forEachConcurrently([...files], async ([file, starts]) => {
@@ -56,13 +65,22 @@ export async function restoreRun(
         const size = (await stat(path).catch(() => undefined))?.size ?? 0;
         // Other pieces are left from before they were joined.
         if (start !== size) continue;
-        const piece = await bucket.get(pieceName(file, start));
+        const piece = await bucket.get(pieceName(file, start)).catch((error: unknown) => {
+          if (!isArchived(error) || !isExpendable(file)) throw error;
+          archived.push(error);
+        });
+        if (piece === undefined) return;
         await pipeline(piece, createWriteStream(path, { flags: 'a' }));
       }
     });
     await renamePatiently(staging, downloadIn(directory));
   });
   await completeRestore(directory, warn);
+  const others = archived.length > 1 ? `and ${archived.length - 1} more, ` : '';
+  if (archived.length > 0)
+    warn(
+      `${archived[0]!.message} The run is restored without this file, ${others}which training does not need.`,
+    );
   return true;
 }
 

@@ -10,6 +10,7 @@ import { configName } from '../run/file-table.ts';
 import { decodeHistory } from '../run/history-file.ts';
 import type { Bucket, StoredObject } from './bucket.ts';
 import { checkpointsWith, objectName, rescuedFileName } from './checkpoints.ts';
+import { liveObjects } from './markers.ts';
 
 export interface SurveyedBucket {
   readonly bucket: Bucket;
@@ -22,8 +23,8 @@ export interface SurveyedBucket {
 export async function surveyBucket(bucket: Bucket): Promise<SurveyedBucket> {
   const { url } = bucket;
   const listed = await bucket.list();
-  if (listed.length === 0) return { bucket, listed, state: undefined };
-  const names = listed.map(({ name }) => name);
+  const names = liveObjects(listed).map(({ name }) => name);
+  if (names.length === 0) return { bucket, listed, state: undefined };
   const read = async (name: string): Promise<string> =>
     names.includes(name) ? text(await bucket.get(name)) : '';
   const file = objectIn(await read(configName)) ?? {};
@@ -52,9 +53,10 @@ export async function fetchCheckpoint(
     new Uint8Array(await buffer(await bucket.get(objectName(name, file))));
   const headerBytes = await download(headerFileName);
   const header = decodeHeader(headerBytes, `${path}/${headerFileName}`);
+  const live = liveObjects(listed);
   const files = new Map<string, Uint8Array>();
   for (const file of [...Object.keys(header.files), historyFileName])
-    if (listed.some((object) => object.name === objectName(name, file)))
+    if (live.some((object) => object.name === objectName(name, file)))
       files.set(file, await download(file));
   files.set(headerFileName, headerBytes);
   return { path, files, checkpoint: decodeCheckpoint(header, files, path) };

@@ -1,7 +1,14 @@
 /** A bucket in memory, and a run that is mirrored to it without training. */
 import { appendFile, readFile } from 'node:fs/promises';
 import { Readable } from 'node:stream';
-import { type Clock, printed, type RunBases, sha256, type UserMessage } from '@lockstep/shared';
+import {
+  type Clock,
+  LockstepError,
+  printed,
+  type RunBases,
+  sha256,
+  type UserMessage,
+} from '@lockstep/shared';
 import type { Checkpoint } from '../checkpoint/header.ts';
 import { exampleCheckpoint } from '../checkpoint/testing.ts';
 import { carryOut } from '../lifecycle/carry-out.ts';
@@ -15,6 +22,7 @@ import {
   resumeRunDirectory,
 } from '../run/run-directory.ts';
 import type { Bucket } from './bucket.ts';
+import { markerFolder } from './markers.ts';
 import { surveyBucket } from './survey.ts';
 
 export type MemoryBucket = ReturnType<typeof memoryBucket>;
@@ -54,8 +62,15 @@ export function memoryBucket() {
   return bucket satisfies Bucket;
 }
 
+/** The error of a bucket whose store answers a request with 403, and this code. */
+export function refusalOf(request: string, name = 'AccessDenied'): LockstepError {
+  const cause = { name, $metadata: { httpStatusCode: 403 } };
+  return new LockstepError('disk', `Cannot ${request}.`, { cause });
+}
+
 /** The steps of the checkpoints that have a header in the bucket, ascending. Throws if one is torn. */
-export function stepsIn({ objects }: MemoryBucket): number[] {
+export function stepsIn({ objects: all }: MemoryBucket): number[] {
+  const objects = new Map([...all].filter(([name]) => !all.get(markerFolder + name)?.length));
   const steps = [...objects].flatMap(([name, bytes]) => {
     if (!/^checkpoints\/.*\/checkpoint\.json$/.test(name)) return [];
     const { files, cursor } = JSON.parse(bytes.toString()) as Pick<Checkpoint, 'cursor'> & {

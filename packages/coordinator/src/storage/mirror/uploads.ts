@@ -1,11 +1,13 @@
 /** What a mirror uploads in each of its lanes (`mirror.ts`). */
 import { type BaseFile, isTemporary, onDisk, type RunBases } from '@lockstep/shared';
 import type { CheckpointFiles } from '../checkpoint/format.ts';
+import { headerFileName } from '../checkpoint/header.ts';
 import { compareNames, stepOf } from '../checkpoint/name.ts';
 import type { PruningStore } from '../checkpoint/store.ts';
 import { filesBelow } from '../disk/disk-space.ts';
 import type { ResumeDecision } from '../lifecycle/decide.ts';
 import {
+  basesFolder,
   configName,
   isLocal,
   isPreviewAfter,
@@ -13,7 +15,7 @@ import {
   roleOf,
   summaryName,
 } from '../run/file-table.ts';
-import { checkpointsWith, mirrorCheckpoints } from './checkpoints.ts';
+import { checkpointsWith, mirrorCheckpoints, objectName } from './checkpoints.ts';
 import type { Contents } from './contents.ts';
 import { createCopy } from './copy.ts';
 
@@ -31,7 +33,7 @@ export interface NotedCheckpoint {
 
 /** The name of a base's file in a mirror, and so in a run directory that was restored from one. */
 export function copyNameOf({ sha256 }: BaseFile): string {
-  return `bases/${sha256}.safetensors`;
+  return `${basesFolder}/${sha256}.safetensors`;
 }
 
 const note = (name: string): NotedCheckpoint => ({
@@ -124,6 +126,18 @@ export function createUploads(
       await contents.removeWhere((name) => isOutdated(name) && !names.includes(name));
     },
   };
+}
+
+/** The newest checkpoint that is whole in the bucket, also if an earlier coordinator uploaded it. */
+export function newestInBucket(
+  { mirrored, checkpoints }: ReturnType<typeof createUploads>,
+  { listed }: Contents,
+): NotedCheckpoint | undefined {
+  const headerOf = (name: string) => listed(objectName(name, headerFileName));
+  const name = mirrored()?.name ?? checkpoints().find(headerOf);
+  if (name === undefined) return undefined;
+  const noted = mirrored() ?? note(name);
+  return { ...noted, timeMs: headerOf(name)?.timeMs ?? noted.timeMs };
 }
 
 /**

@@ -15,6 +15,10 @@ export const summaryName = 'summary.json';
 export const logName = 'coordinator.log';
 /** Says where the directory was when it last took charge of its mirror. */
 export const homeName = 'mirrored-from.json';
+/** Says how far the mirror is. */
+export const mirrorStateName = 'mirror-state.json';
+/** The folder with copies of frozen bases, in a mirror and in a run that was restored from one. */
+export const basesFolder = 'bases';
 /** The folder with the run's copy of its recipe, if that is a file. */
 export const recipeFolder = 'recipe-copy';
 /** Holds a run directory for each rollback, with the steps that it gave up. */
@@ -35,7 +39,7 @@ const fileTable = {
   result: [summaryName, /^(best-)?model\/[^/]+\/(model\.json|weights\.bin|state\.bin)$/],
   log: [logName],
   /** These belong to one process or place, or must not leave the machine. */
-  local: [leaseName, checkpointRequestName, secretName, homeName],
+  local: [leaseName, checkpointRequestName, secretName, homeName, mirrorStateName],
   setAside: [setAsideRun],
 } as const;
 
