@@ -7,9 +7,9 @@ import { step } from './step.ts';
 
 const run: RunSettings = {
   recipe: { name: 'gan', hash: 'a'.repeat(64) },
-  seed: 1,
   batchSize: 8,
   shardCount: 4,
+  seed: 1,
   execution: 'graph',
 };
 const fence = (term = 1, round = 0) => ({ runId: 'r', term, peer: 'i', round });
