@@ -154,6 +154,7 @@ copyFileSync(
 const [drawing, drawingOut] = folders('outputs', 'export/page');
 const entryPoints = [
   ...['page.ts', 'page.css'].map((name) => ({ in: join(drawing, name), out: 'page' })),
+  ...['translation-worker', 'networks'].map((out) => ({ in: join(drawing, `${out}.ts`), out })),
   // What a recipe file imports as `lockstep`, there as in Node.
   { in: join(root, 'packages/models/src/recipes/authoring.ts'), out: 'authoring' },
 ];

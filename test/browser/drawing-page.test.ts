@@ -482,9 +482,10 @@ describe(
     test("translates the visitor's image both ways, as coordinator predict does", async (t) => {
       const folder = await writeImagePairs(t);
       const args = ['--recipe', 'cyclegan', '--data', join(folder, 'domains'), ...tinyTranslation];
-      const { url, runDirectory } = await trainAndExport(t, args);
+      const { url, runDirectory } = await trainAndExport(t, [...args, '--picture-size', '28x20']);
       const { page, errors } = await openPage(t, browser, url);
       await state(page, 'Choose an image.');
+      assert.equal(page.workers().length, 1);
       const path = join(folder, 'new/odd.png');
       const assertSaves = async (...flags: string[]): Promise<void> => {
         const saving = page.waitForEvent('download', timeLimit);

@@ -122,3 +122,10 @@ export async function program(options: TrainOptions): Promise<TrainingResult> {
     throw new Error(code, { cause: error });
   });
 }
+
+/** `imagePairs` promises the fields A and B. */
+export const onPairs = defineRecipe(
+  ({ data }) => ({ ...recipe, batchSize: data.A.shape.length + data.B.shape.length }),
+  {},
+  { imagePairs: 'paired' },
+);

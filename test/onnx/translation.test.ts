@@ -4,8 +4,10 @@ import { readdir, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { describe, test, type TestContext } from 'node:test';
 import { exportModel } from '../../packages/coordinator/src/commands/exporting/export.ts';
+import { root } from '../support/harness.ts';
 import { trainHere } from '../support/here.ts';
 import {
+  evaluateImages,
   levelsApart,
   predictImages,
   readPng,
@@ -28,8 +30,8 @@ async function exportOf(t: TestContext, folder: string, args: readonly string[])
     '--log-level',
     'error',
   ]);
-  /** `model`: the folder of the export with model.onnx. `names`: images below new/. */
-  return async (model: string, names: readonly string[], ...flags: string[]): Promise<void> => {
+  /** `model`: the folder of the export with model.onnx. `names`: images below new/. Returns the run. */
+  return async (model: string, names: readonly string[], ...flags: string[]): Promise<string> => {
     assert.equal((await check([join(to, model)], '--rows'))[0]!.problem, '');
     const paths = names.map((name) => join(folder, 'new', name));
     await outputOf(python, join(to, model, 'predict.py'), join(folder, 'onnx'), ...paths);
@@ -38,6 +40,7 @@ async function exportOf(t: TestContext, folder: string, args: readonly string[])
       const found = await readPng(folder, 'onnx', name.replace(/.*\//, ''));
       assert.ok(levelsApart(found, await readPng(wanted, name)) <= 1, name);
     }
+    return directory;
   };
 }
 
@@ -82,11 +85,27 @@ describe('ONNX export of image-to-image models', { skip: noRuntime }, () => {
   test('pix2pix for super-resolution doubles any size', async (t) => {
     const folder = await writeImagePairs(t);
     const args = ['--recipe', 'pix2pix', '--data', join(folder, 'larger'), ...tinyTranslation];
-    await (
-      await exportOf(t, folder, args)
-    )('', odd);
+    const directory = await (await exportOf(t, folder, args))('', odd);
     assert.equal((await readPng(folder, 'onnx/odd.png')).width, 90);
 
+    const pillow = (...words: string[]) =>
+      outputOf(python, join(root, 'test/onnx/photographs.py'), ...words);
+    await t.test('results keep transparency, profile, date and resolution', async () => {
+      const [photos, results] = [join(folder, 'photos'), join(folder, 'results')];
+      await pillow('write', photos);
+      await pillow('check', photos, await predictImages(t, directory, photos));
+      const paths = (await readdir(photos)).map((name) => join(photos, name));
+      await outputOf(python, join(folder, 'export/predict.py'), results, ...paths);
+      await pillow('check', photos, results);
+    });
+    await t.test("the baseline of evaluate is Pillow's bicubic scaling", async () => {
+      const wanted = await pillow(
+        'bicubic',
+        join(folder, 'larger/test/low'),
+        join(folder, 'larger/test/high'),
+      );
+      assert.ok(Math.abs((await evaluateImages(t, directory)).input.psnr - Number(wanted)) < 0.002);
+    });
     await t.test('predict.py keeps equal names apart, and replaces no targets', async () => {
       const run = (...paths: string[]) =>
         outputOf(python, ...['export/predict.py', ...paths].map((path) => join(folder, path)));
@@ -102,6 +121,14 @@ describe('ONNX export of image-to-image models', { skip: noRuntime }, () => {
     });
   });
 
+  test('pix2pix scales its input to the --picture-size of training', async (t) => {
+    const folder = await writeImagePairs(t);
+    const args = ['--recipe', 'pix2pix', '--data', join(folder, 'halves'), '--picture-size', '20'];
+    const assertAgrees = await exportOf(t, folder, [...args, ...tinyTranslation]);
+    await assertAgrees('', odd);
+    assert.equal((await readPng(folder, 'onnx/odd.png')).width, 20);
+  });
+
   for (const [side, width] of [
     [null, 45],
     [16, 16],
@@ -109,10 +136,11 @@ describe('ONNX export of image-to-image models', { skip: noRuntime }, () => {
     test(`a user's network of ${side === null ? 'any' : 'fixed'} size agrees`, async (t) => {
       const folder = await writeImagePairs(t);
       await writeFile(join(folder, 'mine.mjs'), ownRecipe(side));
+      await writeFile(join(folder, 'new/wide.png'), waves(9, 701, 33));
       const args = ['--recipe', join(folder, 'mine.mjs'), '--data', join(folder, 'halves')];
       await (
         await exportOf(t, folder, args)
-      )('', odd);
+      )('', side === null ? [...odd, 'wide.png'] : odd);
       assert.equal((await readPng(folder, 'onnx/odd.png')).width, width);
     });
 });

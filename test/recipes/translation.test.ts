@@ -1,17 +1,20 @@
 /** Image-to-image translation, from folders of pairs to the files of `coordinator predict`. */
 import assert from 'node:assert/strict';
-import { readdir, readFile, rm, writeFile } from 'node:fs/promises';
+import { execFileSync } from 'node:child_process';
+import { cp, readdir, readFile, rename, rm, stat, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { describe, test } from 'node:test';
 import { loadPredictor } from '@lockstep/coordinator';
-import { encodeJpeg, readImageFile } from '@lockstep/data';
+import { encodeJpeg, readImageFile, toPixels } from '@lockstep/data';
 import { imageScores, type Recipe, withAugmentation } from '@lockstep/shared';
 import { evaluate } from '../../packages/coordinator/src/commands/evaluating/evaluate.ts';
+import { predict } from '../../packages/coordinator/src/commands/predicting/predict.ts';
 import { sample } from '../../packages/coordinator/src/commands/sampling/sample.ts';
 import { writeFiles } from '../../packages/data/src/testing.ts';
 import { compareImages } from '../../packages/outputs/src/scores/compare-images.ts';
 import { trainHere } from '../support/here.ts';
 import {
+  evaluateImages,
   levelsApart,
   predictImages,
   readPng,
@@ -33,6 +36,8 @@ describe('pix2pix', () => {
       const { width, height } = await readPng(directory, 'grids/step-000006.png');
       assert.deepEqual([width, height], [2 * 66 + 2, 3 * 66 + 2]);
       assert.match(output(), /psnr .* inputPsnr /);
+      const { about } = JSON.parse(await readFile(join(directory, 'config.json'), 'utf8'));
+      assert.deepEqual(about.rows, ['input A', 'output B', 'target B']);
     });
     await t.test('keeps names, folders, formats and odd sizes', async () => {
       const jpeg = await encodeJpeg(await readImageFile(join(folder, 'new/odd.png')));
@@ -41,7 +46,13 @@ describe('pix2pix', () => {
         'new/grey.pgm': 'P2 1 1 255 9\n',
         'new/bad.png': 'x',
       });
-      const to = await predictImages(t, directory, join(folder, 'new'));
+      const to = join(folder, 'results');
+      // The exit code tells of the image that is left out.
+      assert.equal(
+        await predict([directory, '--data', join(folder, 'new'), '--to', to, ...quiet]),
+        4,
+      );
+      await rm(join(folder, 'new/bad.png'));
       assert.deepEqual((await readdir(to)).toSorted(), [
         '.lockstep-results.jsonl',
         'album',
@@ -67,9 +78,38 @@ describe('pix2pix', () => {
       );
       assert.deepEqual(await readdir(targets), ['4.png', '5.png']);
     });
-    await t.test("translates the input half of the run's own files", async () => {
+    await t.test('computes only the results that are missing or out of date', async () => {
+      const data = join(folder, 'domains/trainA');
+      const to = await predictImages(t, directory, data);
+      const stamps = () =>
+        Promise.all([0, 1, 2].map(async (n) => (await stat(join(to, `${n}.png`))).ctimeMs));
+      const before = await stamps();
+      await rm(join(to, '1.png'));
+      await writeFile(join(data, '2.png'), waves(9, 32, 32));
+      await predictImages(t, directory, data, '--to', to);
+      assert.deepEqual(
+        (await stamps()).map((stamp, n) => stamp === before[n]),
+        [true, false, false],
+      );
+      await predictImages(t, directory, data, '--to', to, '--half', 'left');
+      assert.equal((await readPng(to, '0.png')).width, 16);
+    });
+    await t.test('reads an archive, and writes one file or another format', async () => {
+      execFileSync('tar', ['czf', 'new.tar.gz', 'new'], { cwd: folder });
+      const to = await predictImages(t, directory, join(folder, 'new.tar.gz'), '--format', 'png');
+      assert.equal((await readPng(to, 'new/photo.png')).width, 45);
+      await predictImages(t, directory, join(folder, 'new/odd.png'), '--to', join(to, 'one.jpg'));
+      assert.equal((await readFile(join(to, 'one.jpg'))).readUInt16BE(), 0xffd8);
+    });
+    await t.test('scores the same pairs alike in another layout', async () => {
+      const own = await evaluateImages(t, directory);
+      for (const other of ['halves/test', 'domains'])
+        assert.deepEqual(await evaluateImages(t, directory, '--data', join(folder, other)), own);
+    });
+    await t.test("translates the input half of files like the run's own", async () => {
       await writeFile(join(folder, 'left.png'), waves(4, 32, 32));
-      const ofPair = await predictImages(t, directory, join(folder, 'halves/test'));
+      await cp(join(folder, 'halves/test'), join(folder, 'copy'), { recursive: true });
+      const ofPair = await predictImages(t, directory, join(folder, 'copy'));
       const ofHalf = await predictImages(t, directory, join(folder, 'left.png'));
       assert.equal(
         levelsApart(await readPng(ofPair, '4.png'), await readPng(ofHalf, 'left.png')),
@@ -110,6 +150,41 @@ describe('pix2pix', () => {
         /predict --run-dir .* --to FOLDER/,
       );
     });
+  });
+});
+
+describe('coordinator evaluate for pairs', () => {
+  test('has the scores of the files of predict, under --picture-size', async (t) => {
+    const folder = await writeImagePairs(t);
+    const data = join(folder, 'larger');
+    const args = ['--recipe', 'pix2pix', '--data', data, '--picture-size', '20x18'];
+    const { directory } = await trainHere(t, { args: [...args, ...tinyTranslation] });
+    const scores = await evaluateImages(t, directory);
+    const to = await predictImages(t, directory, join(data, 'test/low'));
+    let psnr = 0;
+    for (const name of ['4.png', '5.png']) {
+      const size = { width: 40, height: 36, isCropped: false };
+      const target = toPixels(await readImageFile(join(data, 'test/high', name)), 3, { size });
+      psnr += compareImages(toPixels(await readImageFile(join(to, name)), 3), target).psnr / 2;
+    }
+    assert.equal(psnr, scores.output.psnr);
+    const whole = await predictImages(t, directory, join(folder, 'new'), '--size', 'own');
+    assert.equal((await readPng(whole, 'odd.png')).width, 90);
+
+    await rename(join(data, 'test'), join(folder, 'other'));
+    await rm(data, { recursive: true });
+    assert.deepEqual(await evaluateImages(t, directory, '--data', join(folder, 'other')), scores);
+  });
+
+  test('scores only the held-out share of moved data', async (t) => {
+    const folder = await writeImagePairs(t);
+    const [data, moved] = [join(folder, 'larger/train'), join(folder, 'moved')];
+    const args = ['--recipe', 'pix2pix', '--data', data, '--hold-out', '0.25'];
+    const { directory } = await trainHere(t, { args: [...args, ...tinyTranslation, 'flip=false'] });
+    await cp(data, moved, { recursive: true });
+    assert.equal((await evaluateImages(t, directory, '--data', moved)).count, 1);
+    await rm(join(data, 'low/0.png'));
+    await assert.rejects(evaluateImages(t, directory), /no longer holds the run's data/);
   });
 });
 

@@ -4,6 +4,7 @@ import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { TestContext } from 'node:test';
 import { PNG } from 'pngjs';
+import { evaluate } from '../../packages/coordinator/src/commands/evaluating/evaluate.ts';
 import { predict } from '../../packages/coordinator/src/commands/predicting/predict.ts';
 import { writeFiles } from '../../packages/data/src/testing.ts';
 import { temporaryDirectory } from './harness.ts';
@@ -60,9 +61,29 @@ export async function predictImages(
   ...flags: string[]
 ): Promise<string> {
   const to = join(await temporaryDirectory(t), 'results');
-  const args = ['--run-dir', runDirectory, '--data', data, '--to', to, ...flags];
+  const args = [
+    '--run-dir',
+    runDirectory,
+    '--data',
+    data,
+    ...(flags.includes('--to') ? [] : ['--to', to]),
+    ...flags,
+  ];
   assert.equal(await predict([...args, '--backend', 'wasm', '--log-level', 'error']), 0);
   return to;
+}
+
+/** Runs `coordinator evaluate` on wasm, and returns its count and the scores from A to B. */
+export async function evaluateImages(
+  t: TestContext,
+  runDirectory: string,
+  ...flags: string[]
+): Promise<{ count: number } & Record<'output' | 'input', { mae: number; psnr: number }>> {
+  const to = await temporaryDirectory(t);
+  const args = ['--run-dir', runDirectory, '--to', to, ...flags];
+  assert.equal(await evaluate([...args, '--backend', 'wasm', '--log-level', 'error']), 0);
+  const { count, scores } = JSON.parse(await readFile(join(to, 'evaluation.json'), 'utf8'));
+  return { count, ...scores.predict };
 }
 
 export const readPng = async (...path: string[]): Promise<PNG> =>

@@ -16,7 +16,7 @@ export { fileDataset } from './common/file-dataset.ts';
 export { openIdx } from './arrays/idx-dataset.ts';
 export type { DataRequest, TableChoices } from './common/data-request.ts';
 export { hasTestSplit, openDataset } from './loading/open-dataset.ts';
-export { copyWindow, toPixels, toRaster } from './images/pixels.ts';
+export { copyWindow, layOverWhite, toPixels, toRaster } from './images/pixels.ts';
 export { scaleInto } from './images/resize.ts';
 export {
   type PictureSpec,
@@ -43,6 +43,9 @@ export { type Decision, sentenceOf, type DataDecisions } from './common/understa
 /** The released name of `DataDecisions`. */
 export type { DataDecisions as Understanding } from './common/understanding.ts';
 export type { RasterImage } from './images/formats/format.ts';
+export type { ImageSize } from './images/spec.ts';
+export { addMetadata, readMetadata } from './images/metadata.ts';
+export { loadTestPairs, type TestPairFlags } from './load-test-pairs.ts';
 export { encodeJpeg } from './images/formats/jpeg.ts';
 export {
   listImages,

@@ -38,3 +38,4 @@ export const loadQualityFeatures = (): Promise<typeof QualityFeatures> =>
   import('./image/quality-features.ts');
 export const loadQualityScores = (): Promise<typeof QualityScores> =>
   import('./image/quality-scores.ts');
+export { translationRowNames } from './translation/preview.ts';

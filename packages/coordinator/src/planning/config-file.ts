@@ -2,6 +2,7 @@
  * config.json: every option as it was resolved, so that --config gives the same run, and `about`:
  * what the run was made with. Pure.
  */
+import { translationRowNames } from '@lockstep/outputs';
 import { resolve } from 'node:path';
 import { toStored } from '@lockstep/data';
 import { rowNames, version } from '@lockstep/shared';
@@ -70,7 +71,7 @@ export function buildConfigFile(
       bases: run.bases,
       privacy: run.privacy,
       privacyKey: key?.facts,
-      rows: rowNames(recipe),
+      rows: rowNames(recipe) ?? translationRowNames({ recipe, dataRequest: plan.request }),
       data: toStored(plan.dataDecisions),
       datasetSha256: dataset.sha256,
       fileMarks: dataset.fileMarks,

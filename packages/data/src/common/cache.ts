@@ -9,11 +9,10 @@ import {
   mkdirSync,
   readFileSync,
   renameSync,
-  statfsSync,
   writeFileSync,
 } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
-import { cacheFolderOfUser, LockstepError, sha256, shellWord } from '@lockstep/shared';
+import { cacheFolderOfUser, freeBytesAt, LockstepError, sha256, shellWord } from '@lockstep/shared';
 import type { Dataset } from './dataset.ts';
 
 export function cacheFolder(name: string): string {
@@ -36,15 +35,15 @@ export function makeCacheFolder(folder: string): void {
 }
 
 /**
- * The bytes that optional files may still take in a cache folder; 0 if it cannot be written. A tenth
- * of the disk stays free for checkpoints, or 10 GB if that is less.
+ * The bytes that optional files may still take in a cache folder; 0 if it cannot be written. Half of
+ * the free space stays for checkpoints: at least 1 GB, and at most 10.
  */
-export function roomInCache(folder: string): number {
+export async function roomInCache(folder: string): Promise<number> {
   try {
     makeCacheFolder(folder);
     accessSync(folder, constants.W_OK);
-    const { bavail, blocks, bsize } = statfsSync(folder);
-    return Math.max(0, bavail * bsize - Math.min(1e10, (blocks * bsize) / 10));
+    const free = await freeBytesAt(folder);
+    return Math.max(0, free - Math.min(1e10, Math.max(1e9, free / 2)));
   } catch {
     return 0;
   }

@@ -93,6 +93,8 @@ export interface PairRequest {
   readonly matching?: 'paired' | 'unpaired' | undefined;
   /** The side of random crops, in pixels. Undefined: whole images are scaled. */
   readonly cropSize?: number | undefined;
+  /** Whether a trained model is scored on the pairs, so that they need no training split. */
+  readonly isForScoring?: boolean;
 }
 
 export interface DataRequest extends DataChoices {

@@ -72,7 +72,7 @@ export async function openImages(
   const isGrey = trainingHeaders.areGrey && headers.areGrey;
   const { image, isCropped, variant, notes } = scalingOf(spec, headers, isGrey);
   const decode = await createDecoder(headers.formats.map(formatWithEnding), !spec.adjustsPixels);
-  const cache = createPixelCache({
+  const cache = await createPixelCache({
     count: files.length,
     filePixels: headers.sizes.reduce((sum, each) => sum + each.count * each.width * each.height, 0),
     bytes: files.length * fieldBytes(image),

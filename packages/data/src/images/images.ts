@@ -12,6 +12,7 @@ import { netpbm } from './formats/netpbm.ts';
 import { uprightSize } from './formats/orientation.ts';
 import { png } from './formats/png.ts';
 import { webp } from './formats/webp.ts';
+import { layOverWhite } from './pixels.ts';
 import { UnusableFile } from '../common/unusable-files.ts';
 
 /** AVIF comes before HEIC, since its files may have HEIF's general signature too. */
@@ -126,19 +127,4 @@ export async function createDecoder(
       throw new UnusableFile(path, (cause as Error).message, cause);
     }
   };
-}
-
-/** Puts the image on a white background, in place. Returns whether any pixel has changed. */
-export function layOverWhite(rgba: RasterImage['rgba']): boolean {
-  let isChanged = false;
-  for (let pixel = 0; pixel < rgba.length; pixel += 4) {
-    const alpha = rgba[pixel + 3]!;
-    if (alpha === 255) continue;
-    for (let at = pixel; at < pixel + 3; at += 1) {
-      const level = rgba[at]!;
-      rgba[at] = Math.floor((level * alpha + 255 * (255 - alpha) + 127) / 255);
-      isChanged ||= rgba[at] !== level;
-    }
-  }
-  return isChanged;
 }

@@ -18,7 +18,7 @@ async function setUp(t: TestContext, cache = 'pixels') {
   const [path, folder] = [join(root, 'photo'), join(root, cache)];
   await writeFile(path, 'one');
   const decode = t.mock.fn(() => image);
-  const start = (roomOf: typeof roomInCache = () => Infinity) =>
+  const start = (roomOf: typeof roomInCache = async () => Infinity) =>
     createPixelCache(
       { count: 1, filePixels: width * height, bytes: pixels.length },
       { memoryBytes: 1000, folder, roomOf },
@@ -32,38 +32,36 @@ describe('createPixelCache', () => {
     for (const left of [0, 100, 127, 128, 256, 299])
       for (const side of [1, 28, 32, 200]) {
         const window = { left, top: left % height, width: side, height: side };
-        assert.deepEqual(start().open(path, '', decode).read(window), copyWindow(image, window));
+        assert.deepEqual(
+          (await start()).open(path, '', decode).read(window),
+          copyWindow(image, window),
+        );
       }
     assert.equal(decode.mock.callCount(), 1);
-    assert.match(start().notes[0]!, /take 1 MB in .*pixels\.$/);
+    assert.match((await start()).notes[0]!, /take 1 MB in .*pixels\.$/);
   });
 
   test('decodes again for another variant, a changed file or a damaged cache', async (t) => {
     const { path, folder, decode, start } = await setUp(t);
-    const opened = start().open(path, '', decode);
+    const opened = (await start()).open(path, '', decode);
     await truncate(join(folder, (await readdir(folder))[0]!), 5000);
     assert.deepEqual(opened.read(), image);
-    assert.deepEqual(start().open(path, '', decode).read(), image);
-    start().open(path, 'grey', decode);
+    assert.deepEqual((await start()).open(path, '', decode).read(), image);
+    (await start()).open(path, 'grey', decode);
     await writeFile(path, 'other');
-    start().open(path, '', decode);
+    (await start()).open(path, '', decode);
     assert.equal(decode.mock.callCount(), 5);
   });
 
   test('writes nothing to a disk without room', async (t) => {
     const { path, folder, decode, start } = await setUp(t);
-    assert.deepEqual(
-      start(() => 1000)
-        .open(path, '', decode)
-        .read(),
-      image,
-    );
+    assert.deepEqual((await start(async () => 1000)).open(path, '', decode).read(), image);
     assert.deepEqual(await readdir(folder), []);
   });
 
   test('works without a cache folder, and says so', async (t) => {
     const { path, decode, start } = await setUp(t, 'photo/pixels');
-    assert.deepEqual(start().open(path, '', decode).read(), image);
-    assert.match(start(roomInCache).notes[0]!, /room for 0 MB more.*XDG_CACHE_HOME/);
+    assert.deepEqual((await start()).open(path, '', decode).read(), image);
+    assert.match((await start(roomInCache)).notes[0]!, /room for 0 MB more.*XDG_CACHE_HOME/);
   });
 });

@@ -43,24 +43,15 @@ const leastPixelsOnDisk = 256 * 256;
 const headerBytes = 12;
 const stripWidth = 128;
 
-export function createPixelCache(
+export async function createPixelCache(
   { count, filePixels, bytes }: CachedData,
   { memoryBytes = maximumResidentBytes, folder = cacheFolder('pixels'), roomOf = roomInCache } = {},
-): PixelCache {
+): Promise<PixelCache> {
   const usesDisk = 3 * filePixels > memoryBytes && filePixels >= count * leastPixelsOnDisk;
   const known = new Map<string, CachedImage>();
   let keptBytes = 0;
-  let isTidy = false;
-
-  function write(file: string, image: PixelImage): boolean {
-    try {
-      if (!isTidy) tidyCacheFolder(folder);
-    } catch {
-      // The notes tell of a folder that cannot be written.
-    }
-    isTidy = true;
-    return roomOf(folder) >= image.pixels.length && writeCached(file, encode(image));
-  }
+  const room = usesDisk ? await roomOf(folder) : 0;
+  const write = createImageWriter(folder, room);
 
   function keep(key: string, image: PixelImage): CachedImage {
     const kept = {
@@ -88,7 +79,7 @@ export function createPixelCache(
   }
 
   return {
-    notes: usesDisk ? [describeDisk(folder, bytes, roomOf(folder))] : [],
+    notes: usesDisk ? [describeDisk(folder, bytes, room)] : [],
     open(path, variant, decode) {
       const key = `${variant} ${path}`;
       if (known.has(key)) return known.get(key)!;
@@ -103,6 +94,27 @@ export function createPixelCache(
       const image = { ...shape, pixels };
       return write(file, image) ? onDisk(key, file, shape, decode) : keep(key, image);
     },
+  };
+}
+
+/** Writes images until they have taken `roomBytes`, or one fails. Tells whether it wrote one. */
+function createImageWriter(
+  folder: string,
+  roomBytes: number,
+): (file: string, image: PixelImage) => boolean {
+  let room = roomBytes;
+  let isTidy = false;
+  return (file, image) => {
+    try {
+      if (!isTidy) tidyCacheFolder(folder);
+    } catch {
+      // The notes tell of a folder that cannot be written.
+    }
+    isTidy = true;
+    if (room < image.pixels.length) return false;
+    const isWritten = writeCached(file, encode(image));
+    room = isWritten ? room - image.pixels.length : 0;
+    return isWritten;
   };
 }
 

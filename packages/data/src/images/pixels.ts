@@ -58,3 +58,18 @@ export function copyWindow(image: PixelImage, { top, left, height, width }: Part
   }
   return { width, height, channels, pixels };
 }
+
+/** Puts the image on a white background, in place. Returns whether any pixel has changed. */
+export function layOverWhite(rgba: RasterImage['rgba']): boolean {
+  let isChanged = false;
+  for (let pixel = 0; pixel < rgba.length; pixel += 4) {
+    const alpha = rgba[pixel + 3]!;
+    if (alpha === 255) continue;
+    for (let at = pixel; at < pixel + 3; at += 1) {
+      const level = rgba[at]!;
+      rgba[at] = Math.floor((level * alpha + 255 * (255 - alpha) + 127) / 255);
+      isChanged ||= rgba[at] !== level;
+    }
+  }
+  return isChanged;
+}

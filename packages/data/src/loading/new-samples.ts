@@ -10,7 +10,9 @@ import {
   realRows,
   elementCount,
 } from '@lockstep/shared';
-import { hasRecords, isAnyImage, isTable } from '../common/file-kinds.ts';
+import { listArchive } from '../archives/open-archives.ts';
+import { createListings } from '../common/listings.ts';
+import { archiveEnding, hasRecords, isAnyImage, isTable } from '../common/file-kinds.ts';
 import { checkReadable, type ListedFile, listedFile, listFiles } from '../common/file-list.ts';
 import { asRefusal, checkPath, refuseData } from '../common/refuse-data.ts';
 import { isTextual, startOfText } from '../common/text-reader.ts';
@@ -240,8 +242,10 @@ async function openPixels(
 
 /** Lists the image at `path`, or all below that folder. Throws `data-invalid` if there is none. */
 export async function listImages(path: string): Promise<ListedFile[]> {
-  if (!(await checkPath(path)).isDirectory()) return [listedFile(basename(path), path)];
-  const list = await listFiles(path);
+  const isFolder = (await checkPath(path)).isDirectory();
+  const file = listedFile(basename(path), path);
+  if (!isFolder && !archiveEnding.test(path)) return [file];
+  const list = await (isFolder ? listFiles(path) : listArchive(file, createListings()));
   checkReadable(list);
   const files = list.files.filter(({ name }) => isAnyImage(name));
   if (files.length === 0)

@@ -44,6 +44,9 @@ export function findPairRequest(request: DataRequest): PairRequest | undefined {
     : { ...pairs, names: names as [string, string] };
 }
 
+/** With more sizes than this, a size does not tell a pair from a photograph. */
+const mostFileSizes = 16;
+
 /** Throws `data-invalid` if the images have no two sides, or many cannot be used. */
 export async function inferPairLayout(
   list: FileList,
@@ -51,7 +54,7 @@ export async function inferPairLayout(
   request: DataRequest & { readonly path: string },
   listings: Listings,
 ): Promise<PairLayout> {
-  const { path, fields, folders = 'auto', isPrivate, splits, labels, captions, groupBy } = request;
+  const { path, fields, folders = 'auto', isPrivate, labels, captions, groupBy } = request;
   const others = { labels, captions, 'group-by': groupBy, epsilon: isPrivate || undefined };
   const [flag] = Object.entries({ ...others, folders: folders !== 'auto' || undefined })
     .filter(([, value]) => value !== undefined)
@@ -62,19 +65,28 @@ export async function inferPairLayout(
   const extents = new Map(usable.map((header) => [header.path, header]));
   const files = images.filter((file) => extents.has(file.path));
   const extentOf = (file: ListedFile): Extent => extents.get(file.path)!;
+  const wanted = findPairRequest(request)!;
+  const isAllTest = wanted.isForScoring === true && splitFiles(files)[0].length === 0;
+  const splits = request.splits ?? (isAllTest ? 'none' : undefined);
   const training = splits === undefined ? splitFiles(files)[0] : files;
   if (training.length === 0)
     refuseData(
       `${path} has only test and validation images. To train on them, give --splits none.`,
     );
-  const wanted = findPairRequest(request)!;
   const areScaled = wanted.cropSize === undefined || request.pictureSize !== undefined;
   const search = { ...wanted, path, fields, files, training, areScaled, extentOf };
   const found = inferSides(search);
   const { sides, isPaired } = found;
   const layout = { ...found, unusable, ...(await inferPairSplits(list, files, found, splits)) };
   const [trained, tested] = await splitImages(list, files, layout);
-  if ('half' in sides[0]) return { ...layout, isTestPaired: true };
+  if ('half' in sides[0]) {
+    const sizes = [...new Set(usable.map(({ width, height }) => `${width}x${height}`))];
+    return {
+      ...layout,
+      isTestPaired: true,
+      ...(sizes.length <= mostFileSizes && { fileSizes: sizes }),
+    };
+  }
   if (isPaired) {
     const sets = [trained, tested].map((some) => matchSides(some, sides, true).files);
     const misfits = findMisfits(

@@ -31,7 +31,7 @@ const progressMs = 10_000;
 export async function openPairs(spec: PairsSpec, source: PairSource): Promise<Dataset> {
   const { path, set, sides } = source;
   const decode = await createDecoder(source.formats.map(formatWithEnding));
-  const { readImage, notes } = createImageReader(spec, source, decode);
+  const { readImage, notes } = await createImageReader(spec, source, decode);
   const fields = spec.fields.map(({ name, shape }): Field => ({ name, shape, dtype: 'uint8' }));
   const counts = mapBoth(set.files, ({ length }) => length);
   const count = Math.max(...counts);
@@ -84,11 +84,11 @@ export async function openPairs(spec: PairsSpec, source: PairSource): Promise<Da
 
 type ReadImage = (side: 0 | 1, index: number) => CachedImage;
 
-function createImageReader(
+async function createImageReader(
   { fields, trimsTargets }: PairsSpec,
   { set, sides, filePixels }: PairSource,
   decode: DecodeImage,
-): { readonly readImage: ReadImage; readonly notes: readonly string[] } {
+): Promise<{ readonly readImage: ReadImage; readonly notes: readonly string[] }> {
   const [first, second] = mapBoth(fields, ({ shape: [, , channels], size }, side) => {
     const half = 'half' in sides[side] ? sides[side].half : undefined;
     const count = new Set(set.files[side].map(({ path }) => path)).size;
@@ -104,7 +104,7 @@ function createImageReader(
       variant: JSON.stringify([channels, half, size]),
     };
   });
-  const cache = createPixelCache({
+  const cache = await createPixelCache({
     count: first.count + second.count,
     filePixels: first.pixels + second.pixels,
     bytes: first.bytes + second.bytes,

@@ -33,6 +33,8 @@ export const pairLayoutSchema = z.object({
   /** Whether neither `--fields` nor the names of the folders told which side is the input. */
   isOrderGuessed: z.boolean(),
   unusable: unusableSchema,
+  /** For halves: the sizes of the files, as `512x256`, by which `predict` knows other pairs. */
+  fileSizes: z.array(z.string()).optional(),
   /** The inputs that are left out, since their targets do not fit them in size. */
   misfits: z.array(z.string()).optional(),
   /** For the log: the names of the test images match, but they show different scenes. */

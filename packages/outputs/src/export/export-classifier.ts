@@ -10,7 +10,7 @@ import {
 } from '@lockstep/shared';
 import type { ExportedRun } from './exported-run.ts';
 import { classNames } from '../image/class-names.ts';
-import { isCroppedIn } from '../predict/translator.ts';
+import { isCroppedIn } from '../predict/preparation.ts';
 import type { StoredRun } from '../common/stored-run.ts';
 
 type Classifies = NonNullable<ExportedRun['classifies']>;

@@ -16,6 +16,7 @@ import {
   shellWord,
   system,
   textGenerator,
+  type Tf,
   tokenizerName,
   translationsOf,
   writeDirectoryAtomically,
@@ -25,16 +26,18 @@ import { loadTensorFlow } from '@lockstep/tensorflow';
 import type { ExportedRun } from './exported-run.ts';
 import type { StoredRun } from '../common/stored-run.ts';
 import { imageLayout } from '../image/layout.ts';
-import { isCroppedIn, loadTranslator } from '../predict/translator.ts';
+import { loadTranslator } from '../predict/translator.ts';
 import { exportBases } from './export-bases.ts';
 import { exportClassifier } from './export-classifier.ts';
 import { fillDirectory } from './export-directory.ts';
 import { classesFile, describeClasses, encodeClasses, explainClasses } from './exported-classes.ts';
+import { hasStockLayers, loadingLine, networksModule } from './loading-line.ts';
 import { packageFile } from './package-file.ts';
 
 /** Files of the exported page beside index.html. */
 const pageFiles = ['page.js', 'page.css', 'icon.svg', 'tfjs-backend-wasm-simd.wasm'];
 const lockstepModule = 'authoring.js';
+const translationWorker = 'translation-worker.js';
 const recipeFile = 'recipe.js';
 
 export async function exportForTfjs(directory: string, run: StoredRun, log: Logger): Promise<void> {
@@ -50,7 +53,7 @@ export async function exportForTfjs(directory: string, run: StoredRun, log: Logg
   log.info(
     hasPage
       ? `Page: ${join(directory, 'index.html')}, for a web server: ${system.python} -m http.server --directory ${shellWord(directory)}`
-      : `${join(directory, 'export.json')} says where the bases are. There is no page: browsers cannot load them.`,
+      : `${join(directory, 'export.json')} says where the bases are. There is no page: browsers cannot load them. If only losses use a base, give it onlyInTraining: true in the recipe, and the next run has a page.`,
   );
 }
 
@@ -63,18 +66,21 @@ async function writeExport(
   for (const [name, encode] of run.layersModels)
     await writeDirectoryAtomically(join(directory, 'model', name), encode());
   const { recipeFile: source } = run;
-  const copied = [...pageFiles, ...(source === undefined ? [] : [lockstepModule])];
   if (source !== undefined) await writeRecipe(directory, source, run);
   const needsBases = Object.values<BaseSpec>(run.recipe.bases ?? {}).some(
     ({ onlyInTraining }) => onlyInTraining !== true,
   );
   const bases = needsBases ? await exportBases(directory, run.settings) : {};
   const classifier = await exportClassifier(directory, run);
+  const tf = await loadTensorFlow({ backend: 'wasm' });
+  const custom = run.networks
+    .filter(({ manifest }) => !hasStockLayers(tf, manifest.topology))
+    .map(({ name }) => name);
   const description = {
-    ...(await describe(run)),
+    ...(await describe(run, custom)),
     ...bases,
     ...classifier,
-    ...(!needsBases && (await translationOf(run))),
+    ...(!needsBases && (await translationOf(tf, run))),
     ...(await textsOf(directory, run)),
     table: exportedSchemaOf(knownTableOf(run.dataDecisions), run.recipe),
   };
@@ -82,11 +88,17 @@ async function writeExport(
     join(directory, 'export.json'),
     `${JSON.stringify(description, undefined, 2)}\n`,
   );
-  if (bases.bases !== undefined && classifier.classifies === undefined) return { hasPage: false };
+  const hasPage = bases.bases === undefined || classifier.classifies !== undefined;
+  const copied = [
+    ...(hasPage ? pageFiles : []),
+    ...(custom.length === 0 ? [] : [networksModule]),
+    ...(description.translates === undefined ? [] : [translationWorker]),
+  ];
+  if (source !== undefined && copied.length > 0) copied.push(lockstepModule);
   const built = packageFile('dist/export/page');
   for (const name of copied) await copy(join(built, name), join(directory, name));
-  await copy(join(built, 'page.html'), join(directory, 'index.html'));
-  return { hasPage: true };
+  if (hasPage) await copy(join(built, 'page.html'), join(directory, 'index.html'));
+  return { hasPage };
 }
 
 /**
@@ -104,15 +116,16 @@ async function textsOf(
 }
 
 /** Returns the entry for export.json of a run that translates images. */
-async function translationOf(run: StoredRun): Promise<Pick<ExportedRun, 'translates'>> {
+async function translationOf(tf: Tf, run: StoredRun): Promise<Pick<ExportedRun, 'translates'>> {
   const sizeSteps: (number | null)[] = [];
+  const directions = [];
   for (const translation of translationsOf(run.recipe)) {
-    const tf = await loadTensorFlow({ backend: 'wasm' });
-    const { sizeStep = null, dispose } = await loadTranslator(tf, run, translation);
-    dispose();
+    const { sizeStep = null, size, measure, dispose } = await loadTranslator(tf, run, translation);
     sizeSteps.push(sizeStep);
+    directions.push({ size, footprint: await measure().finally(dispose) });
   }
-  return sizeSteps.length === 0 ? {} : { translates: { sizeSteps, isCropped: isCroppedIn(run) } };
+  const isCropped = directions[0]?.size?.isCropped ?? true;
+  return sizeSteps.length === 0 ? {} : { translates: { sizeSteps, isCropped, directions } };
 }
 
 function copy(source: string, target: string): Promise<void> {
@@ -130,7 +143,8 @@ async function writeRecipe(directory: string, source: string, run: StoredRun): P
   for (const [name, text] of texts) await writeFileAtomically(join(directory, name), text);
 }
 
-async function describe(run: StoredRun): Promise<ExportedRun> {
+/** `custom`: the networks with layers that TensorFlow.js lacks. */
+async function describe(run: StoredRun, custom: readonly string[]): Promise<ExportedRun> {
   const { recipe } = run;
   const { given } = run.settings.recipe;
   const fileOf = (name: string): string =>
@@ -144,6 +158,12 @@ async function describe(run: StoredRun): Promise<ExportedRun> {
     seed: run.settings.seed,
     weightsSha256: (await run.hashWeights()).weightsSha256,
     networks: Object.fromEntries(run.networks.map(({ name }) => [name, fileOf(name)])),
+    loading: Object.fromEntries(
+      run.networks.map(({ name }) => [
+        name,
+        loadingLine(name, fileOf(name), !custom.includes(name)),
+      ]),
+    ),
     ...imagesOf(run),
   };
 }

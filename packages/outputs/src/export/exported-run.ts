@@ -1,5 +1,7 @@
 /** The content of `export.json`: the coordinator writes it, the page beside it reads it. */
+import type { ImageSize } from '@lockstep/data';
 import type { RecipeArguments } from '@lockstep/shared';
+import type { Footprint } from '../translation/tiles.ts';
 
 export interface ExportedRun {
   readonly runId: string;
@@ -18,6 +20,8 @@ export interface ExportedRun {
   readonly weightsSha256: Readonly<Record<string, string>>;
   /** Path of each network's model.json: that of the average of its weights, if there is one. */
   readonly networks: Readonly<Record<string, string>>;
+  /** For each network, the line of JavaScript that loads it in a page beside this file. */
+  readonly loading: Readonly<Record<string, string>>;
   /** The format of the images that the recipe's `generate` draws, if it has it. */
   readonly pictures?: {
     /** Height and width of an image; then 3 if it has colours. */
@@ -54,6 +58,11 @@ export interface ExportedRun {
     readonly sizeSteps: readonly (number | null)[];
     /** Whether images are cropped to such a fixed size, or else stretched. */
     readonly isCropped: boolean;
+    /** For each direction, the size to which inputs are scaled, if any, and what tiles need. */
+    readonly directions: readonly {
+      readonly size?: ImageSize | undefined;
+      readonly footprint?: Footprint | undefined;
+    }[];
   };
   /** How text becomes tokens, for a recipe of text. */
   readonly texts?: {

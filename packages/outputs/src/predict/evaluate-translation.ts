@@ -1,13 +1,28 @@
 /** `coordinator evaluate` for image-to-image translation: whole test images against their targets. */
-import { counted, type Dataset, loadDataset, type PixelImage } from '@lockstep/data';
-import { LockstepError, type Tf, translationsOf } from '@lockstep/shared';
+import {
+  counted,
+  type Dataset,
+  loadDataset,
+  loadTestPairs,
+  type PixelImage,
+  type TestPairFlags,
+} from '@lockstep/data';
+import {
+  LockstepError,
+  type Logger,
+  silentLogger,
+  type Tf,
+  translationsOf,
+} from '@lockstep/shared';
 import { describeModel } from '../common/describe-model.ts';
 import { refuseOtherFlags } from '../common/flags.ts';
 import type { Evaluation } from '../common/output-kind.ts';
 import type { ReportImage, Score } from '../common/report.ts';
 import type { StoredRun } from '../common/stored-run.ts';
 import { compareImages, type ImageScores } from '../scores/compare-images.ts';
+import { enlargeBicubic } from '../translation/bicubic.ts';
 import { convertLike, cropMiddle, encodeRows, readImage } from '../translation/comparison.ts';
+import { describeScaling } from './preparation.ts';
 import { loadTranslator, type Translator } from './translator.ts';
 
 type Scores = Record<'output' | 'input', ImageScores>;
@@ -25,45 +40,63 @@ const methods = {
 } as const;
 const names = Object.keys(methods) as (keyof ImageScores)[];
 
+interface ScoringOptions extends TestPairFlags {
+  readonly memoryBytes?: number | undefined;
+  readonly log?: Logger;
+}
+
 /** `flags.count`: the most images that are scored. Throws `data-invalid` without test pairs. */
 export async function evaluateTranslation(
   tf: Tf,
   run: StoredRun,
   flags: { readonly count?: number },
   onProgress: (share: number) => void,
+  { memoryBytes, log = silentLogger, ...pairFlags }: ScoringOptions = {},
 ): Promise<Evaluation> {
   refuseOtherFlags(flags, [], () => 'is not for a model that translates images');
-  const dataset = await loadDataset({ ...run.dataRequest, split: 'test' });
+  const translators: Translator[] = [];
+  let dataset: Dataset | undefined;
   try {
+    for (const translation of translationsOf(run.recipe))
+      translators.push(await loadTranslator(tf, run, translation, { memoryBytes, warn: log.warn }));
+    const [
+      {
+        size,
+        translation: { scale },
+      },
+    ] = translators as [Translator];
+    dataset = await openTestPairs(run, translators[0]!, pairFlags, log);
     if (dataset.isUnpaired)
       throw new LockstepError(
         'data-invalid',
-        `The test split of ${dataset.source} has no targets to compare with. Give the test images of both sides the same file names, or look at the results of coordinator predict.`,
+        `The test split of ${dataset.source} has no targets to compare with. Give --data a folder of pairs with the same file names, or look at the results of coordinator predict.`,
       );
     const count = Math.min(flags.count ?? Infinity, dataset.count);
-    const translations = translationsOf(run.recipe);
+    const images = `${counted(count, 'test image')}${size === undefined ? '' : `, ${describeScaling(size)}`}`;
+    const baseline = scale === 1 ? 'unchanged input' : 'bicubic scaling';
     const directions = [];
-    for (const [index, translation] of translations.entries()) {
-      const translator = await loadTranslator(tf, run, translation);
-      const progress = (share: number): void => onProgress((index + share) / translations.length);
-      const scored = await score(translator, dataset, count, progress).finally(translator.dispose);
-      const title = `${translation.input.name} to ${translation.target.name}`;
-      directions.push({ name: translation.name, title, ...scored });
+    for (const [index, translator] of translators.entries()) {
+      const { name, input, target } = translator.translation;
+      const progress = (share: number): void => onProgress((index + share) / translators.length);
+      const scored = await score(translator, dataset, count, progress);
+      directions.push({ name, title: `${input.name} to ${target.name}`, ...scored });
     }
     const model = await describeModel(run);
     return {
       results: {
         ...model,
+        dataset: dataset.source,
         count,
+        baseline,
         scores: Object.fromEntries(directions.map(({ name, scores }) => [name, scores])),
       },
       page: {
         title: `Evaluation of ${run.runId}`,
         facts: [
           ['Model', `${model.recipe} after step ${model.step}`],
-          ['Data', `${counted(count, 'test image')}: ${dataset.source}`],
+          ['Data', `${images}: ${dataset.source}`],
         ],
-        scores: directions.flatMap(({ title, scores }) => listScores(title, scores)),
+        scores: directions.flatMap(({ title, scores }) => listScores(title, baseline, scores)),
         images: directions.map(({ title, png }): ReportImage => ({
           title,
           caption: 'The first test images: inputs, outputs and targets.',
@@ -71,12 +104,31 @@ export async function evaluateTranslation(
         })),
       },
       summary: directions.map(({ title, scores }) =>
-        summarize(`${title}, ${counted(count, 'test image')}`, scores),
+        summarize(`${title}, ${images}`, baseline, scores),
       ),
     };
   } finally {
-    dataset.close();
+    dataset?.close();
+    for (const { dispose } of translators) dispose();
   }
+}
+
+/** Inputs get the size that `predict` gives them, and targets that of its results. */
+async function openTestPairs(
+  { dataRequest: request, dataDecisions: { spec }, dataset: { sha256 } }: StoredRun,
+  { size, translation: { input, scale } }: Translator,
+  flags: TestPairFlags,
+  log: Logger,
+): Promise<Dataset> {
+  if (spec?.files.kind !== 'pairs') return loadDataset({ ...request, split: 'test' });
+  const sizeOf = (field: string): Translator['size'] =>
+    field === input.name
+      ? size
+      : size && { ...size, width: scale * size.width, height: scale * size.height };
+  const dataset = await loadTestPairs({ request, spec, sha256, sizeOf }, flags, log.info);
+  for (const { isWarning, summary } of flags.data === undefined ? [] : (dataset.decisions ?? []))
+    if (isWarning === true) log.warn(summary);
+  return dataset;
 }
 
 async function score(
@@ -92,7 +144,10 @@ async function score(
       readImage(dataset, field, id),
     ) as [PixelImage, PixelImage];
     const translated = await translate(given, (share) => onProgress((id + share) / count));
-    const [input, output] = [convertLike(given, target), convertLike(translated, target)];
+    const [input, output] = [
+      convertLike(enlargeBicubic(given, translation.scale), target),
+      convertLike(translated, target),
+    ];
     all.push({ output: compareImages(output, target), input: compareImages(input, target) });
     if (id >= shown.count) continue;
     const { height, width } = columns[0]?.[0] ?? target;
@@ -113,7 +168,7 @@ async function score(
   };
 }
 
-function listScores(title: string, scores: Scores): Score[] {
+function listScores(title: string, label: string, scores: Scores): Score[] {
   return names.flatMap((key) => {
     const [name, unit, method, source] = methods[key];
     const [output, input] = [scores.output[key], scores.input[key]];
@@ -121,14 +176,14 @@ function listScores(title: string, scores: Scores): Score[] {
     const baseline = 'The same score without the model, which the model has to beat.';
     return [
       { name, label: title, value: output, unit, method, source },
-      { name, label: 'unchanged input', value: input, unit, method: baseline, source: '' },
+      { name, label, value: input, unit, method: baseline, source: '' },
     ];
   });
 }
 
-function summarize(title: string, { output, input }: Scores): string {
+function summarize(title: string, baseline: string, { output, input }: Scores): string {
   const parts = [
-    `mean absolute error ${output.mae.toFixed(4)} (unchanged input: ${input.mae.toFixed(4)})`,
+    `mean absolute error ${output.mae.toFixed(4)} (${baseline}: ${input.mae.toFixed(4)})`,
     `PSNR ${output.psnr.toFixed(2)} dB (${input.psnr.toFixed(2)})`,
     ...(output.ssim === undefined
       ? []

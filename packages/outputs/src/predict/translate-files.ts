@@ -1,18 +1,12 @@
 /** The output of `coordinator predict` for a model that translates images: a file for each. */
 import { readFile, realpath, stat } from 'node:fs/promises';
 import { extname, join, resolve, sep } from 'node:path';
-import {
-  counted,
-  encodeJpeg,
-  listImages,
-  type PixelImage,
-  readImageFile,
-  toPixels,
-  toRaster,
-} from '@lockstep/data';
-import { LockstepError, type Logger, openResultFiles } from '@lockstep/shared';
-import { PNG } from 'pngjs';
+import { counted, listImages, type RasterImage, readImageFile } from '@lockstep/data';
+import { LockstepError, type Logger, openResultFiles, sha256 } from '@lockstep/shared';
 import type { StoredRun } from '../common/stored-run.ts';
+import { alphaOf } from '../translation/transparency.ts';
+import { encodeResult, isJpeg, resemblesResult } from './encode-result.ts';
+import { describeScaling, trainingSizeOf } from './preparation.ts';
 import type { Translator } from './translator.ts';
 
 export interface ImageJob {
@@ -22,30 +16,43 @@ export interface ImageJob {
 
 /** The most images that the log names as unread. */
 const mostWarnings = 10;
-const isJpeg = (name: string): boolean => /\.jpe?g$/i.test(name);
+const formatOf = (name: string): string | undefined =>
+  isJpeg(name) ? 'jpeg' : /\.png$/i.test(name) ? 'png' : undefined;
 const realPathOf = (path: string): Promise<string> => realpath(path).catch(() => resolve(path));
 
 /**
- * Lists the images of `data`, each with the file for its result below the folder `to`. PNG and JPEG
- * keep their names, and other formats become PNG. Throws `usage` if an input would be overwritten.
+ * Lists the images of `data`, each with the file for its result below the folder `to`. For a single
+ * image, `to` may be that file. Without `format`, PNG and JPEG keep their names, and other formats
+ * become PNG. Throws `usage` if an input would be overwritten.
  */
-export async function planImageFiles(data: string, to: string): Promise<ImageJob[]> {
-  if ((await stat(to).catch(() => undefined))?.isDirectory() === false)
+export async function planImageFiles(
+  data: string,
+  to: string,
+  format?: 'png' | 'jpeg',
+): Promise<ImageJob[]> {
+  const all = await listImages(data);
+  const isFolder = (await stat(to).catch(() => undefined))?.isDirectory();
+  const isOneFile = isFolder !== true && formatOf(to) !== undefined;
+  if (isOneFile && format !== undefined && format !== formatOf(to))
+    throw new LockstepError('usage', `--format ${format} contradicts --to ${to}. Drop --format.`);
+  if (isOneFile ? all.length > 1 : isFolder === false)
     throw new LockstepError(
       'usage',
-      `--to ${to} is a file, but images are written to a folder. Give --to a folder.`,
+      `--to ${to} names a file, which can only be the .png or .jpg of a single image. Give --to a folder.`,
     );
   const [folder, source] = [await realPathOf(to), await realPathOf(data)];
-  const all = await listImages(data);
   // The results of an earlier call may lie in a folder below the inputs.
   const isResult = (name: string): boolean =>
     folder.startsWith(source + sep) && join(source, name).startsWith(folder + sep);
   const files = all.filter(({ name }) => !isResult(name));
   const taken = new Set(files.map(({ name }) => name.toLowerCase()));
   const jobs = files.map(({ name, path }) => {
-    if (isJpeg(name) || /\.png$/i.test(name)) return { from: path, to: join(to, name) };
-    const short = `${name.slice(0, name.length - extname(name).length)}.png`;
-    const own = taken.has(short.toLowerCase()) ? `${name}.png` : short;
+    if (isOneFile) return { from: path, to };
+    if (formatOf(name) === (format ?? formatOf(name) ?? 'png'))
+      return { from: path, to: join(to, name) };
+    const ending = format === 'jpeg' ? '.jpg' : '.png';
+    let own = name.slice(0, name.length - extname(name).length) + ending;
+    for (let longer = name; taken.has(own.toLowerCase());) own = longer += ending;
     taken.add(own.toLowerCase());
     return { from: path, to: join(to, own) };
   });
@@ -56,9 +63,19 @@ export async function planImageFiles(data: string, to: string): Promise<ImageJob
   return jobs;
 }
 
+type Half = 'left' | 'right' | undefined;
+
+interface FileOptions {
+  /** `--half`: which half of each file is the input. By default, pairs are known by their size. */
+  readonly half?: Half | 'none';
+  /** Results of another backend are computed again. */
+  readonly backend?: string;
+}
+
 /**
- * Translates images and writes the results. One that cannot be read is passed over with a warning.
- * `onProgress` gets the share of all that is done.
+ * Translates images and writes the results, except those that are up to date. One that cannot be
+ * read is passed over with a warning. Returns how many have a result. `onProgress` gets the share
+ * of all that is done. Throws `usage`, before it writes, if a file of the user's is in the way.
  */
 export async function translateFiles(
   run: StoredRun,
@@ -66,82 +83,90 @@ export async function translateFiles(
   jobs: readonly ImageJob[],
   log: Logger,
   onProgress: (share: number) => void,
+  options: FileOptions = {},
 ): Promise<number> {
   const results = openResultFiles({ flag: '--to', log, resemblesResult });
   await results.check(jobs.map(({ to }) => to));
-  const { sizeStep, translation } = translator;
-  const [height, width] = translation.input.spec.shape;
-  if (sizeStep === undefined)
-    log.info(
-      `The model takes only ${width} x ${height} pixels, so images are scaled to that. A fully convolutional network with the input shape [null, null, channels] keeps their size.`,
-    );
-  const half = await findInputHalf(run, translator, jobs[0]!.from);
-  if (half !== undefined)
-    log.info(`These files are pairs of the run's data: the ${half} half of each is translated.`);
-  let failed = 0;
+  const { translation, size, memoryBytes } = translator;
+  const halfOf = await createHalfRule(run, translator, jobs[0]!.from);
+  const model = [run.runId, run.step, await run.hashWeights(), run.settings.recipe.hash];
+  const settings = JSON.stringify([model, translation.name, size, memoryBytes, options]);
+  const said = new Set<string>();
+  const sayOnce = (level: 'info' | 'warn', sentence: string, example = ''): void => {
+    if (!said.has(sentence)) log[level](sentence + example);
+    said.add(sentence);
+  };
+  let [failed, kept] = [0, 0];
   for (const [index, { from, to }] of jobs.entries()) {
-    const input = await readImageFile(from).then(
-      (image) => translator.prepare(image, half),
-      (error: unknown) => {
-        if (!(error instanceof LockstepError) || jobs.length === 1) throw error;
-        if ((failed += 1) <= mostWarnings) log.warn(error.message);
-      },
-    );
-    if (input === undefined) continue;
+    // `readImageFile` says why a file cannot be read.
+    const file = await readFile(from).catch(() => Buffer.alloc(0));
+    const source = sha256(settings + sha256(file));
+    if (await results.isUpToDate(to, source)) {
+      kept += 1;
+      continue;
+    }
+    const image = await readImageFile(from).catch((error: unknown) => {
+      if (!(error instanceof LockstepError) || jobs.length === 1) throw error;
+      if ((failed += 1) <= mostWarnings) log.warn(error.message);
+    });
+    if (image === undefined) continue;
+    const half = options.half === 'none' ? undefined : (options.half ?? halfOf(image));
+    if (half !== undefined && options.half === undefined)
+      sayOnce(
+        'info',
+        `Files like the run's pairs are cut in two, and their ${half} half is translated. --half none takes them whole.`,
+        ` The first is ${from}.`,
+      );
+    const input = translator.prepare(image, half);
+    const remark = remarkOnSize(run, translator, input);
+    if (remark !== undefined) sayOnce(size === undefined ? 'warn' : 'info', remark);
     const output = await translator.translate(input, (share) =>
-      onProgress((index + share) / jobs.length),
+      onProgress((index - kept + share) / (jobs.length - kept)),
     );
-    await results.write(to, isJpeg(to) ? await encodeJpeg(toRaster(output)) : encodePng(output));
+    const { bytes, lost } = await encodeResult(to, output, alphaOf(image, { half, size }), file);
+    for (const what of lost)
+      sayOnce('warn', `Results do not keep ${what}.`, ` The first such image is ${from}.`);
+    await results.write(to, bytes, source);
   }
   if (failed === jobs.length)
     throw new LockstepError('data-invalid', '--data has no image that can be read.');
+  if (kept > 0)
+    log.info(`Kept ${counted(kept, 'result')} of an earlier call with the same model and input.`);
   if (failed > 0) log.warn(`Left out ${counted(failed, 'image')} that cannot be read.`);
   return jobs.length - failed;
 }
 
-/** For a file among the training data of a run on pairs side by side: the half with the input. */
-async function findInputHalf(
-  { dataDecisions, dataRequest }: StoredRun,
+function remarkOnSize(
+  run: StoredRun,
+  { size, sizeStep, translation }: Translator,
+  { width, height }: Pick<RasterImage, 'width' | 'height'>,
+): string | undefined {
+  if (size !== undefined)
+    return sizeStep === undefined
+      ? `The model takes only ${size.width} x ${size.height} pixels, so images are scaled to that. A fully convolutional network with the input shape [null, null, channels] keeps their size.`
+      : `Images are ${describeScaling(size)}, as in training. --size own keeps their size.`;
+  const trained = trainingSizeOf(run, translation);
+  return trained === undefined || (trained.width === width && trained.height === height)
+    ? undefined
+    : `Images keep their size, but the model knows details at the scale of whole images of ${trained.width} x ${trained.height}. --size training scales them to that.`;
+}
+
+/**
+ * For a run on pairs side by side: tells which half of an image is the input, if it has the size of
+ * the run's files. If the run has not stored these, only files in its data can be pairs.
+ */
+async function createHalfRule(
+  { dataDecisions, dataRequest, dataFlags }: StoredRun,
   { translation }: Translator,
   path: string,
-): Promise<'left' | 'right' | undefined> {
+): Promise<(image: RasterImage) => Half> {
   const { files, reader } = dataDecisions.spec ?? {};
-  if (files?.kind !== 'pairs' || reader?.kind !== 'image-pairs') return undefined;
-  const side = files.layout.sides[translation.input.name === reader.fields[0].name ? 0 : 1];
+  if (files?.kind !== 'pairs' || reader?.kind !== 'image-pairs') return () => undefined;
+  const { sides, fileSizes } = files.layout;
+  const side = sides[translation.input.name === reader.fields[0].name ? 0 : 1];
   const isInData = (await realPathOf(path)).startsWith((await realPathOf(dataRequest.path!)) + sep);
-  return isInData && 'half' in side ? side.half : undefined;
-}
-
-/** The bytes of a PNG around its compressed pixels. */
-const pngFrameBytes = 57;
-
-/** Whether a file has the encoding of a result: the same bytes for PNG, the same tables for JPEG. */
-async function resemblesResult(path: string): Promise<boolean> {
-  const bytes = await readFile(path);
-  if (!isJpeg(path)) {
-    // A result has one chunk of pixels and no other, which spares decoding most other files.
-    if (bytes.length < pngFrameBytes || bytes.readUInt32BE(33) !== bytes.length - pngFrameBytes)
-      return false;
-    const image = await readImageFile(path).catch(() => undefined);
-    return (
-      image !== undefined &&
-      [3, 1].some((channels) => bytes.equals(encodePng(toPixels(image, channels))))
-    );
-  }
-  const own = Buffer.from(await encodeJpeg({ width: 1, height: 1, rgba: new Uint8Array(4) }));
-  const tablesEnd = own.indexOf(Buffer.of(0xff, 0xc0)) + 2;
-  return bytes.subarray(0, tablesEnd).equals(own.subarray(0, tablesEnd));
-}
-
-function encodePng({ width, height, channels, pixels }: PixelImage): Buffer {
-  const colorType = channels === 1 ? 0 : 2;
-  const data = Buffer.from(pixels.buffer, pixels.byteOffset, pixels.length);
-  // Paeth's filter alone is several times as fast as trying all five.
-  const settings = {
-    colorType,
-    inputColorType: colorType,
-    inputHasAlpha: false,
-    filterType: 4,
-  } as const;
-  return PNG.sync.write({ width, height, data } as PNG, settings);
+  const isPair = ({ width, height }: RasterImage): boolean =>
+    fileSizes?.includes(`${width}x${height}`) ??
+    (isInData && (width === 2 * height || dataFlags.fields !== undefined));
+  return (image) => ('half' in side && isPair(image) ? side.half : undefined);
 }

@@ -1,5 +1,5 @@
 /** A trained model that translates images, in this process. */
-import { type PixelImage, type RasterImage, toPixels } from '@lockstep/data';
+import { type ImageSize, type PixelImage, type RasterImage, toPixels } from '@lockstep/data';
 import { checkedTensor, readAndDispose, whereIn } from '@lockstep/models';
 import {
   elementCount,
@@ -15,11 +15,25 @@ import {
 } from '@lockstep/shared';
 import { useArithmetic } from '@lockstep/tensorflow';
 import type { StoredRun } from '../common/stored-run.ts';
-import { type TiledTranslation, translateImage } from '../translation/tiles.ts';
+import { measureReach } from '../translation/reach.ts';
+import {
+  type Footprint,
+  planTiles,
+  type TiledTranslation,
+  translateImage,
+} from '../translation/tiles.ts';
 import { type Networks, openNetworks } from './load-networks.ts';
+import { inputSizeOf, trainingSizeOf } from './preparation.ts';
 
-export interface Translator extends Pick<TiledTranslation, 'translation' | 'sizeStep'> {
-  /** Converts a decoded image to the model's input. A model of a fixed size gets it scaled. */
+export interface Translator extends Pick<
+  TiledTranslation,
+  'translation' | 'sizeStep' | 'memoryBytes'
+> {
+  /** The size to which `prepare` scales an image. Undefined if it keeps its own. */
+  readonly size: ImageSize | undefined;
+  /** Measures the model on the first call. Undefined for one of a fixed size. */
+  readonly measure: () => Promise<Footprint | undefined>;
+  /** Converts a decoded image to the model's input. */
   readonly prepare: (image: RasterImage, half?: 'left' | 'right') => PixelImage;
   readonly translate: (
     image: PixelImage,
@@ -38,11 +52,20 @@ export function findTranslation(recipe: Recipe, isReverse: boolean): Translation
   );
 }
 
+export interface TranslatorOptions {
+  /** `--size`: overrides whether images keep their size, or get that of training. */
+  readonly size?: 'own' | 'training' | undefined;
+  readonly memoryBytes?: number | undefined;
+  /** Gets the warning about seams, once. */
+  readonly warn?: (sentence: string) => void;
+}
+
 /** Throws `recipe-invalid` if the recipe's function fails. */
 export async function loadTranslator(
   tf: Tf,
   run: StoredRun,
   translation: Translation,
+  { size: asked, memoryBytes, warn }: TranslatorOptions = {},
 ): Promise<Translator> {
   const { withNetworks, models, dispose } = openNetworks(tf, run);
   const inArithmetic = <Result>(use: (networks: Networks) => Result): Promise<Result> =>
@@ -68,21 +91,55 @@ export async function loadTranslator(
       ),
     );
   const [height, width, channels] = translation.input.spec.shape as [number, number, number];
-  const fixed = { width, height, isCropped: isCroppedIn(run) };
+  const size =
+    asked === undefined || sizeStep === undefined
+      ? inputSizeOf(run, translation, sizeStep)
+      : { own: undefined, training: trainingSizeOf(run, translation) }[asked];
+  let measuring: Promise<Footprint> | undefined;
+  const measure: Translator['measure'] = async () =>
+    sizeStep === undefined
+      ? undefined
+      : (measuring ??= measureFootprint(tf, { translation, compute }, sizeStep));
+  let hasWarned = false;
   return {
     translation,
     sizeStep,
-    prepare: (image, half) =>
-      toPixels(image, channels, { half, size: sizeStep === undefined ? fixed : undefined }),
-    translate: (image, onProgress) =>
-      translateImage({ translation, sizeStep, compute }, image, onProgress),
+    size,
+    memoryBytes,
+    measure,
+    prepare: (image, half) => toPixels(image, channels, { half, size }),
+    async translate(image, onProgress) {
+      // An image as small as those of training needs no tiles, and so no measuring.
+      const isSmall = image.height * image.width <= Math.max(height * width, 64 * 64);
+      const footprint = isSmall ? undefined : await measure();
+      const tiled = { translation, sizeStep, compute, footprint, memoryBytes };
+      const { wholeBytes } = planTiles(tiled, image);
+      if (wholeBytes !== undefined && !hasWarned) {
+        hasWarned = true;
+        warn?.(
+          `This model looks at far pixels, as with instance normalization, so its tiles have seams. To translate ${image.width} x ${image.height} pixels in one piece, give --memory-mb ${Math.ceil(wholeBytes / 1e6)}${wholeBytes > 2e9 ? ', with a backend other than wasm' : ''}.`,
+        );
+      }
+      return translateImage(tiled, image, onProgress);
+    },
     dispose,
   };
 }
 
-/** Whether training cropped images to its proportions. `--picture-size WxH` stretched them. */
-export const isCroppedIn = ({ dataFlags }: StoredRun): boolean =>
-  dataFlags.pictureSize?.includes('x') !== true;
+async function measureFootprint(
+  tf: Tf,
+  model: Pick<TiledTranslation, 'translation' | 'compute'>,
+  step: number,
+): Promise<Footprint> {
+  const side = Math.max(32, 2 * step);
+  const zeros = new Float32Array(side * side * model.translation.input.spec.shape[2]!);
+  const before = tf.memory().numBytes;
+  const { peakBytes } = await tf.profile(() => model.compute(zeros, [side, side]));
+  return {
+    bytesPerPixel: Math.max(1, Math.ceil((peakBytes - before) / (side * side))),
+    reach: await measureReach(model, step),
+  };
+}
 
 interface Callable {
   readonly tf: Tf;

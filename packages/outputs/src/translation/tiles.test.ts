@@ -3,7 +3,8 @@ import { describe, test } from 'node:test';
 import type { PixelImage } from '@lockstep/data';
 import type { Translation } from '@lockstep/shared';
 import fc from 'fast-check';
-import { cutAxis, translateImage } from './tiles.ts';
+import { measureReach } from './reach.ts';
+import { cutAxis, planTiles, translateImage } from './tiles.ts';
 
 const field = { spec: { shape: [32, 32, 1], range: [0, 255] } };
 const translation = { input: field, target: field, scale: 1 } as unknown as Translation;
@@ -18,7 +19,7 @@ const imageOf = (height: number, width: number, levelAt: (at: number) => number)
 describe('cutAxis', () => {
   test('covers any size with aligned tiles, and drops their inner margins', () => {
     const steps = fc.constantFrom(8, 16, 64, 256);
-    const margins = fc.integer({ min: 32, max: 128 });
+    const margins = fc.integer({ min: 0, max: 224 });
     fc.assert(
       fc.property(fc.integer({ min: 1, max: 5000 }), steps, margins, (size, step, margin) => {
         const spans = cutAxis(size, step, margin);
@@ -32,6 +33,33 @@ describe('cutAxis', () => {
       }),
       { seed: 1, numRuns: 500 },
     );
+  });
+});
+
+describe('planTiles', () => {
+  const image = { height: 700, width: 1100 };
+
+  test('keeps a tile within the budget', () => {
+    const footprint = { bytesPerPixel: 5000, reach: 6 };
+    const { rows, columns } = planTiles({ sizeStep: 8, footprint, memoryBytes: 1e8 }, image);
+    const bytes = 5000 * rows[0]!.length * columns[0]!.length;
+    assert.ok(bytes > 5e7 && bytes <= 1e8, `${bytes}`);
+  });
+
+  test('gives a model that normalizes the whole image, or names the budget for that', async () => {
+    const compute = async (values: Float32Array) => {
+      const mean = values.reduce((sum, value) => sum + value) / values.length;
+      return values.map((value) => value - mean);
+    };
+    const footprint = {
+      bytesPerPixel: 500,
+      reach: await measureReach({ translation, compute }, 8),
+    };
+    const planFor = (memoryBytes?: number) =>
+      planTiles({ sizeStep: 8, footprint, memoryBytes }, image);
+    assert.equal(planFor().columns.length, 1);
+    assert.equal(planFor(1e8).wholeBytes, 500 * 704 * 1104);
+    assert.deepEqual(planFor(500 * 704 * 1104), planFor());
   });
 });
 
@@ -49,9 +77,11 @@ describe('translateImage', () => {
 
   test('gives tiles of a local model the pixels of the whole image', async () => {
     const image = imageOf(600, 1000, (at) => (at * 7919) % 251);
+    const reach = await measureReach({ translation, compute: local }, 32);
+    assert.equal(reach, 30);
     const shares: number[] = [];
     const tiled = await translateImage(
-      { translation, sizeStep: 8, compute: local },
+      { translation, sizeStep: 8, compute: local, footprint: { bytesPerPixel: 1, reach } },
       image,
       (share) => {
         shares.push(share);
@@ -66,7 +96,7 @@ describe('translateImage', () => {
     let level = 0;
     const compute = async (values: Float32Array) => values.fill((level += 64));
     const { pixels } = await translateImage(
-      { translation, sizeStep: 8, compute },
+      { translation, sizeStep: 8, compute, footprint: { bytesPerPixel: 1, reach: 32 } },
       imageOf(1, 900, () => 0),
     );
     assert.deepEqual([pixels[0], pixels.at(-1)], [64, 128]);

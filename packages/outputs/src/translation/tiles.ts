@@ -6,7 +6,19 @@ import { copyWindow, type PixelImage } from '@lockstep/data';
 import { realRows, type Translation } from '@lockstep/shared';
 import { toPixelByte } from '../common/pixel-byte.ts';
 
+/** What a model was measured to need. Plain JSON. */
+export interface Footprint {
+  /** The peak memory of its tensors, for each pixel of the input. */
+  readonly bytesPerPixel: number;
+  /** How many pixels away an input still changes the output. Null if all pixels matter. */
+  readonly reach: number | null;
+}
+
 export interface TiledTranslation {
+  /** Without it, the image is taken whole. */
+  readonly footprint?: Footprint | undefined;
+  /** The budget for tensors, in place of `tileBytes` and `wholeImageBytes`. */
+  readonly memoryBytes?: number | undefined;
   readonly translation: Translation;
   /**
    * The networks take heights and widths that are multiples of this, from twice this on. Undefined
@@ -20,9 +32,15 @@ export interface TiledTranslation {
   ) => Promise<Float32Array>;
 }
 
-/** The usual side of a tile. An activation of 64 channels then takes 67 MB. */
+/** The budget for the tensors of a tile. */
+const tileBytes = 128e6;
+/** The budget of a model whose tiles have seams. WebAssembly can address little more. */
+const wholeImageBytes = 1.5e9;
+/** Larger tiles are no faster. */
 const usualSide = 512;
-/** The width of the band in which one tile fades into the next, for networks that normalize. */
+/** The context that a tile gets from its neighbours if no margin is enough. */
+const seamMargin = 64;
+/** The width of the band in which one tile fades into the next, in case they differ. */
 const fadeWidth = 16;
 
 /** A tile's place along one axis, and the pixels from `from` to below `to` that it gives. */
@@ -43,7 +61,9 @@ export function cutAxis(size: number, step: number, margin: number, side = usual
   const roundUp = (pixels: number): number => Math.ceil(pixels / step) * step;
   const padded = Math.max(2 * step, roundUp(size));
   const overlap = roundUp(2 * margin + fadeWidth);
-  const length = Math.min(padded, Math.max(roundUp(side), 2 * overlap));
+  const longest = Math.max(Math.floor(side / step) * step, 2 * overlap);
+  const count = Math.max(1, Math.ceil((padded - overlap) / (longest - overlap)));
+  const length = roundUp(overlap + (padded - overlap) / count);
   const spans: Span[] = [];
   for (let next = 0; spans.at(-1)?.to !== size; next += length - overlap) {
     // The last tile is moved back, since one size of tile is one shape to compute.
@@ -55,20 +75,47 @@ export function cutAxis(size: number, step: number, margin: number, side = usual
   return spans;
 }
 
+interface TilePlan {
+  readonly rows: readonly Span[];
+  readonly columns: readonly Span[];
+  /** Set if these tiles have seams: the budget with which the image would be taken whole. */
+  readonly wholeBytes?: number;
+}
+
+/** Chooses the largest tiles that the budget allows. They are at least twice their overlap. */
+export function planTiles(
+  { sizeStep, footprint, memoryBytes }: Omit<TiledTranslation, 'compute' | 'translation'>,
+  { height, width }: Pick<PixelImage, 'height' | 'width'>,
+): TilePlan {
+  const cut = (margin: number, side: number): TilePlan => {
+    const [rows, columns] = [height, width].map((size) =>
+      sizeStep === undefined
+        ? [{ start: 0, length: size, from: 0, to: size, fadesUntil: 0 }]
+        : cutAxis(size, sizeStep, margin, side),
+    ) as [Span[], Span[]];
+    return { rows, columns };
+  };
+  const whole = cut(0, Infinity);
+  if (footprint === undefined) return whole;
+  const { bytesPerPixel, reach } = footprint;
+  const budget = memoryBytes ?? (reach === null ? wholeImageBytes : tileBytes);
+  const side = Math.sqrt(budget / bytesPerPixel);
+  if (reach !== null) return cut(reach, Math.min(usualSide, side));
+  const wholeBytes = bytesPerPixel * whole.rows[0]!.length * whole.columns[0]!.length;
+  const tiled = cut(seamMargin, side);
+  return wholeBytes <= budget || tiled.rows.length * tiled.columns.length === 1
+    ? whole
+    : { ...tiled, wholeBytes };
+}
+
 /** `onProgress` gets the share of the tiles that is done. */
 export async function translateImage(
-  { translation, sizeStep, compute }: TiledTranslation,
+  { translation, compute, ...tiling }: TiledTranslation,
   image: PixelImage,
-  onProgress?: (share: number) => void | Promise<void>,
+  onProgress?: (share: number) => void,
 ): Promise<PixelImage> {
   const { input, target, scale } = translation;
-  // A network has learned to use no more context than half of a training image.
-  const margin = Math.min(128, Math.max(32, input.spec.shape[0]! / 2, input.spec.shape[1]! / 2));
-  const [rows, columns] = [image.height, image.width].map((size) =>
-    sizeStep === undefined
-      ? [{ start: 0, length: size, from: 0, to: size, fadesUntil: 0 }]
-      : cutAxis(size, sizeStep, Math.ceil(margin)),
-  ) as [Span[], Span[]];
+  const { rows, columns } = planTiles(tiling, image);
   const [height, width, channels] = [
     scale * image.height,
     scale * image.width,
@@ -88,7 +135,7 @@ export async function translateImage(
       const output = await compute(values, [row.length, column.length]);
       paste(output, scaled(row, scale), scaled(column, scale), target.spec.range, result);
       done += 1;
-      await onProgress?.(done / (rows.length * columns.length));
+      onProgress?.(done / (rows.length * columns.length));
     }
   return result;
 }

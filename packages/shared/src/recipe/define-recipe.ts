@@ -1,6 +1,6 @@
 /** `defineRecipe`, which gives a recipe its types, and a recipe function its settings and needs. */
 import type { Needs } from './needs.ts';
-import type { Recipe, RecipeArguments, Settings } from './recipe.ts';
+import type { RealSpec, Recipe, RecipeArguments, Settings } from './recipe.ts';
 
 export interface RecipeFunction<S extends Settings = Settings> {
   (args: RecipeArguments<S>): Recipe;
@@ -46,6 +46,14 @@ export function defineRecipe<
   const C extends string = never,
   const B extends string = never,
 >(recipe: Recipe<N, I, D, C, B> | ((args: RecipeArguments) => Recipe)): Recipe & RecipeFunction;
+/** Defines a recipe function that needs `imagePairs`, so that its data has the images A and B. */
+export function defineRecipe<S extends Settings>(
+  make: (
+    args: RecipeArguments<S> & { readonly data: Readonly<Record<'A' | 'B', RealSpec>> },
+  ) => Recipe,
+  settings: S,
+  needs: Needs<NoInfer<S>> & { readonly imagePairs: 'paired' | 'unpaired' },
+): RecipeFunction<S>;
 /**
  * Defines a recipe as a function of the data and of settings. `settings` holds their defaults,
  * which `--set width=128` changes. `needs` says how the data is to be prepared for it, such as

@@ -2,34 +2,61 @@
  * `coordinator evaluate`: writes the scores of what a model generates, as evaluation.json and
  * report.html. The same seed gives the same digits.
  */
-import { join } from 'node:path';
-import { refuseCommand, renderReport, type StoredRun } from '@lockstep/outputs';
+import { readFile } from 'node:fs/promises';
+import { basename, join } from 'node:path';
+import { findOutputKind, refuseCommand, renderReport, type StoredRun } from '@lockstep/outputs';
 import {
-  type BackendChoice,
+  flagOf,
+  LockstepError,
   type Logger,
-  makeDirectory,
+  openResultFiles,
   type OptionTable,
   translationsOf,
   whole,
-  writeFileAtomically,
+  type ValuesOf,
+  silentLogger,
 } from '@lockstep/shared';
 import { optionTable } from '../../options/option-table.ts';
 import { createShareLog } from '../trained/progress-log.ts';
-import { readCommandFlags, samplingTable, withTrained } from '../trained/with-trained.ts';
+import { readDataSpec, readTrainedRun } from '../trained/trained-run.ts';
+import {
+  readCommandFlags,
+  samplingTable,
+  tileTable,
+  withTrained,
+} from '../trained/with-trained.ts';
+
+/** The options for a model that was trained on files of pairs. */
+const pairTable = {
+  fields: {
+    ...optionTable.fields,
+    defaultDescription: "the run's, or what is found",
+    describe: 'The input and the target among the pairs of images in --data, as in training',
+  },
+  splits: {
+    ...optionTable.splits,
+    describe: 'Which pairs of images in --data are scored: test=FOLDER, or none for all',
+  },
+} as const satisfies OptionTable;
 
 const evaluateTable = {
   ...samplingTable,
   data: {
     ...optionTable.data,
     defaultDescription: 'where the run had it',
-    describe: 'Where the data of the run is now, if it has moved',
+    describe:
+      'Where the data of the run is now, if it has moved. For image-to-image models, also any other pairs',
   },
+  ...pairTable,
+  ...tileTable,
   count: {
     defaultDescription: '10000, or 1000 without a test split, and fewer of media',
     describe: 'Number of samples to generate and compare',
     check: whole(64, 50_000),
   },
 } as const satisfies OptionTable;
+
+type EvaluateOptions = ValuesOf<typeof evaluateTable>;
 
 const usage = {
   name: 'coordinator evaluate',
@@ -42,30 +69,62 @@ const usage = {
 
 export async function evaluate(argv: readonly string[]): Promise<number> {
   const { options, flags } = await readCommandFlags('evaluate', argv, evaluateTable, usage);
-  return withTrained({ ...options, readsData: true }, async (task) => {
+  const isOnPairs = await isScoredOnPairs(options);
+  const reading = isOnPairs ? withoutData : { readsData: true };
+  return withTrained({ ...options, ...reading }, async (task) => {
     const { kind, context, run, directoryIn } = task;
     const { log } = context;
     const translates = kind === undefined && translationsOf(run.recipe).length > 0;
-    const { results, page, summary } = await (translates
-      ? evaluateHere(run, flags, options.backend, log)
-      : (kind?.evaluate?.(context, flags) ?? refuseCommand(run, kind?.name)));
-    const directory = directoryIn('evaluation');
-    await makeDirectory(directory);
-    await writeFileAtomically(
+    const applies = { fields: isOnPairs, splits: isOnPairs, memoryMb: translates };
+    for (const name of ['fields', 'splits', 'memoryMb'] as const)
+      if (options[name] !== undefined && !applies[name])
+        throw new LockstepError(
+          'usage',
+          `${flagOf(name)} is for models that translate files of images. Drop it.`,
+        );
+    // The scores of other pairs do not replace those of the test split.
+    const suffix = isOnPairs && options.data !== undefined ? basename(options.data) : undefined;
+    const directory = directoryIn('evaluation', suffix);
+    const [scoresPath, reportPath] = [
       join(directory, 'evaluation.json'),
-      `${JSON.stringify(results, undefined, 2)}\n`,
-    );
-    await writeFileAtomically(join(directory, 'report.html'), renderReport(page));
+      join(directory, 'report.html'),
+    ];
+    const files = openResultFiles({ flag: '--to', log, resemblesResult: resemblesEvaluation });
+    await files.check([scoresPath, reportPath]);
+    const { results, page, summary } = await (translates
+      ? evaluateHere(run, flags, options, log)
+      : (kind?.evaluate?.(context, flags) ?? refuseCommand(run, kind?.name)));
+    await files.write(scoresPath, `${JSON.stringify(results, undefined, 2)}\n`);
+    await files.write(reportPath, renderReport(page));
     for (const line of summary) log.info(line);
     if (page.notice !== undefined) log.warn(page.notice);
-    log.info(`Report: ${join(directory, 'report.html')}`);
+    log.info(`Report: ${reportPath}`);
   });
 }
 
+const withoutData = { data: undefined, ignoresData: true };
+
+/** Whether the run translates files of images, and so is scored without its training data. */
+async function isScoredOnPairs(options: EvaluateOptions): Promise<boolean> {
+  if ((await readDataSpec(options))?.files.kind !== 'pairs') return false;
+  const { recipe } = (await readTrainedRun({ ...options, ...withoutData }, silentLogger)).prepared;
+  return findOutputKind(recipe) === undefined && translationsOf(recipe).length > 0;
+}
+
+const resemblesEvaluation = async (path: string): Promise<boolean> =>
+  /"weightsSha256"|<title>Evaluation of /.test(await readFile(path, 'utf8'));
+
 /** Translates the test images in this process, as `coordinator predict` does. */
-async function evaluateHere(run: StoredRun, flags: object, backend: BackendChoice, log: Logger) {
+async function evaluateHere(run: StoredRun, flags: object, options: EvaluateOptions, log: Logger) {
+  const { backend, data, fields, splits, memoryMb } = options;
   const { evaluateTranslation } = await import('@lockstep/outputs/predict');
   const { loadTensorFlow } = await import('@lockstep/tensorflow');
   const tf = await loadTensorFlow({ backend });
-  return evaluateTranslation(tf, run, flags, createShareLog('the test images', log));
+  return evaluateTranslation(tf, run, flags, createShareLog('the test images', log), {
+    data,
+    fields,
+    splits,
+    memoryBytes: memoryMb && 1e6 * memoryMb,
+    log,
+  });
 }

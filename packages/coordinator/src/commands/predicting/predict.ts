@@ -1,6 +1,7 @@
 /** `coordinator predict`: a trained model's predictions for new rows or images, as CSV or as images. */
 import { realpath } from 'node:fs/promises';
 import { resolve } from 'node:path';
+import { counted } from '@lockstep/data';
 import type { StoredRun } from '@lockstep/outputs';
 import {
   findTask,
@@ -13,7 +14,10 @@ import {
   translateFiles,
 } from '@lockstep/outputs/predict';
 import {
+  choice,
   createLogger,
+  errorTable,
+  flagOf,
   type Logger,
   type Translation,
   truth,
@@ -27,19 +31,39 @@ import {
 } from '@lockstep/shared';
 import { loadTensorFlow } from '@lockstep/tensorflow';
 import { createShareLog } from '../trained/progress-log.ts';
-import { samplingTable } from '../trained/with-trained.ts';
+import { samplingTable, tileTable } from '../trained/with-trained.ts';
 import { trainedRunTable } from '../trained/trained-run.ts';
 import { readPredictingRun } from './load-predictor.ts';
+
+/** The options that only a model which translates images takes. */
+const imageTable = {
+  format: {
+    defaultDescription: 'jpeg for a JPEG, else png',
+    describe: 'Format of translated images',
+    check: choice(['png', 'jpeg'] as const),
+  },
+  size: {
+    defaultDescription: 'training if the run had --picture-size, else own',
+    describe: 'Translate images at their own size, or scaled as in training',
+    check: choice(['own', 'training'] as const),
+  },
+  half: {
+    defaultDescription: "the input's half of files with the size of the run's pairs",
+    describe: 'Half of each file to translate, if it holds two images side by side',
+    check: choice(['left', 'right', 'none'] as const),
+  },
+  ...tileTable,
+} as const satisfies OptionTable;
 
 const predictTable = {
   data: {
     describe:
-      'A table (.csv, .parquet, .xlsx), or for a model of images, one image or a folder of them',
+      'A table (.csv, .parquet, .xlsx), or for a model of images, one image, or a folder or an archive of them',
     check: filePath,
   },
   to: {
     defaultDescription: 'standard output',
-    describe: 'CSV file to write, or the folder for translated images',
+    describe: 'CSV file to write, the folder for translated images, or the .png or .jpg for one',
     placeholder: 'PATH',
     check: filePath,
   },
@@ -47,6 +71,7 @@ const predictTable = {
     describe: 'Translate images in the other direction, with a model such as cyclegan',
     check: truth,
   },
+  ...imageTable,
   ...trainedRunTable,
   sheet: tableOptions.sheet,
   backend: { ...samplingTable.backend, defaultDescription: 'the fastest that works' },
@@ -73,11 +98,8 @@ const usage = {
 } as const;
 
 export async function predict(argv: readonly string[]): Promise<number> {
-  const { data, to, reverse, sheet, backend, logLevel, ...request } = await readOptions(
-    argv,
-    predictTable,
-    usage,
-  );
+  const options = await readOptions(argv, predictTable, usage);
+  const { data, to, reverse, sheet, backend, logLevel, runDir, step, recipe } = options;
   if (data === undefined)
     throw new LockstepError(
       'usage',
@@ -85,13 +107,16 @@ export async function predict(argv: readonly string[]): Promise<number> {
     );
   // Standard output is for the answers alone.
   const log = createLogger({ level: logLevel, destination: process.stderr });
-  const run = await readPredictingRun(request, log);
+  const run = await readPredictingRun({ runDir, step, recipe }, log);
   const translation = findTranslation(run.recipe, reverse);
-  if (translation !== undefined) {
-    await translate(run, translation, { data, to, backend }, log);
-    return 0;
-  }
+  if (translation !== undefined) return translate(run, translation, options, log);
   const task = findTask(run);
+  for (const name of Object.keys(imageTable) as (keyof typeof imageTable)[])
+    if (options[name] !== undefined)
+      throw new LockstepError(
+        'usage',
+        `${flagOf(name)} is for models that translate images. Drop it.`,
+      );
   const table = await task.source.open(data, sheet);
   if (to !== undefined && (await realpath(to).catch(() => undefined)) === (await realpath(data)))
     throw new LockstepError('usage', `--to ${to} would overwrite the data. Give another file.`);
@@ -110,23 +135,34 @@ export async function predict(argv: readonly string[]): Promise<number> {
   return 0;
 }
 
+/** Resolves with the exit code, which tells a script whether images were left out. */
 async function translate(
   run: StoredRun,
   translation: Translation,
-  { data, to, backend }: Pick<ValuesOf<typeof predictTable>, 'data' | 'to' | 'backend'>,
+  { data, to, backend, format, size, half, memoryMb }: ValuesOf<typeof predictTable>,
   log: Logger,
-): Promise<void> {
+): Promise<number> {
   if (to === undefined)
     throw new LockstepError(
       'usage',
       `The recipe '${run.recipe.name}' predicts images, which are written to files: add --to FOLDER.`,
     );
-  const jobs = await planImageFiles(data!, to);
-  const translator = await loadTranslator(await loadTensorFlow({ backend }), run, translation);
-  const count = await translateFiles(run, translator, jobs, log, createShareLog('the images', log));
+  const jobs = await planImageFiles(data!, to, format);
+  const tf = await loadTensorFlow({ backend });
+  const translator = await loadTranslator(tf, run, translation, {
+    size,
+    memoryBytes: memoryMb && 1e6 * memoryMb,
+    warn: log.warn,
+  });
+  const onProgress = createShareLog('the images', log);
+  const count = await translateFiles(run, translator, jobs, log, onProgress, {
+    half,
+    backend: tf.getBackend(),
+  });
   log.info(
-    `Translated ${count === 1 ? `1 image to ${jobs[0]!.to}` : `${count} images to ${to}`}, with ${run.recipe.name} after step ${run.step}.`,
+    `Translated ${counted(count, 'image')} to ${jobs.length === 1 ? jobs[0]!.to : to}, with ${run.recipe.name} after step ${run.step}.`,
   );
+  return count === jobs.length ? 0 : errorTable['data-invalid'].exitCode;
 }
 
 /** Writes to standard output, until its reader has gone, as `head` does. */

@@ -1,5 +1,6 @@
 /** Reads a run from its directory, which may still be training, and changes nothing there. */
 import { join, resolve } from 'node:path';
+import type { DatasetSpec } from '@lockstep/data';
 import {
   filePath,
   LockstepError,
@@ -91,6 +92,22 @@ export async function readTrainedRun(request: TrainedRunRequest, log: Logger): P
   await prepared.dataset.close();
   checkCheckpoint(checkpoint, from, prepared);
   return { path, options, prepared, checkpoint };
+}
+
+/** The spec of a run's data, without reading a checkpoint. Undefined if there is none. */
+export async function readDataSpec({
+  runDir,
+  recipe,
+}: TrainedRunRequest): Promise<DatasetSpec | undefined> {
+  const given = Object.entries({ runDir, recipe }).filter(([, value]) => value !== undefined);
+  const commandLine = {
+    typed: Object.fromEntries(given),
+    resume: true,
+    step: undefined,
+    config: undefined,
+  };
+  const { base } = await findOrigin(commandLine, [], true);
+  return base && readRunMetadata(base.file).data?.spec;
 }
 
 async function newest(directory: string): Promise<Latest> {

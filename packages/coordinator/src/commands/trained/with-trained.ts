@@ -59,6 +59,16 @@ export const samplingTable = {
   },
 } as const satisfies OptionTable;
 
+/** The option of `predict` and `evaluate` for the tiles of a model that translates images. */
+export const tileTable = {
+  memoryMb: {
+    defaultDescription: '128, or 1500 for a model whose tiles would have seams',
+    describe:
+      'Memory for the tensors of a translated image, in MB. Larger images are cut into tiles',
+    check: whole(1, 1_000_000),
+  },
+} as const satisfies OptionTable;
+
 interface CommandFlags<Table extends OptionTable> {
   /** The command's own options, with their defaults. */
   readonly options: ValuesOf<Table>;

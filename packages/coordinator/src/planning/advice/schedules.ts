@@ -24,19 +24,18 @@ export function findUnreachedPhases({
 /**
  * Finds learning rates whose warm-up or hold lasts for the whole run.
  *
- * @param isTrial Whether `--steps` has cut a built-in recipe short, whose warm-up nobody can change.
+ * @param isTrial Whether `--steps` has cut a built-in recipe short, whose schedule nobody can change.
  */
 export function findUnreachedDecays(
   optimizers: Optimizers,
   totalSteps: number,
   isTrial: boolean,
 ): Finding[] {
+  if (isTrial) return [];
   const problems = groupNetworks(optimizers, ({ schedule }) => {
     const { warmupSteps = 0 } = schedule ?? {};
     if (warmupSteps >= totalSteps)
-      return isTrial
-        ? undefined
-        : `still rises when the run ends: its warm-up has ${warmupSteps} steps, and the run ${totalSteps}. Lower schedule.warmupSteps in the recipe.`;
+      return `still rises when the run ends: its warm-up has ${warmupSteps} steps, and the run ${totalSteps}. Lower schedule.warmupSteps in the recipe.`;
     return decayStart(schedule) < totalSteps
       ? undefined
       : `never decays: it is held until step ${decayStart(schedule)}, and the run has ${totalSteps}. Lower schedule.holdSteps in the recipe.`;

@@ -5,7 +5,8 @@
 import { median } from '@lockstep/shared';
 import type { Extent, RasterImage } from '../../images/formats/format.ts';
 import { turnUpright } from '../../images/formats/orientation.ts';
-import { type FileHeader, layOverWhite, storedHeader } from '../../images/images.ts';
+import { type FileHeader, storedHeader } from '../../images/images.ts';
+import { layOverWhite } from '../../images/pixels.ts';
 import { UnusableSource } from '../medium.ts';
 import { decoding, everyStep, type Footage } from './footage.ts';
 

@@ -5,7 +5,8 @@
 import { readFileSync, statSync } from 'node:fs';
 import { basename } from 'node:path';
 import type { Decode, Extent, ImageFormat, RasterImage } from '../../images/formats/format.ts';
-import { type FileHeader, isAnimated, layOverWhite, wholeHeader } from '../../images/images.ts';
+import { type FileHeader, isAnimated, wholeHeader } from '../../images/images.ts';
+import { layOverWhite } from '../../images/pixels.ts';
 import { InterruptedSource, type Remark, type Source, UnusableSource } from '../medium.ts';
 import { animationOf } from './animation.ts';
 import { openFilm } from './film.ts';

@@ -27,7 +27,7 @@ import {
 } from './networks.ts';
 
 /** `cycleWeight`: the weight of the cycle-consistency loss. More keeps more of the input. */
-type Settings = Size & { readonly cycleWeight: number };
+type Settings = Size & { readonly cycleWeight: number; readonly flip: boolean };
 type CycleGan = Recipe<
   'generatorAB' | 'generatorBA' | 'discriminatorA' | 'discriminatorB',
   never,
@@ -40,7 +40,7 @@ const steps = 2400;
 
 export const cyclegan = defineRecipe<Settings>(
   recipeFor,
-  { width: 16, levels: 1, blocks: 3, cropSize: 32, cycleWeight: 3 },
+  { width: 16, levels: 1, blocks: 3, cropSize: 32, cycleWeight: 3, flip: true },
   {
     imagePairs: 'unpaired',
     cropSize: 'cropSize',

@@ -9,12 +9,13 @@ import { lambdaLayer } from '../../layers/lambda-layer.ts';
 export type Size = Readonly<Record<'width' | 'levels' | 'blocks' | 'cropSize', number>>;
 type SymbolicTensor = LayersModel['inputs'][number];
 
-/** The two images of a sample, from -1 to 1. Both are mirrored alike. */
-export function imageFields({ data }: RecipeArguments<Size>): Record<'A' | 'B', RealSpec> {
+/** The two images of a sample, from -1 to 1. Both are mirrored alike, unless `flip` is false. */
+export function imageFields({ data, settings }: RecipeArguments): Record<'A' | 'B', RealSpec> {
   const fieldOf = (name: string): RealSpec => ({
     shape: (data[name] ?? data.image).shape,
     range: [-1, 1],
-    augment: { flip: true },
+    // Stored runs may lack the setting.
+    ...(settings['flip'] !== false && { augment: { flip: true } }),
   });
   return { A: fieldOf('A'), B: fieldOf('B') };
 }
@@ -77,12 +78,13 @@ export function generator(
     })
     .apply(x) as SymbolicTensor;
   // A grey input is added to each colour, and a colour one to a grey output as its mean.
-  const outputs = lambdaLayer(
-    tf,
-    ([given, change]: Tensor[]) =>
-      tf.add(given!.shape[3]! > channels ? tf.mean(given!, 3, true) : given!, change!),
-    { name: 'output' },
-  ).apply([image, correction]) as SymbolicTensor;
+  // TensorFlow.js has no layer for that mean.
+  const addMean = ([given, change]: Tensor[]): Tensor => tf.add(tf.mean(given!, 3, true), change!);
+  const last =
+    from.shape[2]! > channels
+      ? lambdaLayer(tf, addMean, { name: 'output' })
+      : tf.layers.add({ name: 'output' });
+  const outputs = last.apply([image, correction]) as SymbolicTensor;
   return tf.model({ inputs: input, outputs });
 }
 

@@ -32,14 +32,14 @@ import {
 } from './networks.ts';
 
 /** `l1Weight`: the weight of the L1 loss. Less gives more detail, and more of it is made up. */
-type Settings = Size & { readonly l1Weight: number };
+type Settings = Size & { readonly l1Weight: number; readonly flip: boolean };
 
 const batchSize = 8;
 const steps = 3000;
 
 export const pix2pix = defineRecipe<Settings>(
   recipeFor,
-  { width: 16, levels: 1, blocks: 3, cropSize: 32, l1Weight: 100 },
+  { width: 16, levels: 1, blocks: 3, cropSize: 32, l1Weight: 100, flip: true },
   {
     imagePairs: 'paired',
     cropSize: 'cropSize',

@@ -118,10 +118,11 @@ function compute(tf: Tf, run: StoredRun, exported: ExportedFunction): Translated
  * Returns the metadata of an exported model. `classes`: for each input or output that has named
  * classes, their names in order. `table`: the schema of the run's table, and as `inputs` the column
  * that each input of the model is read from. `generatedClasses`: the content of classes.json.
+ * `inputSize`: the size to which a translation scales its input.
  */
 function metadataOf(
   run: StoredRun,
-  { inputs, outputs = [], origins = [], classes }: ExportedFunction,
+  { inputs, outputs = [], origins = [], classes, inputSize }: ExportedFunction,
 ): Record<string, string> {
   const schema = exportedSchemaOf(knownTableOf(run.dataDecisions), run.recipe);
   const read = Object.values(inputs).flatMap(({ port }, index) => {
@@ -136,6 +137,7 @@ function metadataOf(
     runId: run.runId,
     step: String(run.step),
     classes: JSON.stringify(Object.fromEntries(named)),
+    ...(inputSize && { inputSize: JSON.stringify(inputSize) }),
     ...(classes && { generatedClasses: JSON.stringify(classes) }),
     ...((schema !== undefined || read.length > 0) && {
       table: JSON.stringify({ ...schema, inputs: Object.fromEntries(read) }),

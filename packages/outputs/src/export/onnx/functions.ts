@@ -18,12 +18,15 @@ import {
   type TextSpec,
   type Tf,
   type Translation,
+  translatedShapes,
   translationsOf,
 } from '@lockstep/shared';
 import { tracedSizes } from '@lockstep/tensorflow';
 import { imageLayout } from '../../image/layout.ts';
 import { predictionOf } from '../../predict/predictor.ts';
-import { findSizeStep, isCroppedIn } from '../../predict/translator.ts';
+import { planTiles } from '../../translation/tiles.ts';
+import { inputSizeOf } from '../../predict/preparation.ts';
+import { findSizeStep } from '../../predict/translator.ts';
 import type { Networks } from '../../predict/load-networks.ts';
 import type { StoredNetwork, StoredRun } from '../../common/stored-run.ts';
 import { describeClasses, type ExportedClasses } from '../exported-classes.ts';
@@ -56,6 +59,8 @@ export interface ExportedFunction {
   readonly outputs?: readonly Output[];
   /** The program that applies a model which predicts to the user's files. */
   readonly reads?: 'table' | 'images' | 'translation' | undefined;
+  /** The size to which a translation scales its input, if it does. */
+  readonly inputSize?: ReturnType<typeof inputSizeOf>;
   /** The origin in the data of each input of such a model, in their order. */
   readonly origins?: readonly InputOrigin[];
   /** The classes that a model which generates can be asked for. */
@@ -134,26 +139,57 @@ function predictor({ tf, run, call }: Source): ExportedFunction {
 
 /** `sizeStep`: as `findSizeStep` returns it. */
 function translator(
-  { run, call }: Source,
+  { tf, run, call }: Source,
   translation: Translation,
   sizeStep: number | undefined,
 ): ExportedFunction {
-  const { name, input, target, output } = translation;
-  const shape = input.spec.shape as [number, number, number];
-  const image =
-    sizeStep === undefined
-      ? dataInput('image', input.spec, { kind: 'image', shape, isCropped: isCroppedIn(run) })
-      : anySizeImageInput(input.spec, sizeStep);
+  const { name, input, target, output, scale } = translation;
+  const size = inputSizeOf(run, translation, sizeStep);
+  if (size === undefined) {
+    const image = anySizeImageInput(input.spec, sizeStep!);
+    return {
+      name,
+      inputs: { [input.name]: image },
+      run: (inputs) => ({ result: call(output, inputs) }),
+      outputs: [anySizeImageOutput(translation, image.port)],
+      reads: 'translation',
+    };
+  }
+  const { height, width, isCropped } = size;
+  const {
+    input: [...shape],
+    output: outputShape,
+  } = translatedShapes(translation, [height, width]);
+  const { rows, columns } = planTiles({ sizeStep }, size);
+  /** Repeats the last row or column, up to a length that the networks take. */
+  const pad = (x: Tensor, axis: number, length: number): Tensor =>
+    x.shape[axis] === length
+      ? x
+      : tf.gather(
+          x,
+          tf.tensor1d(
+            Array.from({ length }, (_, at) => Math.min(at, x.shape[axis]! - 1)),
+            'int32',
+          ),
+          axis,
+        );
   return {
     name,
-    inputs: { [input.name]: image },
-    run: (inputs) => ({ result: call(output, inputs) }),
-    outputs: [
-      sizeStep === undefined
-        ? imageOutput('output', target.spec)
-        : anySizeImageOutput(translation, image.port),
-    ],
+    inputs: {
+      [input.name]: dataInput(
+        'image',
+        { ...input.spec, shape },
+        { kind: 'image', shape, isCropped },
+      ),
+    },
+    run(inputs) {
+      const padded = pad(pad(inputs[input.name]!, 1, rows[0]!.length), 2, columns[0]!.length);
+      const result = call(output, { [input.name]: padded });
+      return { result: tf.slice(result, [0, 0, 0, 0], [-1, scale * height, scale * width, -1]) };
+    },
+    outputs: [imageOutput('output', { ...target.spec, shape: outputShape })],
     reads: 'translation',
+    inputSize: size,
   };
 }
 

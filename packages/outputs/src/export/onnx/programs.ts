@@ -113,8 +113,26 @@ ${readPixels}
 
 def translate(path):
     output = session.run(None, {given.name: pixels(path)[None]})[0][0]
+    result = Image.fromarray(output[..., 0] if output.shape[2] == 1 else output)
+    # The result keeps the input's transparency, colour profile, resolution and dates, and no other tags.
+    source = ImageOps.exif_transpose(Image.open(path))
+    alpha = source.convert("RGBA").getchannel("A")
+    if alpha.getextrema()[0] < 255:
+        size = json.loads(session.get_modelmeta().custom_metadata_map.get("inputSize", "{}"))
+        alpha = ImageOps.fit(alpha, result.size) if size.get("isCropped") else alpha.resize(result.size)
+        # The model has seen the image on white, which is taken out again.
+        levels = numpy.asarray(alpha)[..., None]
+        colours = 255 - (255.0 - output) * 255 / numpy.where(levels, levels, 255)
+        result = Image.fromarray(numpy.dstack([colours.round().clip(0, 255).astype("uint8"), levels]))
+    profile = source.info.get("icc_profile") or b""
+    fits = profile[16:20] == (b"GRAY" if output.shape[2] == 1 else b"RGB ")
+    exif, tags = Image.Exif(), source.getexif()
+    if 0x0132 in tags:
+        exif[0x0132] = tags[0x0132]
+    if dates := {tag: value for tag, value in tags.get_ifd(0x8769).items() if 0x9003 <= tag <= 0x9012}:
+        exif[0x8769] = dates
     file = io.BytesIO()
-    Image.fromarray(output[..., 0] if output.shape[2] == 1 else output).save(file, "PNG")
+    result.save(file, "PNG", icc_profile=profile if fits else None, exif=exif, dpi=source.info.get("dpi"))
     return file.getvalue()
 
 if len(sys.argv) < 3 or os.path.isfile(sys.argv[1]):

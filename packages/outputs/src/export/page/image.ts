@@ -26,13 +26,17 @@ export function showImage(
   canvas.getContext('2d')!.putImageData(image, 0, 0);
 }
 
-/** Shows the file of an image, and returns its pixels as training would read them: on white. */
-export async function showFile(canvas: HTMLCanvasElement, file: File): Promise<RasterImage> {
+/** Shows the file of an image, and returns its pixels on a background: white, as in training. */
+export async function showFile(
+  canvas: HTMLCanvasElement,
+  file: File,
+  background = 'white',
+): Promise<RasterImage> {
   const bitmap = await createImageBitmap(file, { colorSpaceConversion: 'none' });
   const { width, height } = bitmap;
   Object.assign(canvas, { width, height, hidden: false });
   const context = canvas.getContext('2d', { willReadFrequently: true })!;
-  context.fillStyle = 'white';
+  context.fillStyle = background;
   context.fillRect(0, 0, width, height);
   context.drawImage(bitmap, 0, 0);
   return { width, height, rgba: context.getImageData(0, 0, width, height).data };

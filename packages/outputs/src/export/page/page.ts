@@ -4,16 +4,12 @@
  */
 import { generatedMedium } from '@lockstep/data';
 import { withOutput } from '@lockstep/outputs';
-import { builtInRecipe } from '@lockstep/models';
 import {
   captionOf,
   type CaptionSpec,
   conditionOf,
   type DataClass,
-  isRecipeFunction,
   type Recipe,
-  recipeFor,
-  type RecipeFunction,
   tokensOf,
   type Wanted,
   wordsOf,
@@ -25,6 +21,7 @@ import { type Latent, latentOf } from './latent.ts';
 import { classesOf, loadModel, type Model } from './model.ts';
 import { showImage } from './image.ts';
 import { showPlaying } from './playing.ts';
+import { recipeOf } from './recipe.ts';
 import { showStyleControls } from './styles.ts';
 import { showTranslating } from './translating.ts';
 import { showWriting } from './writing.ts';
@@ -88,20 +85,11 @@ async function start(): Promise<void> {
   showModels(run);
 }
 
-async function recipeOf({ recipe, recipeFile, given }: ExportedRun): Promise<Recipe> {
-  if (recipeFile === undefined) return builtInRecipe(recipe, given);
-  const address = new URL(recipeFile, document.baseURI).href;
-  const { default: exported } = (await import(address)) as {
-    readonly default: Recipe | RecipeFunction;
-  };
-  return isRecipeFunction(exported) ? recipeFor(exported, given!, recipe) : exported;
-}
-
-function showModels({ networks }: ExportedRun): void {
-  for (const path of Object.values(networks)) {
+function showModels({ loading }: ExportedRun): void {
+  for (const line of Object.values(loading)) {
     const item = document.createElement('li');
     const code = document.createElement('code');
-    code.textContent = `tf.loadLayersModel('${path}')`;
+    code.textContent = line;
     item.append(code);
     byId('models').append(item);
   }
