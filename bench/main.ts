@@ -14,6 +14,7 @@ import { kernels } from './kernels.ts';
 import { large } from './large.ts';
 import { describeMachine, machineLine, untilQuiet } from './machine.ts';
 import { links } from './links.ts';
+import { models } from './models.ts';
 import { type Options, parseOptions } from './options.ts';
 import { markdownOf, type Report, textOf } from './report.ts';
 import { privacy } from './privacy.ts';
@@ -31,6 +32,10 @@ const benchmarks: Readonly<Record<string, { readonly about: string; readonly run
   training: {
     about: 'images/s of Lockstep and of PyTorch DDP, 128 images a worker',
     run: training,
+  },
+  models: {
+    about: 'samples/s of ten models from tutorials, in Lockstep and in PyTorch',
+    run: models,
   },
   privacy: { about: 'images/s of DP-SGD (--epsilon) in Lockstep and in Opacus', run: privacy },
   fit: { about: "samples/s of a script with Lockstep's fit and with model.fit", run: fit },
@@ -73,7 +78,7 @@ ${Object.entries(benchmarks)
   --slowdown F       gpu predicts for a host that is so many times as fast as this one [1]
   --speeds N,N,...   megabits a second of the links [100,1000]
   --rows NAMES       rows of links [star,star-fp8,mesh,mesh-bf16,mesh-fp8,zeromq,gloo,computing,ddp,ddp-16] or
-                     large [star,checkpoints,mesh], or models of gpu and fit
+                     large [star,checkpoints,mesh], or the models of models, gpu and fit
   --recipe NAME      what training trains: conv-gan, gan-seed, dcgan, pictures-32, captions-32,
                      pictures-64, stylegan or llama [conv-gan]
   --backends NAMES   Lockstep's backends to measure; tensorflow-eager is tensorflow with --execution eager,
@@ -81,7 +86,7 @@ ${Object.entries(benchmarks)
   --carriers NAMES   ways for tensors to travel [shm,inline-ipc,inline-tcp]
   --python PATH      an interpreter that has PyTorch [python3]
   --no-torch-compile leave out PyTorch's own compiler
-  --processor-time   main-job and training count processor time, and do not wait for an idle machine
+  --processor-time   main-job, training and models count processor time, and do not wait for an idle machine
   --json FILE        write every sample
   --markdown FILE    put the tables between the markers of this file
 

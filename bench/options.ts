@@ -28,7 +28,7 @@ export interface Options {
   readonly slowdown: number;
   /** Speeds of the links that `links` measures, in megabits a second. */
   readonly speeds: readonly number[];
-  /** Names of the rows that `links`, `large`, `fit` and `gpu` measure; undefined: all. */
+  /** Names of the rows that `links`, `large`, `models`, `fit` and `gpu` measure; undefined: all. */
   readonly rows: readonly string[] | undefined;
   /** Name of the network that the benchmark `training` trains. */
   readonly recipe: SubjectName;
@@ -82,9 +82,11 @@ export function parseOptions(args: readonly string[], known: readonly string[]):
     );
   const processorTime = values['processor-time'] ?? false;
   const countsProcessorTime = (name: string): boolean =>
-    name === 'main-job' || (name === 'training' && values.recipe !== 'llama');
+    ['main-job', 'models'].includes(name) || (name === 'training' && values.recipe !== 'llama');
   if (processorTime && !(positionals.length > 0 && positionals.every(countsProcessorTime)))
-    throw usage('--processor-time needs the name main-job, or training without --recipe llama.');
+    throw usage(
+      '--processor-time needs the name main-job or models, or training without --recipe llama.',
+    );
   if (processorTime && !system.isLinux) throw usage('--processor-time needs Linux.');
   const quick = values.quick ?? false;
   return {
