@@ -67,6 +67,8 @@ function describeFaults({
     ordersSums: false,
     rewritesCpuGraphs: false,
     keepsChannelsLast: false,
+    batchesTimeSteps: false,
+    fusesRelu6: false,
   };
 }
 

@@ -99,6 +99,14 @@ const firstVersions = {
    * the memory at that place.
    */
   checksIndices: 10,
+
+  /**
+   * Recurrent layers compute the inputs' product, the local derivatives and the weights' gradients
+   * once for all time steps. Before, in each step.
+   */
+  batchesTimeSteps: 11,
+  /** On TensorFlow, relu6 and its gradient are one operation each. */
+  fusesRelu6: 11,
 } as const;
 
 export type ArithmeticSwitch = keyof typeof firstVersions;

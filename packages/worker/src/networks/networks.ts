@@ -50,6 +50,8 @@ import { applyModel, checkInputs } from './network-inputs.ts';
 import { checkNetwork, hasAutomaticName, layersOf, refuse } from './network-rules.ts';
 import { feedNoise } from './noise-layers.ts';
 import { type Pass, plainPass } from './pass.ts';
+import { composeRecurrent } from './recurrent/compose-recurrent.ts';
+import { composeRelu6 } from './relu6.ts';
 import { normalizeKernels, kernelsOf, vectorOf } from './spectral-normalization.ts';
 import { sourceLineOf, subjectOf } from './subjects.ts';
 import { exportedFields, topologyOf } from './topology.ts';
@@ -231,6 +233,10 @@ function composeLayer(tf: Tf, layer: Layer, arithmetic: Arithmetic, isPrivate: b
   if (arithmeticHas(arithmetic, 'composesLayerNorm')) composeLayerNormalization(tf, layer);
   if (arithmeticHas(arithmetic, 'composesGelu')) composeGelu(tf, layer);
   if (arithmeticHas(arithmetic, 'rewritesCpuGraphs')) composeSwish(tf, layer);
+  // Clipping follows each sample through the operations, which a custom gradient would hide.
+  if (isPrivate) return;
+  if (arithmeticHas(arithmetic, 'fusesRelu6')) composeRelu6(tf, layer);
+  if (arithmeticHas(arithmetic, 'batchesTimeSteps')) composeRecurrent(tf, layer);
 }
 
 /**

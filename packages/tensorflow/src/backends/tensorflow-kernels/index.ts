@@ -16,6 +16,7 @@ import { usesOneDnn } from '../arithmetic.ts';
 import type { NativeKind } from '../../store/installation.ts';
 import { tuneActivationGradients } from './activation-gradients.ts';
 import { avoidStridedPoints, tuneFewChannels } from './convolution-gradients.ts';
+import { addGateKernels } from './gate-kernels.ts';
 import { float32, int32, replaceKernel, runOp } from './node-op.ts';
 
 const tuned = new WeakSet<Tf>();
@@ -30,6 +31,7 @@ export function tuneKernels(tf: Tf, kind: NativeKind): void {
   if (tuned.has(tf)) return;
   tuned.add(tf);
   tuneActivationGradients(tf);
+  addGateKernels(tf);
   tuneMatMul(tf);
   gatherUnread(tf);
   countBools(tf);
