@@ -192,12 +192,13 @@ describe('graph compilation', () => {
     const backend = tfjsNodeBackend('tensorflow', '', tf);
     if (backend.readInto === undefined) return context.skip("tfjs-node's own addon");
     const partCounts = new Set<number>();
-    const counting: typeof backend.readInto = (flat, parts) => {
-      partCounts.add(parts.length);
-      backend.readInto!(flat, parts);
+    let partCount = 0;
+    const counting: typeof backend.readerOf = (part) => {
+      partCount += 1;
+      return backend.readerOf!(part);
     };
     const joined = createRecipeRunner(
-      { ...backend, readInto: undefined },
+      { ...backend, readInto: undefined, readerOf: undefined },
       recipe,
       networks,
       recipe.batchSize,
@@ -210,7 +211,7 @@ describe('graph compilation', () => {
     );
     for (const compile of [backend.compile, (eager: PhaseFunction) => eager]) {
       const inParts = createRecipeRunner(
-        { ...backend, compile, readInto: counting },
+        { ...backend, compile, readerOf: counting },
         recipe,
         networks,
         recipe.batchSize,
@@ -219,11 +220,13 @@ describe('graph compilation', () => {
         const rows = rowsFor(recipe, phase.inputs, 9, 2);
         const wanted = await joined.gradient(index, 9, weights, rows, assert.fail);
         assert.deepEqual(await inParts.gradient(index, 9, weights, rows, assert.fail), wanted);
-        const { numTensors } = tf.memory();
+        const numTensors: number = tf.memory().numTensors;
         const memory = new Float32Array(wanted.flat.length + 2).fill(7);
+        partCount = 0;
         const found = await inParts.gradient(index, 9, weights, rows, assert.fail, (length) =>
           memory.subarray(1, 1 + length),
         );
+        partCounts.add(partCount);
         assert.deepEqual(found, wanted);
         assert.deepEqual(
           [found.flat.buffer === memory.buffer, memory[0], memory.at(-1)],

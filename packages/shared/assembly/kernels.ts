@@ -23,6 +23,35 @@ export function add(target: usize, source: usize, count: u32): void {
 }
 
 /**
+ * Adds `count` rows of `width` numbers to the rows of `table` that `indices` name, in their order,
+ * and skips negative indices. Denormal addends and sums become zero, as in TensorFlow. `count` and
+ * `width` may be any numbers.
+ */
+export function addRows(table: usize, rows: usize, indices: usize, count: u32, width: u32): void {
+  for (let left = count; left > 0; left -= 1, indices += 4, rows += 4 * width) {
+    const index = load<i32>(indices);
+    if (index < 0) continue;
+    const sums = table + 4 * width * index;
+    let at: usize = 0;
+    for (; at + 16 <= 4 * width; at += 16)
+      v128.store(
+        sums + at,
+        flushed(f32x4.add(v128.load(sums + at), flushed(v128.load(rows + at)))),
+      );
+    for (; at < 4 * width; at += 4) {
+      const sum = f32x4.add(v128.load32_zero(sums + at), flushed(v128.load32_zero(rows + at)));
+      v128.store32_lane(sums + at, flushed(sum), 0);
+    }
+  }
+}
+
+/** Turns denormals into zeros of the same sign. The compiler inlines it. */
+function flushed(numbers: v128): v128 {
+  const hasNoExponent = i32x4.eq(i32x4.shr_u(i32x4.shl(numbers, 1), 24), i32x4.splat(0));
+  return v128.andnot(numbers, i32x4.shr_u(hasNoExponent, 1));
+}
+
+/**
  * Eight float64 sums at `lanes`: lanes[i mod 8] += source[i]^2, each square exact, each addition
  * rounded to float64.
  */

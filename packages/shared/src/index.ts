@@ -118,6 +118,7 @@ export {
   type QuantizedRow,
   quantizeRow,
 } from './numbers/kernels/quantize.ts';
+export { openRowSums } from './numbers/kernels/row-sums.ts';
 export { roundFlat } from './numbers/kernels/rounding.ts';
 export { createDistanceBlocks } from './numbers/kernels/distances.ts';
 export {

@@ -16,6 +16,8 @@ export type {
   PhaseFunction,
   PhaseInputs,
   PhaseOutputs,
+  GradientSegment,
+  SegmentedOutputs,
   Pixels,
   Replayed,
   StagedPass,

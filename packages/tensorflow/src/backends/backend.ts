@@ -31,6 +31,18 @@ export interface PhaseOutputs {
   readonly metrics: Readonly<Record<string, Tensor>>;
 }
 
+/** A range of a gradient, of `size` elements. */
+export type GradientSegment = {
+  readonly size: number;
+  readonly values: Tensor;
+  /** If present, the range is a table of zeros, and `values` are added to these of its rows. */
+  readonly rows?: Tensor;
+};
+
+export type SegmentedOutputs = Pick<PhaseOutputs, 'loss' | 'metrics'> & {
+  readonly segments: GradientSegment[];
+};
+
 /**
  * Where a phase is split into stages. `none`: nowhere. `early`: before the first use of weights that
  * are still being updated. `buckets`: wherever the backward pass has completed a bucket.
@@ -78,6 +90,11 @@ export interface PhaseFunction {
    * `hasStages`. The caller compares their bits with those of the whole, and closes them.
    */
   inStages?(inputs: PhaseInputs, options: StageOptions): Stages;
+  /**
+   * Computes the phase, but leaves the rows of an embedding's gradient to `openRowSums`. Returns
+   * undefined, and computes nothing, if the phase has no such gradient or the backend no `readerOf`.
+   */
+  sparse?(inputs: PhaseInputs): SegmentedOutputs | undefined;
   close?(): void;
 }
 
@@ -160,6 +177,11 @@ export interface Backend {
    * saves a copy: TensorFlow on a CPU.
    */
   readonly readInto?: ((flat: Float32Array, tensors: readonly Tensor[]) => void) | undefined;
+  /**
+   * Returns a function that fills an array with a tensor's elements from `start` on. Present with
+   * `readInto`.
+   */
+  readonly readerOf?: ((tensor: Tensor) => (into: Float32Array, start: number) => void) | undefined;
   /** Whether compiled phases have `inStages`: on TensorFlow, without XLA. */
   readonly hasStages?: boolean;
   /**

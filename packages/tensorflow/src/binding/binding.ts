@@ -101,6 +101,26 @@ export function readInto(tf: Tf, flat: Float32Array, tensors: readonly Tensor[])
   }
 }
 
+/**
+ * Returns a function that fills an array with the elements of a float32 tensor on the CPU, from
+ * `start` on, for as long as the tensor lives.
+ */
+export function readerOf(tf: Tf, tensor: Tensor): (into: Float32Array, start: number) => void {
+  const backend = tf.backend() as unknown as BoundBackend;
+  const { c, status, checked, copy } = backend.binding.runtime;
+  const { handle, borrowed } = backend.binding.tensors.get(backend.getInputTensorIds([tensor])[0]!);
+  // A tensor may lie in the array of an input, which its owner frees earlier.
+  const values = borrowed && tensor.dataSync<'float32'>().slice();
+  const address = checked(c.TFE_TensorHandleDevicePointer(handle, status));
+  return (into, start) => {
+    const end = start + into.length;
+    if (tensor.isDisposed || tensor.dtype !== 'float32' || end > tensor.size)
+      throw new Error(`The tensor has no float32 elements from ${start} to ${end}`);
+    if (values) into.set(values.subarray(start, end));
+    else if (end > start) copy(into, address! + BigInt(4 * start), into.byteLength);
+  };
+}
+
 /** TensorFlow reads an array in place if it begins at a multiple of so many elements. */
 const alignment = 16;
 

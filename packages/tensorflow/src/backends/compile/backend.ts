@@ -11,7 +11,7 @@ import {
   type Precision,
   type Tf,
 } from '@lockstep/shared';
-import { bindingOf, outsidePool, readInto } from '../../binding/binding.ts';
+import { bindingOf, outsidePool, readerOf, readInto } from '../../binding/binding.ts';
 import type { NativeAccelerator } from '../accelerator/accelerator.ts';
 import type { Backend, PhaseFunction, Replayed, TensorFunction } from '../backend.ts';
 import { widenedLate } from '../frozen.ts';
@@ -71,6 +71,7 @@ export function tfjsNodeBackend(
       // XLA might fuse other operations, and round elsewhere, if the gradient were not joined in
       // its graph.
       readInto: isOnCpu && !xla ? (flat, tensors) => readInto(tf, flat, tensors) : undefined,
+      readerOf: isOnCpu && !xla ? (tensor) => readerOf(tf, tensor) : undefined,
       ...(mode === '' ? {} : { mode }),
       ...(isEmulated && {
         warning: msg`${device} has no tensor cores for bfloat16, so ${option({ precision })} is slow on it. Use ${option({ precision: 'half' })}.`,
@@ -163,7 +164,13 @@ export function compilePhase(
         ) ??
         (threads === undefined
           ? openSession(backend, graph, !isTooLarge)
-          : openThreadedPhase(tf, graph, threads, !isTooLarge && (isRewritten ? 'once' : true)));
+          : openThreadedPhase(
+              tf,
+              recording,
+              graph,
+              threads,
+              !isTooLarge && (isRewritten ? 'once' : true),
+            ));
       let optimized: Graph | undefined;
       return {
         ...session,

@@ -54,6 +54,12 @@ export function compileRecorded<Call>(
     };
   };
 
+  phase.sparse = (inputs) => {
+    const found = sessionFor(inputs)?.runSparse?.(listInputs(inputs), 1 + metricNames.length);
+    if (found === undefined) return undefined;
+    const [loss, ...metrics] = found.scalars;
+    return { segments: found.segments, loss: loss!, metrics: named(metrics) };
+  };
   phase.inStages = (inputs, { late = [], pixels = {}, ...options }) => {
     const session = sessionFor(inputs)!;
     const roles = listInputs<InputRole>({

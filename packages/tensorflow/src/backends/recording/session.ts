@@ -1,8 +1,16 @@
 /** Recorded operations that are ready to run. Types only. */
 import type { Tensor } from '@lockstep/shared';
-import type { Pixels, StageOptions, Stages } from '../backend.ts';
+import type { GradientSegment, Pixels, StageOptions, Stages } from '../backend.ts';
+
+export interface SparseResults {
+  /** The loss and the metrics. */
+  readonly scalars: Tensor[];
+  readonly segments: GradientSegment[];
+}
 
 export interface Session {
+  /** Runs a phase as `PhaseFunction.sparse` does. */
+  runSparse?(inputs: readonly Tensor[], scalarCount: number): SparseResults | undefined;
   /**
    * Runs the operations on inputs like the recorded ones. Returns new tensors, in the order of the
    * recording's outputs.

@@ -2,7 +2,6 @@
 import {
   type DataInput,
   dataInputs,
-  emptyFlat,
   type PhaseResult,
   type Recipe,
   stepName,
@@ -70,28 +69,6 @@ export async function readAll(
 
 /** Returns memory for an array of so many elements, if it has any. */
 export type Offer = (length: number) => Float32Array | undefined;
-
-/**
- * Reads the parts of a gradient as one array, then other tensors, as `readAll` does. Only a backend
- * with `readInto` has several parts.
- */
-export async function readGradient(
-  backend: Pick<Backend, 'accelerator' | 'readInto'>,
-  parts: readonly Tensor[],
-  others: readonly Tensor[],
-  offered?: Offer,
-): Promise<Float32Array[]> {
-  if (backend.readInto === undefined) return readAll(backend, [...parts, ...others]);
-  try {
-    const values = await readAll(backend, others);
-    const length = parts.reduce((sum, { size }) => sum + size, 0);
-    const flat = offered?.(length) ?? emptyFlat(length);
-    backend.readInto(flat, parts);
-    return [flat, ...values];
-  } finally {
-    for (const part of parts) part.dispose();
-  }
-}
 
 export function withWeight(
   metrics: PhaseResult['metrics'],

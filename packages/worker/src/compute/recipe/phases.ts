@@ -2,9 +2,16 @@
  * The phases of a recipe as functions of plain arrays: the gradient, loss and metrics of one shard.
  */
 import { free, LockstepError, msg, type Phase, updatedNetworks } from '@lockstep/shared';
-import type { Backend, PhaseInputs, StageOptions } from '@lockstep/tensorflow';
+import type {
+  Backend,
+  PhaseInputs,
+  PhaseOutputs,
+  SegmentedOutputs,
+  StageOptions,
+} from '@lockstep/tensorflow';
 import type { Pass } from '../../networks/pass.ts';
 import { eagerPhase } from './differentiate.ts';
+import { holdGradient, type HostSum, toFlat } from './lazy-sum.ts';
 import { type DrawNoise, findNoise, noiseInputs } from './phase-pass.ts';
 import {
   applyAll,
@@ -19,17 +26,17 @@ import {
   type Stats,
   statsOf,
   type Offer,
-  readGradient,
+  readAll,
   type Rows,
   weighed,
 } from '../inputs/tensors.ts';
 
-export interface PhaseStats extends Stats {
+export interface PhaseStats<Flat = Float32Array> extends Stats {
   /**
    * Gradient of (rows or weight / batchSize) * mean loss, network by network; then their batch
    * statistics. The caller frees it.
    */
-  readonly flat: Float32Array;
+  readonly flat: Flat;
   readonly loss: number;
 }
 
@@ -46,50 +53,59 @@ export function createPhases(
   const { tf, recipe, networks } = model;
   const tensors = createInputTensors(tf, recipe);
   const { compiledFor, dispose } = createPhaseCache(backend, model, batchSize, tensors);
-  return {
-    compiledFor,
-    /**
-     * Computes the gradient, loss and metrics of a phase over `count` samples; `drawNoise` is for
-     * layers that draw any. The gradient may be written to the memory that is `offered`.
-     */
-    async gradient(
-      phase: number,
-      count: number,
-      weights: WeightsByNetwork,
-      rows: Rows,
-      drawNoise: DrawNoise,
-      offered?: Offer,
-    ): Promise<PhaseStats> {
-      const { noise, run } = compiledFor(phase, count, weights, () => rows);
-      const drawn = noise.map(({ spec }, index) => drawNoise(spec, index));
-      const { parts, loss, metrics } = tf.tidy(() => {
-        const {
-          gradient,
-          rest = [],
-          ...means
-        } = run({ weights, inputs: { ...tensors(rows, count), ...noiseInputs(tf, noise, drawn) } });
-        return { parts: [gradient, ...rest], ...means };
-      });
-      const [flat, [value], ...values] = (await readGradient(
-        backend,
-        parts,
-        [loss, ...Object.values(metrics)],
-        offered,
-      )) as [Float32Array, Float32Array];
+
+  /**
+   * Computes the gradient, loss and metrics of a phase over `count` samples; `drawNoise` is for
+   * layers that draw any. On TensorFlow's CPU, the gradient stays unread.
+   */
+  async function lazyGradient(
+    phase: number,
+    count: number,
+    weights: WeightsByNetwork,
+    rows: Rows,
+    drawNoise: DrawNoise,
+    offered?: Offer,
+  ): Promise<PhaseStats<HostSum>> {
+    const { noise, runInSegments } = compiledFor(phase, count, weights, () => rows);
+    const drawn = noise.map(({ spec }, index) => drawNoise(spec, index));
+    const { segments, loss, metrics } = tf.tidy(() =>
+      runInSegments({
+        weights,
+        inputs: { ...tensors(rows, count), ...noiseInputs(tf, noise, drawn) },
+      }),
+    );
+    const lazy = backend.readerOf && holdGradient(segments, backend.readerOf, offered);
+    try {
+      const whole = lazy ? [] : [segments[0]!.values];
+      const values = await readAll(backend, [...whole, loss, ...Object.values(metrics)]);
+      const gradient = lazy ?? values.shift()!;
+      const value = values.shift()![0]!;
       drawn.forEach(free);
       const spec = recipe.phases[phase]!;
       const isEmpty = (): Promise<boolean> =>
         countNothing(recipe, spec.inputs, count, rows, lossOf(phase, weights), backend);
-      const stats = await weighed(statsOf(Object.keys(metrics), values), [value!], isEmpty);
-      if (stats.weight !== 0) return { flat, loss: value!, ...stats };
+      const stats = await weighed(statsOf(Object.keys(metrics), values), [value], isEmpty);
+      if (stats.weight !== 0) return { flat: gradient, loss: value, ...stats };
       // All samples are masked out, so the mean is NaN, and the gradient must be zero. The batch
       // statistics that follow it are kept.
       const length = updatedNetworks(spec).reduce(
         (sum, name) => sum + networks[name]!.manifest.length,
         0,
       );
-      flat.fill(0, 0, length);
-      return { flat, loss: 0, ...stats };
+      return { flat: toFlat(gradient).fill(0, 0, length), loss: 0, ...stats };
+    } catch (error) {
+      lazy?.release();
+      throw error;
+    }
+  }
+
+  return {
+    compiledFor,
+    lazyGradient,
+    /** The same with the gradient in an array, which may be the memory that is `offered`. */
+    async gradient(...shard: Parameters<typeof lazyGradient>): Promise<PhaseStats> {
+      const stats = await lazyGradient(...shard);
+      return { ...stats, flat: toFlat(stats.flat) };
     },
     dispose,
   };
@@ -116,6 +132,8 @@ function createPhaseCache(
     return {
       noise,
       run: (given: PhaseInputs) => naming(where, () => compiled(given)),
+      runInSegments: (given: PhaseInputs) =>
+        naming(where, () => compiled.sparse?.(given) ?? inSegments(compiled(given))),
       inStages: (given: PhaseInputs, options: StageOptions) => compiled.inStages!(given, options),
       close: compiled.close,
     };
@@ -146,6 +164,14 @@ function createPhaseCache(
   };
 
   return { compiledFor, dispose: (): void => phases.forEach(({ close }) => close?.()) };
+}
+
+/** Only a backend with `readInto` has more than one segment. */
+function inSegments({ gradient, rest = [], ...means }: PhaseOutputs): SegmentedOutputs {
+  return {
+    segments: [gradient, ...rest].map((values) => ({ size: values.size, values })),
+    ...means,
+  };
 }
 
 const refusals: ReadonlySet<string> = new Set(['recipe-invalid', 'numerics-mismatch']);

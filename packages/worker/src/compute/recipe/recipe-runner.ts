@@ -51,10 +51,16 @@ export function createRecipeRunner(
       const found = callLoss(model, recipe.phases[phase]!, networks, inputs);
       return withWeight({ loss: found.loss }, found.weight);
     });
-  const { gradient, compiledFor, dispose } = createPhases(backend, model, batchSize, loss);
+  const { gradient, lazyGradient, compiledFor, dispose } = createPhases(
+    backend,
+    model,
+    batchSize,
+    loss,
+  );
   return {
     loss,
     gradient,
+    lazyGradient,
     compiledFor,
     infer: inference.run,
     ...createSampling(model, inference, tensors),

@@ -15,6 +15,7 @@ import {
 } from '@lockstep/shared';
 import type { ComputeContext } from '../compute-context.ts';
 import type { SumMemory } from '../gradient-job.ts';
+import { addLazily, type HostSum, isLazy, type LazySum, toFlat } from '../recipe/lazy-sum.ts';
 import { noiseInputs } from '../recipe/phase-pass.ts';
 import type { DataRows } from '../inputs/rows.ts';
 import { createInputTensors, type Offer, type Rows } from '../inputs/tensors.ts';
@@ -22,10 +23,15 @@ import { hasCounted, readOutcome } from './outcomes.ts';
 import type { Round, RoundDevice } from './round-device.ts';
 import type { StageCache } from './stage-cache.ts';
 
-export interface HostRound extends RoundDevice<Float32Array> {
+export interface HostRound extends RoundDevice<HostSum> {
   /** The losses and metrics of the shards computed so far. */
   readonly outcomes: ShardOutcome[];
+  /** Frees the gradients that have not been read. */
+  close(): void;
 }
+
+/** Most elements of a round's gradients that wait in TensorFlow's memory: 64 MB. */
+const mostHeldElements = 2 ** 24;
 
 /** A shard's samples and random inputs. `drawn` are those arrays that have to be freed. */
 interface ShardRows {
@@ -43,6 +49,7 @@ export function openOnHost(
   const { phase, nodes, sizes, rounded, weights, random } = round;
   const isPrivate = clipping?.covers(phase) === true;
   const outcomes: ShardOutcome[] = [];
+  const held: LazySum[] = [];
 
   function readRows(shard: number): ShardRows {
     const declared = random.take(round.round, shard, recipe.phases[phase]!.inputs);
@@ -60,13 +67,20 @@ export function openOnHost(
       return sum === -1 ? undefined : memory?.(sum, length);
     };
 
+  /** A lazy sum does not round for `--wire`. */
+  const mayWait = ({ heldElements }: LazySum): boolean =>
+    rounded.count === 0 &&
+    device === undefined &&
+    heldElements * round.shards.length <= mostHeldElements;
+
   return {
     outcomes,
+    close: () => held.forEach(({ release }) => release()),
     async gradient(shard) {
       const { rows, drawn } = readRows(shard);
-      const compute: typeof runner.gradient = isPrivate ? clipping.sum : runner.gradient;
+      const compute: typeof runner.lazyGradient = isPrivate ? clipping.sum : runner.lazyGradient;
       const drawNoise = random.noiseOf(round.round, shard);
-      const { flat, ...means } = await compute(
+      const { flat: gradient, ...means } = await compute(
         phase,
         sizes[shard]!,
         weights,
@@ -76,19 +90,28 @@ export function openOnHost(
       );
       drawn.forEach(free);
       outcomes.push({ shard, ...means });
+      if (isLazy(gradient) && mayWait(gradient)) {
+        held.push(gradient);
+        return gradient;
+      }
+      const flat = toFlat(gradient);
       if (device !== undefined) flushTiny(flat);
       atOnce(roundFlat(flat, rounded));
       return flat;
     },
-    add(sum, addend) {
+    add(left, right) {
+      const lazy = addLazily(left, right);
+      if (lazy !== undefined) return lazy;
+      const [sum, addend] = [toFlat(left), toFlat(right)];
       sumInto(sum, [sum, addend], rounded);
       free(addend);
       return sum;
     },
-    beginBuckets(shard, siblings) {
+    beginBuckets(shard, earlier) {
       if (!stages.allows(round, 'buckets')) return undefined;
       const pass = beginBackward(context, stages, round, shard, readRows(shard));
       if (pass === undefined) return undefined;
+      const siblings = earlier.map(toFlat);
       const { order } = pass;
       outcomes.push(pass.outcome);
       const length = Math.max(...order.map(({ end }) => end));

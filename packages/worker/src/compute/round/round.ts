@@ -11,6 +11,7 @@ import { childrenOf, foldTree, type Rounded, type TreeNode } from '@lockstep/sha
 import type { ComputeContext } from '../compute-context.ts';
 import type { GradientAnswer, GradientJob, KeptAnswer, SumMemory } from '../gradient-job.ts';
 import { createDataRows, createDeclaredInputs } from '../inputs/rows.ts';
+import { toFlat } from '../recipe/lazy-sum.ts';
 import { createLookahead } from './ahead.ts';
 import { createAnswering } from './answer-job.ts';
 import { openOnGpu } from './on-gpu.ts';
@@ -76,8 +77,12 @@ export function createRounds(context: ComputeContext, roundedIn: readonly Rounde
   async function sumOnHost(round: Round, memory?: SumMemory) {
     const host = openOnHost(context, { stages, dataRows }, round, memory);
     const hasBuckets = backend.readInto !== undefined;
-    const { sums, pending } = await sumShards(host, round, hasBuckets && round.inBuckets);
-    return { sums: { flats: sums, outcomes: host.outcomes }, pending, hasBuckets };
+    try {
+      const { sums, pending } = await sumShards(host, round, hasBuckets && round.inBuckets);
+      return { sums: { flats: sums.map(toFlat), outcomes: host.outcomes }, pending, hasBuckets };
+    } finally {
+      host.close();
+    }
   }
 
   return {
