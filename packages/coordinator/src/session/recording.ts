@@ -60,6 +60,7 @@ export async function startRecording(
     roster,
     livePage,
   ]);
+  const manifests = () => [...(runtime()?.model()?.values() ?? [])].map(({ manifest }) => manifest);
   const modelBytes = (): number =>
     savedModel(runtime()?.model() ?? new Map())
       .flatMap(({ weights, optimizer, state = [] }) => [
@@ -69,7 +70,16 @@ export async function startRecording(
       ])
       .reduce((sum, { length }) => sum + length * Float32Array.BYTES_PER_ELEMENT, 0);
   for (const each of callbacks)
-    each.onStart?.({ plan, step, directory, record: events.record, metrics, clock, modelBytes });
+    each.onStart?.({
+      plan,
+      step,
+      directory,
+      record: events.record,
+      metrics,
+      clock,
+      modelBytes,
+      manifests,
+    });
   return { metrics, progress, addresses, directory, throughput, roster, checkpoints };
 }
 

@@ -20,6 +20,7 @@ export const topics = [
   'idle-workers',
   'uneven-shards',
   'small-shards',
+  'costly-shards',
   'idle-cores',
   'few-updates',
   'no-scores',
