@@ -12,7 +12,6 @@ import os from 'node:os';
 import { join } from 'node:path';
 import { describe, test, type TestContext } from 'node:test';
 import { LockstepError, loggerFrom, printed, silentLogger, usableCores } from '@lockstep/shared';
-import { writeModel } from '../../bench/tutorial-models.ts';
 import { parseCommandLine } from '../../packages/coordinator/src/options/command-line.ts';
 import { withCleanups } from '../../packages/coordinator/src/machine/cleanups.ts';
 import { dryRun } from '../../packages/coordinator/src/session/dry-run.ts';
@@ -26,17 +25,17 @@ import {
   type Finding,
   topics,
 } from '../../packages/coordinator/src/planning/advice/advise.ts';
+import { findCostlyShards } from '../../packages/coordinator/src/planning/advice/costly-shards.ts';
 import { findSlowNetwork } from '../../packages/coordinator/src/planning/advice/network.ts';
 import type { RunPlan } from '../../packages/coordinator/src/planning/plan.ts';
 import { findWaitingGpus } from '../../packages/coordinator/src/planning/advice/workers.ts';
 import { readRequest } from '../../packages/coordinator/src/planning/request.ts';
 import { writeFiles } from '../../packages/data/src/testing.ts';
 import { fewDigits } from '../support/few-digits.ts';
-import { start, startRun, temporaryDirectory } from '../support/harness.ts';
+import { start, temporaryDirectory } from '../support/harness.ts';
 import { trainHere } from '../support/here.ts';
 import { listGpus, needsShell } from '../support/listed-gpus.ts';
 import { png, writeRecipeFiles } from '../support/recipe-files.ts';
-import { requireBuild } from '../support/tensorflow.ts';
 
 /** Splits a command line as a shell does. */
 const words = (line: string) =>
@@ -182,20 +181,26 @@ const trials: Record<(typeof topics)[number], (t: TestContext) => Promise<void>>
       '--quality-images 1000',
     );
   },
-  async 'costly-shards'(t) {
-    if (!requireBuild(t)) return;
-    const layers = [{ kind: 'lstm', units: 2 }];
-    const model = writeModel({ batchSize: 4, shape: [50, 1], layers }, await temporaryDirectory(t));
-    const line = `${model.join(' ')} --backend tensorflow --workers 1 --steps 250 --batch-size 4 --shards 4`;
-    async function outputOf(command: string) {
-      const run = await startRun(t, { args: ['--spawn', ...words(command)] });
-      await run.completed();
-      return run.output();
-    }
-    const output = await outputOf(line);
-    assert.equal(output.match(/Splitting each batch/g)?.length, 1, output);
-    const flags = find(output, /new run with (.*) is faster. It gets other weights/);
-    assert.doesNotMatch(await outputOf(`${line} ${flags}`), /Splitting each batch/);
+  // test/native/costly-shards.test.ts follows it in a real run.
+  async 'costly-shards'() {
+    const manifest = {
+      length: 784 * 512,
+      parameters: [
+        {
+          name: 'dense/kernel',
+          shape: [784, 512],
+          offset: 0,
+          initializer: { kind: 'constant', value: 0 },
+        },
+      ],
+      topology: { class_name: 'Dense', config: { name: 'dense', batch_input_shape: [null, 784] } },
+    } as const;
+    const adviceFor = (line: string) =>
+      adviseLater(line, ({ run, totalSteps }) => findCostlyShards([manifest], run, 1, totalSteps));
+    const line = '--recipe gan --workers 1';
+    const flags = find((await adviceFor(line))!, /new run with (.*) is faster/);
+    await expectPlan(`${line} ${flags}`, '--shards 1');
+    assert.equal(await adviceFor(`${line} ${flags}`), undefined);
   },
   async 'waiting-gpus'(t) {
     await listGpus(t, 4);

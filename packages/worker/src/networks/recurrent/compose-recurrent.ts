@@ -52,7 +52,8 @@ const exampleOptions = { name: 'example', units: 1 };
 
 export function composeRecurrent(tf: Tf, given: Layer): void {
   const { forwardLayer, backwardLayer } = given as { forwardLayer?: Layer; backwardLayer?: Layer };
-  for (const inner of [forwardLayer, backwardLayer]) if (inner) composeRecurrent(tf, inner);
+  for (const inner of [forwardLayer, backwardLayer])
+    if (inner instanceof tf.RNN) composeRecurrent(tf, inner);
   if (given.getClassName() === 'TimeDistributed') composeTimeDistributed(tf, given);
   if (!(given instanceof tf.RNN) || given.stateful) return;
   const layer = given as Layer as RecurrentLayer;
