@@ -84,7 +84,7 @@ async function hashRound(
       inBuckets,
     });
     assert.equal(pending !== undefined, inBuckets);
-    pending?.order.forEach(() => pending.computeNext());
+    for (const _ of pending?.order ?? []) await pending!.computeNext();
     pending?.close();
     assert.equal(compute.tensorCount(), tensors);
     assert.ok(flats[0]!.subarray(0, 7 * words).some((value) => value !== 0));
@@ -119,7 +119,7 @@ describe("a worker's sum of shards", () => {
         compile: (eager) => Object.assign(threaded.compile(eager), { sparse: () => undefined }),
       };
       const wanted = await hashRound(whole, recipe, shardCount);
-      const readerOf = t.mock.fn(backend.readerOf!);
+      const readerOf = t.mock.fn(backend.readerOf);
       assert.equal(await hashRound({ ...backend, readerOf }, recipe, shardCount), wanted);
       assert.equal(
         readerOf.mock.calls[0]!.arguments[0].shape[0],

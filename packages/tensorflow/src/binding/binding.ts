@@ -117,7 +117,7 @@ export function readerOf(tf: Tf, tensor: Tensor): (into: Float32Array, start: nu
     if (tensor.isDisposed || tensor.dtype !== 'float32' || end > tensor.size)
       throw new Error(`The tensor has no float32 elements from ${start} to ${end}`);
     if (values) into.set(values.subarray(start, end));
-    else if (end > start) copy(into, address! + BigInt(4 * start), into.byteLength);
+    else if (end > start) copy(into, address + BigInt(4 * start), into.byteLength);
   };
 }
 

@@ -126,7 +126,8 @@ const addendsOf = (tree: Tree): Addend[] =>
 function writeRows(table: Float32Array, tree: Tree, width: number): void {
   const addends = addendsOf(tree);
   const { used, places } = findUsedRows(addends, table.length / width);
-  const sums = openRowSums(1 + Math.ceil(Math.log2(addends.length)), used.length, width);
+  // A tree needs a table for each binary digit of its number of leaves.
+  const sums = openRowSums(32 - Math.clz32(addends.length), used.length, width);
   function sum(node: Tree, depth: number): void {
     if ('read' in node) return sums.scatter(depth, lookUp(places, node.rows!), node.read);
     sum(node.left, depth);

@@ -20,7 +20,7 @@ import { noiseInputs } from '../recipe/phase-pass.ts';
 import type { DataRows } from '../inputs/rows.ts';
 import { createInputTensors, type Offer, type Rows } from '../inputs/tensors.ts';
 import { hasCounted, readOutcome } from './outcomes.ts';
-import type { Round, RoundDevice } from './round-device.ts';
+import type { Buckets, Round, RoundDevice } from './round-device.ts';
 import type { StageCache } from './stage-cache.ts';
 
 export interface HostRound extends RoundDevice<HostSum> {
@@ -111,32 +111,41 @@ export function openOnHost(
       if (!stages.allows(round, 'buckets')) return undefined;
       const pass = beginBackward(context, stages, round, shard, readRows(shard));
       if (pass === undefined) return undefined;
-      const siblings = earlier.map(toFlat);
-      const { order } = pass;
       outcomes.push(pass.outcome);
-      const length = Math.max(...order.map(({ end }) => end));
-      const sum = siblings[0] ?? offerFor(shard)(length) ?? emptyFlat(length);
-      const waiting = [...order];
-      function computeNext(): void {
-        const { start, end } = waiting.shift()!;
-        const part = roundedInSlice({ start, end }, rounded);
-        const bucket = siblings.length === 0 ? sum.subarray(start, end) : emptyFlat(end - start);
-        pass!.readNext(bucket);
-        atOnce(roundFlat(bucket, part));
-        siblings.reduceRight((addend, sibling) => {
-          const slice = sibling.subarray(start, end);
-          sumInto(slice, [slice, addend], part);
-          return slice;
-        }, bucket);
-        if (siblings.length > 0) free(bucket);
-      }
-      function close(): void {
-        pass!.close();
-        siblings.slice(1).forEach(free);
-      }
-      return { sum, order, computeNext, close };
+      return addInBuckets(pass, earlier.map(toFlat), round, offerFor(shard));
     },
   };
+}
+
+/** Adds each bucket of the last shard's gradient to its siblings in the tree, once it is computed. */
+function addInBuckets(
+  pass: NonNullable<ReturnType<typeof beginBackward>>,
+  siblings: readonly Float32Array[],
+  { rounded }: Round,
+  offered: Offer,
+): Buckets<Float32Array> {
+  const { order } = pass;
+  const length = Math.max(...order.map(({ end }) => end));
+  const sum = siblings[0] ?? offered(length) ?? emptyFlat(length);
+  const waiting = [...order];
+  function computeNext(): void {
+    const { start, end } = waiting.shift()!;
+    const part = roundedInSlice({ start, end }, rounded);
+    const bucket = siblings.length === 0 ? sum.subarray(start, end) : emptyFlat(end - start);
+    pass.readNext(bucket);
+    atOnce(roundFlat(bucket, part));
+    siblings.reduceRight((addend, sibling) => {
+      const slice = sibling.subarray(start, end);
+      sumInto(slice, [slice, addend], part);
+      return slice;
+    }, bucket);
+    if (siblings.length > 0) free(bucket);
+  }
+  function close(): void {
+    pass.close();
+    siblings.slice(1).forEach(free);
+  }
+  return { sum, order, computeNext, close };
 }
 
 /**

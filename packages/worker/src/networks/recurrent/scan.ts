@@ -50,7 +50,7 @@ export function scan(tf: Tf, given: Scan): { output: Tensor; states: Tensor[] } 
     };
     return { value: tf.concat(results), gradFunc };
   })(...projected, ...kernels, ...initialStates);
-  const batch = initialStates[0]!.shape[0]!;
+  const batch = initialStates[0]!.shape[0];
   const outputs = returnsSequence ? steps : 1;
   return {
     output: tf.slice(joined, 0, outputs * batch),
