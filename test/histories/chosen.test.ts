@@ -3,11 +3,12 @@ import assert from 'node:assert/strict';
 import fs from 'node:fs';
 import { join } from 'node:path';
 import { after, describe, test, type TestContext } from 'node:test';
-import { type Finished, refusal, temporaryDirectory } from '../support/harness.ts';
+import { type Finished, refusal, startRun, temporaryDirectory } from '../support/harness.ts';
 import { cacheIn, trainHere } from '../support/here.ts';
 import { startObjectStore } from '../support/object-store.ts';
+import { spawnOne } from '../support/scenarios.ts';
 import { mountSmallDisk } from '../support/small-disk.ts';
-import { filesIn, objectsIn, savedSteps } from './stored.ts';
+import { filesIn, objectsIn, only, readJson, savedSteps } from './stored.ts';
 import { type RecipeFeatures, writeTinyRun } from './tiny-run.ts';
 
 const store = await startObjectStore();
@@ -81,6 +82,48 @@ describe('chosen histories', { concurrency: false }, () => {
     assert.deepEqual(savedSteps(filesIn(run)), [1, 2, 3]);
     await train(run, ['--resume', '--steps=4', '--keep-older=0']);
     assert.deepEqual(savedSteps(filesIn(run)), [4]);
+  });
+
+  test('a change of length keeps the interval of scores', async (t) => {
+    const { run, next, tiny } = await setUp(t);
+    const intervalOf = async (directory: string, args: string[]) => {
+      await trainHere(t, {
+        directory,
+        args,
+        inherits: true,
+        skipsFingerprint: true,
+        stopsAfter: () => true,
+      });
+      return readJson(directory, 'config.json')!.about.plan['evaluateEvery']!.value;
+    };
+    assert.equal(
+      await intervalOf(run, [...tiny, '--batch-size=40', '--quality-images=16', '--steps=7000']),
+      700,
+    );
+    assert.equal(await intervalOf(run, ['--resume', '--steps=9000']), 700);
+    assert.equal(await intervalOf(next, ['--config', join(run, 'config.json')]), 700);
+  });
+
+  test('a run that ends where it went back to gets its preview, and keeps foreign files', async (t) => {
+    const { run: directory, tiny } = await setUp(t);
+    await trainHere(t, {
+      directory,
+      args: [...tiny, '--steps=4', '--checkpoint-every=2', '--tensorboard'],
+    });
+    fs.mkdirSync(join(directory, 'model/generator/converted'));
+    fs.writeFileSync(join(directory, 'model/generator/converted/mine.onnx'), '');
+    await (
+      await startRun(t, { directory, args: ['--resume', '--step=2', '--steps=2', ...spawnOne] })
+    ).completed();
+    assert.deepEqual(
+      Object.keys(only(filesIn(directory), /^(grids|tensorboard)|mine/)).toSorted(),
+      [
+        'grids/step-000002.png',
+        'model/generator/converted/mine.onnx',
+        'tensorboard/events.out.tfevents.000001',
+        'tensorboard/events.out.tfevents.000002',
+      ],
+    );
   });
 
   test("a new run does not replace somebody's model in its directory", async (t) => {

@@ -10,7 +10,6 @@ import type { TestContext } from 'node:test';
 import { LockstepError, silentLogger } from '@lockstep/shared';
 import { readStatus } from '../../packages/coordinator/src/commands/status/read-status.ts';
 import { readTrainedRun } from '../../packages/coordinator/src/commands/trained/trained-run.ts';
-import type { Summary } from '../../packages/coordinator/src/storage/run/summary.ts';
 import { temporaryDirectory } from '../support/harness.ts';
 import { trainHere } from '../support/here.ts';
 import type { ObjectStore } from '../support/object-store.ts';
@@ -39,6 +38,7 @@ export async function playHistory(
   store.objects.clear();
   try {
     await playCommands(world, history);
+    if (history.isMirrored) await disturbMirror(world, { before: 'older directory' });
     await compareWithRepeat(world, history);
   } catch (error) {
     throw new Error(`After these commands:\n${world.transcript.join('\n')}`, { cause: error });
@@ -83,7 +83,7 @@ async function playCommands(world: World, history: History): Promise<void> {
         Object.keys(only(now, /^set-aside/)).filter((name) => !(name in files || name in objects)),
         [],
       );
-    assert.ok((readJson<Summary>(world.directory, 'summary.json')?.steps ?? 0) <= has);
+    assert.ok((readJson(world.directory, 'summary.json')?.steps ?? 0) <= has);
     if (!history.flags.includes('--keep=2') && savedSteps(objects).length > 0)
       assert.ok(
         savedSteps(objectsIn(store))[0]! <= savedSteps(objects)[0]!,
@@ -106,7 +106,7 @@ async function playCommands(world: World, history: History): Promise<void> {
 
 function flagsOf({ back, addedSteps, flags = [] }: Command, directory: string): string[] {
   const saved = savedSteps(filesIn(directory));
-  const { steps } = readJson<{ steps: number }>(directory, 'config.json')!;
+  const { steps } = readJson(directory, 'config.json')!;
   return [
     ...flags,
     ...(back === undefined || saved.length === 0 ? [] : [`--step=${saved[back % saved.length]}`]),
@@ -215,19 +215,14 @@ async function compareWithRepeat(world: World, { isMirrored }: History): Promise
   ];
   assert.equal(await type(world, repeat, config), undefined);
   const [own, wanted] = [filesIn(directory), filesIn(repeat)];
-  const [summary, expected] = [directory, repeat].map((path) =>
-    readJson<Summary>(path, 'summary.json')!,
-  );
+  const [summary, expected] = [directory, repeat].map((path) => readJson(path, 'summary.json')!);
   const numbers = /^(model\/|losses|evaluations)/;
   assert.deepEqual(
     [summary!.steps, summary!.privacy, only(own, numbers)],
     [expected!.steps, expected!.privacy, only(wanted, numbers)],
   );
   // A run that goes back may have pruned the best of the steps that remain.
-  const { rollbacks = [] } = readJson<{ about: { rollbacks?: { to: string }[] } }>(
-    directory,
-    'config.json',
-  )!.about;
+  const { rollbacks = [] } = readJson(directory, 'config.json')!.about;
   const bestStep = expected!.best?.step ?? Infinity;
   const isBestLost =
     rollbacks.some(({ to }) => Number(/\d+/.exec(to)![0]) >= bestStep) &&

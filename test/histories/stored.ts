@@ -2,6 +2,8 @@
 import { existsSync, readdirSync, readFileSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { portablePath, sha256 } from '@lockstep/shared';
+import type { PlanValues } from '../../packages/coordinator/src/planning/plan-values.ts';
+import type { Summary } from '../../packages/coordinator/src/storage/run/summary.ts';
 import type { ObjectStore } from '../support/object-store.ts';
 
 /** The hash of each file, by its path. */
@@ -33,8 +35,17 @@ export const savedSteps = (files: Files): number[] =>
     .map((name) => Number(/\d+/.exec(name)![0]))
     .toSorted((a, b) => a - b);
 
-export function readJson<T>(...path: string[]): T | undefined {
-  return existsSync(join(...path))
-    ? (JSON.parse(readFileSync(join(...path), 'utf8')) as T)
+interface StoredJson {
+  'summary.json': Summary;
+  'config.json': { steps: number; about: { plan: PlanValues; rollbacks?: { to: string }[] } };
+}
+
+export function readJson<Name extends keyof StoredJson>(
+  directory: string,
+  name: Name,
+): StoredJson[Name] | undefined {
+  const path = join(directory, name);
+  return existsSync(path)
+    ? (JSON.parse(readFileSync(path, 'utf8')) as StoredJson[Name])
     : undefined;
 }

@@ -180,7 +180,9 @@ export async function writeDirectoryAtomically(
     for (const [name, content] of files) await write(join(temporary, name), content);
     taken?.();
     await complete?.(temporary);
-    for (const name of await readdir(temporary)) await sync(join(temporary, name));
+    // What `complete` has copied may be a folder, or read-only.
+    for (const entry of await readdir(temporary, { withFileTypes: true }))
+      if (entry.isFile()) await ignoring(sync(join(temporary, entry.name)), 'EACCES');
     await syncDirectory(temporary);
     signal?.throwIfAborted();
     await putInPlace(temporary, path);

@@ -39,7 +39,7 @@ export const errorTable = {
   'address-invalid': { exitCode: 7, meaning: 'an address cannot be parsed, resolved or bound' },
   'run-exists': {
     exitCode: 8,
-    meaning: 'the run directory holds a run already and --resume was not given',
+    meaning: 'the run directory or its mirror holds something that the command would overwrite',
   },
   'resume-invalid': {
     exitCode: 9,

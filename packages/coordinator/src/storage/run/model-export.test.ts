@@ -146,7 +146,7 @@ describe('an exported network', () => {
   test('replaces an older export as a whole', async (t) => {
     const directory = join(scratchDirectory(t), 'model', 'generator');
     mkdirSync(directory, { recursive: true });
-    writeFileSync(join(directory, 'group1-shard2of2.bin'), 'old');
+    writeFileSync(join(directory, 'state.bin'), 'old');
     const { manifest, weights } = flatten(smallModel());
     await exportNetwork(directory, manifest, weights);
     assert.deepEqual(readdirSync(directory), ['model.json', 'weights.bin']);

@@ -2,7 +2,7 @@
  * A network as files that `tf.loadLayersModel` reads: `model.json`, `weights.bin`, and `state.bin`
  * if it has state.
  */
-import { readFile } from 'node:fs/promises';
+import { cp, readdir, readFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import {
   elementCount,
@@ -13,10 +13,11 @@ import {
   writeDirectoryAtomically,
 } from '@lockstep/shared';
 import { effectiveWeights } from '../../training/arithmetic/spectral.ts';
+import { roleOf } from './file-table.ts';
 
 /**
  * Writes or replaces a network's TF.js model in `directory`. Throws `disk`; the old export is then
- * as it was.
+ * as it was. Other files there stay, such as a model that somebody has converted.
  */
 export async function exportNetwork(
   directory: string,
@@ -25,7 +26,15 @@ export async function exportNetwork(
   state?: Float32Array,
 ): Promise<void> {
   await makeDirectory(dirname(directory));
-  await writeDirectoryAtomically(directory, filesOf(manifest, weights, state));
+  const complete = async (next: string): Promise<void> => {
+    for (const name of await readdir(directory).catch(() => []))
+      if (roleOf(`model/network/${name}`) === undefined)
+        await cp(join(directory, name), join(next, name), {
+          recursive: true,
+          preserveTimestamps: true,
+        });
+  };
+  await writeDirectoryAtomically(directory, filesOf(manifest, weights, state), { complete });
 }
 
 export async function isExported(
