@@ -62,16 +62,16 @@ export function inferSides(given: SidesSearch): Sides {
   const domains = findDomains(training);
   if (domains !== undefined && matching !== 'paired')
     return asSides(orient(asDomains(domains, search), search), search);
+  const plain = domains && findPlainPairing(domains, search);
+  if (plain !== undefined) return asSides(plain, search);
   const { ranked, isClear } = findPairings(search);
   const [best] = ranked;
-  if (best !== undefined) {
-    const held = selectBoth(training, best.sides).flat().length;
-    // Two of many scenes may happen to have files of the same names.
-    if (isClear && 3 * held >= training.length) return asSides(best, search);
-  } else if (areWide(search) && !domains?.some(isUsual)) return asHalves('left', search);
+  if (best !== undefined && isClear && shareOf(best, search) >= 1 / 3) return asSides(best, search);
+  if (best === undefined && areWide(search) && !domains?.some(isUsual))
+    return asHalves('left', search);
   if (best === undefined && domains !== undefined) refuseUnmatched(domains, search);
   return refuseData(
-    `The recipe reads two images in each sample, and ${best === undefined ? `no two files in ${search.path} have paths that differ in one word` : `it is not clear which files in ${search.path} belong together`}. ${advise(search, ranked)}`,
+    `The recipe reads two images in each sample, and ${best === undefined ? `no word in the paths below ${search.path} tells inputs from targets` : `it is not clear which files in ${search.path} belong together`}. ${advise(search, ranked)}`,
   );
 }
 
@@ -89,9 +89,30 @@ const extentsOf = (files: PairSet['files'], { extentOf }: SidesSearch): Both<Ext
 const fitsInSize = (files: PairSet['files'], search: SidesSearch): boolean =>
   search.matching === 'unpaired' || fitSizes(extentsOf(files, search), search.areScaled).isUsable;
 
+/** The share of the training files that are on one of the two sides. */
+const shareOf = ({ sides }: Pairing, { training }: Search): number =>
+  selectBoth(training, sides).flat().length / training.length;
+
+/** Two folders of partners need no search for rivals, which takes seconds in a large data set. */
+function findPlainPairing(domains: Both<Selector>, search: Search): Pairing | undefined {
+  const { training, names, tryPairing } = search;
+  const pairing = tryPairing(domains);
+  if (pairing === undefined || pairing.sides[0].leadingWords !== undefined) return undefined;
+  const isPlain =
+    Math.abs(directionOf(pairing, names)) >= 2 ||
+    (listFolders(training).length === 2 &&
+      !listWords(training).some((word) => /^\D{2}/.test(word) && roleOf(word) !== 0));
+  return isPlain && matchedShare(training, pairing.sides) >= most
+    ? orient(pairing, search)
+    : undefined;
+}
+
 /** Of several rivals, those whose sizes do not fit are kept only if none fit. */
 function findPairings(search: Search): ReturnType<typeof rankPairings> {
-  const all = listPairings(search.training, search.tryPairing).map((each) => orient(each, search));
+  const all = listPairings(search.training, search.tryPairing)
+    // Two of many scenes or clips may have files of the same names.
+    .filter((each) => directionOf(each, search.names) !== 0 || shareOf(each, search) > 1 / 4)
+    .map((each) => orient(each, search));
   const { ranked, isClear } = rankPairings(all, search.names);
   const fitting = ranked.filter(({ files }) => fitsInSize(files, search));
   return { ranked: isClear || fitting.length === 0 ? ranked : fitting, isClear };
@@ -299,7 +320,7 @@ function advise(search: Search, ranked: readonly Pairing[]): string {
     return `Name the input and the target: ${offers.join('; or ')}.${areWide(search) ? ` ${ofHalves}` : ''}`;
   const domains = matching === 'paired' ? undefined : findDomains(training, 0);
   return domains === undefined
-    ? `Put the images into two folders, such as trainA and trainB${matching === 'paired' ? ', with the same name and size for partners' : ''}. ${ofHalves}`
+    ? `Put the images into two folders, such as trainA and trainB${matching === 'paired' ? ', with the same name and size for partners' : ''}, or name two that you have with --fields. ${ofHalves}`
     : `For unpaired images, name two of the folders ${nameFirst(listFolders(training), 8)}: --fields ${shellWord(fieldsFor(names, domains))}.`;
 }
 

@@ -203,6 +203,15 @@ describe('paired folders of images', () => {
       {},
       /A=x,B=y .3 pairs, such as x.0.png and y.0.png.; or .*A=y,B=z/,
     ],
+    [
+      'many clips with numbered frames',
+      filesOf(
+        [1, 2, 3, 4, 5, 6, 7, 8].map((clip) => `clip${clip}/#.png`),
+        [],
+      ),
+      {},
+      /^(?!.*clip).*two folders/,
+    ],
     ['a target of another size', filesOf(['A/#.png'], ['B/#.png'], 3, 20), {}, /--picture-size/],
     [
       '--fields with one side twice',
