@@ -56,13 +56,13 @@ export async function listRunFiles(path: string): Promise<string[]> {
 /** Makes the directory what the decision says. `config` has the decision's record. Throws `disk`. */
 export async function carryOut(
   directory: RunDirectory,
-  { decision: { start, rollback, steering }, latest }: ResumedStart,
+  { decision: { start, rollback, steering }, fetched }: ResumedStart,
   config: ConfigFile,
 ): Promise<void> {
   const { path } = directory;
   await completeRollback(directory);
-  if (latest?.files !== undefined)
-    await writeDirectoryAtomically(join(directory.checkpointsPath, start!.name), latest.files);
+  for (const [name, files] of fetched)
+    await writeDirectoryAtomically(join(directory.checkpointsPath, name), files);
   if (rollback?.setAside !== undefined) await copyCommonFiles(directory, rollback);
   await directory.writeConfig(withAbout(config, { isRollingBack: rollback && true }));
   await completeRollback(directory);

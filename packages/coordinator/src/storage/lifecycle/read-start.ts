@@ -10,8 +10,9 @@ import type { DirectoryState } from './state.ts';
 
 export interface ResumedStart {
   readonly decision: ResumeDecision;
-  /** It has `files` if it comes from the bucket. */
-  readonly latest: (Latest & { readonly files?: CheckpointFiles }) | undefined;
+  readonly latest: Latest | undefined;
+  /** The checkpoints that the directory needs, and only the bucket has, by their names. */
+  readonly fetched: ReadonlyMap<string, CheckpointFiles>;
 }
 
 /** Throws `resume-invalid`, `run-exists` or `disk`. */
@@ -24,21 +25,27 @@ export async function readStart(
   const holdings = { directory, bucket: mirror?.state };
   const folder = join(directory.path, 'checkpoints');
   const faults: string[] = [];
+  const fetched = new Map<string, CheckpointFiles>();
+  const download = async (name: string): Promise<Latest> => {
+    const { files, ...latest } = await fetchCheckpoint(mirror!, name);
+    fetched.set(name, files);
+    return latest;
+  };
   for (const start of listStarts(holdings, request)) {
     const reading =
-      start.place === 'bucket'
-        ? fetchCheckpoint(mirror!, start.name)
-        : readNamed(join(folder, start.name));
+      start.place === 'bucket' ? download(start.name) : readNamed(join(folder, start.name));
     const latest = await reading.catch((error: unknown) => {
       if (!(error instanceof LockstepError) || error.code !== 'resume-invalid') throw error;
       faults.push(error.message);
       warn(error.message);
     });
-    if (latest)
-      return {
-        latest,
-        decision: decideResume(holdings, request, start, latest.checkpoint.changes ?? []),
-      };
+    if (!latest) continue;
+    const decision = decideResume(holdings, request, start, latest.checkpoint.changes ?? []);
+    // The newest checkpoint is set aside also if it went straight to the bucket.
+    const newest = decision.rollback?.asked && decision.rollback.from.newest;
+    if (newest && !directory.checkpoints.includes(newest) && !fetched.has(newest))
+      await download(newest);
+    return { latest, decision, fetched };
   }
   if (faults.length > 0) {
     const [which, remedy] =
@@ -55,5 +62,5 @@ export async function readStart(
       'resume-invalid',
       `The checkpoints of ${directory.path} are gone. Restore them, or start a new run. Resuming would begin at step 1 again, and lose its losses.jsonl.`,
     );
-  return { latest: undefined, decision: decideResume(holdings, request, undefined, []) };
+  return { latest: undefined, fetched, decision: decideResume(holdings, request, undefined, []) };
 }

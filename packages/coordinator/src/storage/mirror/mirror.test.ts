@@ -152,6 +152,19 @@ describe('mirror', () => {
     assert.deepEqual([await localCheckpoints(path), stepsIn(bucket)], [['step-000010'], [10]]);
   });
 
+  test('a rollback sets aside a newest checkpoint that only the bucket has', async (t) => {
+    const [path, bucket] = [scratchDirectory(t), memoryBucket()];
+    const run = await openMirroredRun(path, bucket, { keep: 2 });
+    for (const steps of [10, 10]) await run.train(steps);
+    await run.mirror.finish(false).then(run.kill);
+    bucket.objects.set('checkpoints/step-000020/rescued', Buffer.alloc(0));
+    await rm(join(path, 'checkpoints/step-000020'), { recursive: true });
+    await (await openMirroredRun(path, bucket, { backTo: 10 })).kill();
+    assert.deepEqual(await localCheckpoints(join(path, 'set-aside/1-step-000020')), [
+      'step-000020',
+    ]);
+  });
+
   test('prunes earlier rollbacks beyond the budget, but no foreign file and no requested checkpoint', async (t) => {
     const [path, bucket] = [scratchDirectory(t), memoryBucket()];
     for (const attempt of [0, 1, 2, 3]) {
