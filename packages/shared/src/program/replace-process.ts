@@ -1,7 +1,7 @@
 import { loadKoffi } from './koffi.ts';
+import { system } from './system.ts';
 
-/** Command of fcntl that sets the flags of a file descriptor, from <fcntl.h>. */ import { system } from './system.ts';
-
+/** Command of fcntl that sets the flags of a file descriptor, from <fcntl.h>. */
 const F_SETFD = 2;
 const standardStreams = [0, 1, 2];
 
