@@ -14,13 +14,15 @@ export const quickFiles: readonly string[] = ['test/lifecycle/long-runs.test.ts'
 
 /**
  * The folders and files of the quick suites that `npm test` leaves to `npm run test:all`, to stay
- * within two minutes. They test features that the main job, a GAN on MNIST, does not need.
- * The training loop, checkpoints, the run directory and the mirror never belong here.
+ * within two minutes. They test features that the main job, a GAN on MNIST, does not need, or
+ * numbers that its stored hashes hold too. The training loop, checkpoints, the run directory and the
+ * mirror never belong here.
  */
 export const sideFeatures: readonly string[] = [
   'packages/coordinator/src/reporting/live/',
   'packages/data/src/archives/',
   'packages/data/src/arrays/arrays.isolated.test.ts',
+  'packages/data/src/arrays/idx-dataset.isolated.test.ts',
   'packages/data/src/chats/',
   'packages/data/src/columns/',
   'packages/data/src/images/',
@@ -51,11 +53,14 @@ export const sideFeatures: readonly string[] = [
   'packages/outputs/src/text/',
   'packages/outputs/src/translation/',
   'packages/outputs/src/video/',
+  'packages/shared/src/optimizer/tensorflow.isolated.test.ts',
   'packages/tensorflow/src/binding/',
   'packages/tensorflow/src/installer/',
+  'packages/tensorflow/src/wasm-kernels/',
   'packages/worker/src/compute/generation/',
   'packages/worker/src/networks/attention.isolated.test.ts',
   'packages/worker/src/networks/gelu.isolated.test.ts',
+  'packages/worker/src/team/team.wasm.test.ts',
   'test/repository/runner.test.ts',
 ];
 
