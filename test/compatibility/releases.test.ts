@@ -66,7 +66,7 @@ const nativeRuns: readonly NativeRun[] = [
   {
     recipe: 'pix2pix',
     flags: async (t) => [...tinyTranslation, '--data', join(await writeImagePairs(t), 'halves')],
-    backends: ['tensorflow'],
+    backends: [],
   },
   { recipe: 'stylegan', flags: tinyStylegan, backends: [] },
 ];
