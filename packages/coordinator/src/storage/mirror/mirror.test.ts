@@ -137,7 +137,7 @@ describe('mirror', () => {
   test('keeps what a full disk gives up, and a rollback fetches it', async (t) => {
     const [path, bucket] = [scratchDirectory(t), memoryBucket()];
     let free = 1e9;
-    const options = { keepOlder: 1, freeBytes: async () => free };
+    const options = { keepOlder: 0.001, freeBytes: async () => free };
     const run = await openMirroredRun(path, bucket, options);
     for (free of [1e9, 1e9, 1e9, 0]) await run.train(10).then(run.mirror.settled);
     assert.deepEqual(await localCheckpoints(path), ['step-000040']);
