@@ -14,11 +14,14 @@ import {
   partLength,
   ready,
   type RunSettings,
+  silentLogger,
   systemClock,
   type ToCoordinator,
   toCoordinator,
 } from '@lockstep/shared';
 import type { Compute } from './compute/compute-interface.ts';
+import { createJobs } from './compute/jobs.ts';
+import type { Mesh } from './mesh/mesh.ts';
 import { runWorker } from './runtime.ts';
 import { noSharing } from './wire/sharing.ts';
 
@@ -124,4 +127,22 @@ test('a worker processes long tensors in chunks, yielding and queueing other mes
     assert.deepEqual(notes.slice(0, 3), ['hello', 'ready', '0 turns']);
     assert.equal(turns > 2, isLong, `${turns} turns`);
   }
+});
+
+test('a worker that ends while it builds its networks leaves no port of a mesh open', async () => {
+  let isOpen = true;
+  await new Promise((prepared) => {
+    const jobs = createJobs({
+      createCompute: async () => computeOnes(4, () => {}),
+      openMesh: async () => ({ close: async () => void (isOpen = false) }) as unknown as Mesh,
+      beginTransfer: () => assert.fail('no model is sent'),
+      answerMemory: () => undefined,
+      clock: systemClock,
+      log: silentLogger,
+      emit: prepared,
+    });
+    jobs.prepare({ ...run, isMesh: true });
+    void jobs.close();
+  });
+  assert.equal(isOpen, false);
 });

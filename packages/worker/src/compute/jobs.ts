@@ -96,6 +96,7 @@ export function createJobs(given: JobsOptions) {
   const { clock, emit } = options;
   let current: PreparedRun | undefined;
   let mesh: Mesh | undefined;
+  let isClosed = false;
   let loan: ActiveLoan | undefined;
   let [lending, returning]: [ModelTransfer?, ModelTransfer?] = [];
   const enqueue = createQueue(given);
@@ -125,7 +126,11 @@ export function createJobs(given: JobsOptions) {
           ...(await describeNetworks(compute, run.recipe.name, run, log.warn)),
           ...(sha256 && { dataSha256: sha256 }),
         };
-        if (run.isMesh) mesh ??= await openMesh(run);
+        if (run.isMesh && mesh === undefined) {
+          mesh = await openMesh(run);
+          // The worker may have ended while its networks were built.
+          if (isClosed) await mesh.close();
+        }
         emit({
           type: 'prepared',
           run,
@@ -169,6 +174,7 @@ export function createJobs(given: JobsOptions) {
     recall,
     endLoan,
     async close(): Promise<void> {
+      isClosed = true;
       endLoan();
       await mesh?.close();
     },
