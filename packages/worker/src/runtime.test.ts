@@ -22,6 +22,7 @@ import {
 import type { Compute } from './compute/compute-interface.ts';
 import { createJobs } from './compute/jobs.ts';
 import type { Mesh } from './mesh/mesh.ts';
+import { noObserver } from './metrics/observer.ts';
 import { runWorker } from './runtime.ts';
 import { noSharing } from './wire/sharing.ts';
 
@@ -139,6 +140,7 @@ test('a worker that ends while it builds its networks leaves no port of a mesh o
       answerMemory: () => undefined,
       clock: systemClock,
       log: silentLogger,
+      observer: noObserver,
       emit: prepared,
     });
     jobs.prepare({ ...run, isMesh: true });
