@@ -46,7 +46,19 @@ export function defineRecipe<
   const C extends string = never,
   const B extends string = never,
 >(recipe: Recipe<N, I, D, C, B> | ((args: RecipeArguments) => Recipe)): Recipe & RecipeFunction;
-/** Defines a recipe function that needs `imagePairs`, so that its data has the images A and B. */
+/**
+ * Defines a recipe function that needs `imagePairs`, so that its data has the images A and B.
+ *
+ * @example
+ * import { defineRecipe, type Recipe } from 'lockstep';
+ *
+ * declare function unet(from: readonly number[], to: readonly number[], width: number): Recipe;
+ * export default defineRecipe(
+ *   ({ data, settings }) => unet(data.A.shape, data.B.shape, settings.width),
+ *   { width: 64 },
+ *   { imagePairs: 'paired' },
+ * );
+ */
 export function defineRecipe<S extends Settings>(
   make: (
     args: RecipeArguments<S> & { readonly data: Readonly<Record<'A' | 'B', RealSpec>> },
