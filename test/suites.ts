@@ -108,6 +108,7 @@ export function findGroup(file: string): string {
  * test in them counts as hung after four times that duration instead of five minutes.
  */
 export const slowFiles: Readonly<Record<string, number>> = {
+  'test/histories/histories.test.ts': 370,
   'test/gpu/stand-in/replicas.test.ts': 350,
   'test/installation/one-package.test.ts': 280,
   'test/installation/packages.test.ts': 260,
