@@ -23,14 +23,18 @@ function helpOf(folder, program, ...args) {
 const rowsOf = (lines) =>
   lines.split(/\n(?= {2}\S)/).map((row) => {
     const [label, ...text] = row.trim().split(/\s{2,}/);
-    // A long placeholder, such as a list of choices, stands on the first line of the text.
-    return /^\S+[|=]\S+$/.test(text[0])
+    // A placeholder that does not fit beside its flag stands on the first line of the text.
+    return /^(\S+[|=]\S+|[A-Z][A-Z,.:[\]]*)$/.test(text[0])
       ? [`${label} ${text[0]}`, text.slice(1).join(' ')]
       : [label, text.join(' ')];
   });
 
 const prose = (text) =>
-  text.replace(/[<|*_[]/g, '\\$&').replace(/(?<![\w`-])--[a-z][a-z-]*/g, '`$&`');
+  text
+    .replace(/[<|*_[]/g, '\\$&')
+    .replace(/`[^`]*`|(?<![\w-])--[a-z][a-z-]*/g, (code) =>
+      code.startsWith('`') ? code : `\`${code}\``,
+    );
 
 /**
  * Splits the examples into commands and their effects. The effect stands above its command, as a
@@ -51,11 +55,11 @@ function tableOf(name, title, rows) {
   return `${heading}\n|---|---|\n${lines.join('\n')}`;
 }
 
-/** `mainHelp`: that of `coordinator`, whose options a command names without explaining them again. */
-function markdownOf(name, help, mainHelp = '') {
-  const inOneLine = (text) => text.replace(/\s+/g, ' ');
-  const known = mainHelp.split(/\n(?= {0,2}\S)/).map((row) => inOneLine(row).trim());
-  const isKnown = (row) => known.includes(inOneLine(row.join(' ')));
+/**
+ * `explained` maps each row of the earlier commands to the first that has it. A later command only
+ * names such an option, and adds its own.
+ */
+function markdownOf(name, help, explained) {
   const [options, examples] = help.split('\n\nExamples:\n');
   const [usage, ...blocks] = options.split('\n\n');
   const parts = blocks.map((block) => {
@@ -64,14 +68,15 @@ function markdownOf(name, help, mainHelp = '') {
     if (lines === undefined) return prose(block.replaceAll('\n', ' '));
     if (title === 'Help') return '';
     const rows = rowsOf(lines);
-    const shared = rows.filter(isKnown).map(([label]) => `\`${label.split(' ')[0]}\``);
-    if (shared.length < 4) return tableOf(name, title, rows);
-    const own = tableOf(
-      name,
-      title,
-      rows.filter((row) => !isKnown(row)),
-    );
-    return `${own}\n\nAs for [training](#coordinator): ${shared.join(', ')}.`;
+    for (const row of rows) if (!explained.has(row.join())) explained.set(row.join(), name);
+    const rowsFrom = (command) => rows.filter((row) => explained.get(row.join()) === command);
+    const links = [...new Set(explained.values())]
+      .filter((command) => command !== name && rowsFrom(command).length > 0)
+      .map((command) => {
+        const flags = rowsFrom(command).map(([label]) => `\`${label.split(' ')[0]}\``);
+        return `As for [${command}](#${command.replace(' ', '-')}): ${flags.join(', ')}.`;
+      });
+    return [tableOf(name, title, rowsFrom(name)), ...links].join('\n\n');
   });
   return [
     `## ${name}`,
@@ -84,10 +89,11 @@ function markdownOf(name, help, mainHelp = '') {
 export function cliReference() {
   const main = helpOf('coordinator', 'coordinator', '--help', 'all');
   const commands = rowsOf(/^Commands:\n([^]*?)\n\n/m.exec(main)[1]).map(([name]) => name);
+  const explained = new Map();
   return [
     '`--help` prints the usual options of a command, and `--help all` those below.',
-    markdownOf('coordinator', main),
-    markdownOf('worker', helpOf('worker', 'worker', '--help', 'all')),
+    markdownOf('coordinator', main, explained),
+    markdownOf('worker', helpOf('worker', 'worker', '--help', 'all'), explained),
     ...commands
       .map((name) => [
         `coordinator ${name}`,
@@ -95,7 +101,7 @@ export function cliReference() {
       ])
       // Some have the options of training.
       .filter(([, help]) => help !== main)
-      .map(([name, help]) => markdownOf(name, help, main)),
-    markdownOf('lockstep-native', helpOf('tensorflow', 'lockstep-native', '--help')),
+      .map(([name, help]) => markdownOf(name, help, explained)),
+    markdownOf('lockstep-native', helpOf('tensorflow', 'lockstep-native', '--help'), explained),
   ].join('\n\n');
 }
