@@ -31,7 +31,7 @@ import type { Table } from './report.ts';
 
 /**
  * Measured costs of the coordinator's arithmetic, from which `coordinator plan` estimates steps.
- * docs/guides/gpus.md says what each means.
+ * packages/coordinator/src/commands/planning/costs.ts says what each means.
  */
 export interface Constants {
   readonly machine: string;

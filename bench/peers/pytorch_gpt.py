@@ -1,4 +1,4 @@
-"""Lockstep's recipe `gpt` in PyTorch, data-parallel with DistributedDataParallel over Gloo: what docs/performance.md compares it with.
+"""Lockstep's recipe `gpt` in PyTorch, data-parallel with DistributedDataParallel over Gloo.
 
 The same network, initial deviations, loss, AdamW (which decays all weights), clipping and schedule, on the bytes of a text whose last tenth is
 held out. Windows are drawn at random places. One process a worker, with one thread each.

@@ -1,7 +1,7 @@
 /**
  * Explains the failures of an NVIDIA GPU: of its driver, its context, its memory, cuBLAS and cuDNN.
  * None of them says anything against the recipe or the installation. Each message quotes the library
- * that failed. docs/guides/gpus.md has them as a table.
+ * that failed.
  */
 import {
   type Gpu,

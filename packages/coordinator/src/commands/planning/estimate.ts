@@ -1,4 +1,4 @@
-/** Predicts the time of a step on a cluster, by the formulas of docs/guides/gpus.md. */
+/** Predicts the time of a step on a cluster. */
 import { meshRoundSeconds, wireBytes, type WireFormat } from '@lockstep/shared';
 import {
   costsWith,
