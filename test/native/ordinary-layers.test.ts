@@ -17,6 +17,13 @@ describe('layers on TensorFlow', () => {
       await compareWithTfjs(tf, `seed ${seed}`, () => randomRecurrentModel(tf, seed));
   });
 
+  test('random recurrent layers have the second derivatives of TF.js', async (t) => {
+    const tf = await loadNative(t);
+    if (!tf) return;
+    for (let seed = 100; seed < 106; seed += 1)
+      await compareWithTfjs(tf, `seed ${seed}`, () => randomRecurrentModel(tf, seed), true);
+  });
+
   test('relu6 has the outputs and gradients of TF.js, also under a gradient penalty', async (t) => {
     const tf = await loadNative(t);
     if (!tf) return;

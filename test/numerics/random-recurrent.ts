@@ -109,7 +109,10 @@ export async function compareWithTfjs(
         };
         const loss = weightedSum(given);
         operations = tf.engine().state.activeTape.length;
-        return hasPenalty ? tf.add(loss, tf.sum(tf.square(tf.grad(weightedSum)(given)))) : loss;
+        if (!hasPenalty) return loss;
+        // The second is written as with torch.autograd.grad, of a result that exists already.
+        const slopes = [tf.grad(weightedSum)(given), tf.grad(() => loss)(given)];
+        return tf.add(loss, tf.sum(tf.square(tf.stack(slopes))));
       })([input, ...net.manifest.parameters.map(({ shape }) => draw(shape, -1, 1))]);
       results.push(...gradients.map((each) => Float32Array.from(each.dataSync())));
     });

@@ -16,13 +16,15 @@ export function composeRelu6(tf: Tf, layer: Layer): void {
     const [x, save] = inputs as unknown as [Tensor, (tensors: Tensor[]) => void];
     const value = tf.relu6(x);
     save([value]);
+    // The kernel has no derivative of its own, which a gradient penalty needs.
     const gradFunc = (dy: Tensor, [y]: Tensor[]): Tensor =>
-      tf.engine().runKernel('Relu6Grad', { dy, y: y! });
+      tf.engine().isTapeOn()
+        ? tf.mul(dy, tf.step(tf.mul(y!, tf.sub(6, y!))))
+        : tf.engine().runKernel('Relu6Grad', { dy, y: y! });
     return { value, gradFunc };
   });
-  // The kernel has no derivative of its own, which a gradient penalty needs.
   const isCovered = ({ dtype }: Tensor): boolean =>
-    dtype === 'float32' && tf.engine().state.gradientDepth === 1;
+    dtype === 'float32' && tf.engine().state.gradientDepth > 0;
   const { activation, maxValue } = layer as Activated;
   if (activation?.getClassName?.() === 'relu6') {
     const stock = activation.apply.bind(activation);

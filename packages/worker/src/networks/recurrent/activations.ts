@@ -12,9 +12,11 @@ export interface Activation {
 
 /** Finds an activation by its class name in TF.js. */
 export function findActivation(tf: Tf, name: string): Activation | undefined {
-  /** Runs a kernel that only some backends have. */
+  /** Runs a kernel that only some backends have. Not all of these have a gradient, which a tape needs. */
   const run = (kernel: string, inputs: Record<string, Tensor>): Tensor | undefined =>
-    tf.getKernel(kernel, tf.getBackend()) && tf.engine().runKernel<Tensor>(kernel, inputs);
+    tf.engine().isTapeOn()
+      ? undefined
+      : tf.getKernel(kernel, tf.getBackend()) && tf.engine().runKernel<Tensor>(kernel, inputs);
   const parabola = (y: Tensor): Tensor => tf.mul(y, tf.sub(1, y));
   const plain = { scale: 1, offset: 0 };
   const activations: Readonly<Record<string, Activation>> = {

@@ -63,7 +63,7 @@ export function composeRecurrent(tf: Tf, given: Layer): void {
   layer.call = (inputs, kwargs) => {
     const [input, ...others] = [inputs].flat();
     const options: CallOptions = kwargs ?? {};
-    // `scan` has no second derivative, which a gradient penalty needs.
+    // For the second derivative of a gradient penalty, `scan` would run its forward pass twice.
     const isCovered =
       tf.engine().state.gradientDepth < 2 &&
       others.length === 0 &&

@@ -21,32 +21,30 @@ export interface Scan {
   readonly returnsSequence: boolean;
 }
 
-/** The tensors of the forward pass that the backward pass reads. */
-interface Saved extends Pick<Scan, 'kernels' | 'mask' | 'dropout'> {
-  readonly ofSteps: readonly (readonly Tensor[])[];
-}
-
 /** Returns the last states, and the output: of all time steps, or of the last. */
 export function scan(tf: Tf, given: Scan): { output: Tensor; states: Tensor[] } {
   const { projected, kernels, initialStates, mask, dropout, steps, returnsSequence } = given;
   // A custom gradient has one result, so the outputs and the further states are joined.
   const joined = tf.customGrad((...inputs) => {
     const { results, ofSteps } = forward(tf, given);
-    const tensors = [...kernels, ...ofSteps.flat(), mask, dropout].filter((x) => x !== undefined);
-    (inputs.at(-1) as (tensors: Tensor[]) => void)(tensors);
+    const tensors = [...projected, ...kernels, ...initialStates, mask, dropout, ...ofSteps.flat()];
+    (inputs.at(-1) as (tensors: Tensor[]) => void)(tensors.filter((x) => x !== undefined));
     const gradFunc = (dy: Tensor, copies: Tensor[]): Tensor[] => {
-      if (tf.engine().state.gradientDepth > 0)
-        throw new Error(
-          'a gradient penalty needs the second derivative of a recurrent layer: call the network inside the function that tf.grad is given',
-        );
       let index = 0;
       const next = (): Tensor => copies[index++]!;
-      return backward(tf, given, unstackRows(tf, dy, results.length), {
+      const saved: Scan = {
+        ...given,
+        projected: projected.map(next),
         kernels: kernels.map(next),
-        ofSteps: ofSteps.map((saved) => saved.map(next)),
+        initialStates: initialStates.map(next),
         mask: mask && next(),
         dropout: dropout && next(),
-      });
+      };
+      // A gradient penalty differentiates this gradient, so the tape has to see the forward pass too.
+      const savedSteps = tf.engine().isTapeOn()
+        ? forward(tf, saved).ofSteps
+        : ofSteps.map((each) => each.map(next));
+      return backward(tf, saved, unstackRows(tf, dy, results.length), savedSteps);
     };
     return { value: tf.concat(results), gradFunc };
   })(...projected, ...kernels, ...initialStates);
@@ -82,9 +80,9 @@ function forward(tf: Tf, given: Scan): { results: Tensor[]; ofSteps: Tensor[][] 
 /** Returns the gradients of `projected`, `kernels` and `initialStates`. */
 function backward(
   tf: Tf,
-  { cell, steps, initialStates, returnsSequence }: Scan,
+  { cell, steps, kernels, initialStates, mask, dropout, returnsSequence }: Scan,
   ofResults: readonly Tensor[],
-  { kernels, ofSteps, mask, dropout }: Saved,
+  ofSteps: readonly (readonly Tensor[])[],
 ): Tensor[] {
   const saved = joinSteps(tf, ofSteps);
   const derivatives = tf.tidy(() => byStep(tf, cell.derivatives(saved), steps));
