@@ -68,9 +68,11 @@ function checkFinite(
   numbers: Float32Array,
   warn: (sentence: string) => void,
 ): void {
-  const index = numbers.findIndex((value) => !Number.isFinite(value));
+  // This runs on every batch, and `findIndex` of a typed array is many times slower than a loop.
+  let index = 0;
+  while (index < numbers.length && Number.isFinite(numbers[index])) index += 1;
   const sample = ids[Math.floor((index * ids.length) / numbers.length)];
-  if (index >= 0)
+  if (index < numbers.length)
     warn(
       `${path ?? 'The data'}, field '${name}': sample ${sample} holds ${numbers[index]}, which is not finite.`,
     );
