@@ -38,7 +38,7 @@ describe('createPixelCache', () => {
         );
       }
     assert.equal(decode.mock.callCount(), 1);
-    assert.match((await start()).notes[0]!, /take 1 MB in .*pixels\.$/);
+    assert.match((await start()).notes[0]!, /take 234 kB in .*pixels\.$/);
   });
 
   test('decodes again for another variant, a changed file or a damaged cache', async (t) => {
@@ -62,6 +62,6 @@ describe('createPixelCache', () => {
   test('works without a cache folder, and says so', async (t) => {
     const { path, decode, start } = await setUp(t, 'photo/pixels');
     assert.deepEqual((await start()).open(path, '', decode).read(), image);
-    assert.match((await start(roomInCache)).notes[0]!, /room for 0 MB more.*XDG_CACHE_HOME/);
+    assert.match((await start(roomInCache)).notes[0]!, /room for 0 bytes more.*XDG_CACHE_HOME/);
   });
 });

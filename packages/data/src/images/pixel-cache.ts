@@ -10,6 +10,7 @@ import { tidyCacheFolder, writeCached } from '../common/cached-file.ts';
 import { maximumResidentBytes, openByPosition, readPart } from '../common/data-file.ts';
 import type { PixelImage } from '../common/dataset.ts';
 import { readingFrom } from '../common/refuse-data.ts';
+import { sized } from '../common/wording.ts';
 import type { Part } from './image-size.ts';
 import { copyWindow } from './pixels.ts';
 
@@ -119,12 +120,10 @@ function createImageWriter(
 }
 
 function describeDisk(folder: string, bytes: number, room: number): string {
-  const text = (size: number): string =>
-    size < 1e9 ? `${Math.ceil(size / 1e6)} MB` : `${(size / 1e9).toFixed(1)} GB`;
-  const need = `Decoded images take ${text(bytes)} in ${folder}`;
+  const need = `Decoded images take ${sized(bytes)} in ${folder}`;
   return room >= bytes
     ? `${need}.`
-    : `${need}, which has room for ${text(room)} more. Those that do not fit are decoded again when needed, which is slow. XDG_CACHE_HOME can name a folder on another disk.`;
+    : `${need}, which has room for ${sized(room)} more. Those that do not fit are decoded again when needed, which is slow. XDG_CACHE_HOME can name a folder on another disk.`;
 }
 
 function* encode(image: PixelImage): Generator<Uint8Array> {
