@@ -11,7 +11,9 @@ import { join } from 'node:path';
 import { describe, mock, test } from 'node:test';
 import { builtInRecipe, loadRecipe } from '@lockstep/models';
 import { type Recipe, sha256 } from '@lockstep/shared';
+import { recipeOf } from '../../bench/tutorial-models.ts';
 import type { Backend } from '../../packages/tensorflow/src/backends/backend.ts';
+import { tfjsNodeBackend } from '../../packages/tensorflow/src/backends/compile/backend.ts';
 import { loadTensorflow } from '../../packages/tensorflow/src/backends/tensorflow.ts';
 import { bindingOf } from '../../packages/tensorflow/src/binding/binding.ts';
 import { createCompute } from '../../packages/worker/src/compute/compute.ts';
@@ -24,12 +26,18 @@ import { lastRelease } from './releases.ts';
 const file = join(root, 'test/fixtures/recorded-graphs.json');
 const stored = JSON.parse(readFileSync(file, 'utf8')) as Record<string, object>;
 
+const recurrentLayers = [
+  ...['lstm', 'gru', 'simpleRNN'].map((kind) => ({ kind, units: 4, returnSequences: true })),
+  { kind: 'activation', activation: 'relu6' },
+];
+
 const recipes: Readonly<Record<string, () => Promise<Recipe>>> = {
   'conv-gan': async () => builtInRecipe('conv-gan'),
   'wgan-gp': async () => builtInRecipe('wgan-gp'),
   classifier: async () => builtInRecipe('classifier'),
   diffusion: async () => builtInRecipe('diffusion'),
   gpt: async () => (await loadRecipe(smallGpt())).recipe,
+  recurrent: async () => recipeOf({ batchSize: 6, shape: [2, 3], layers: recurrentLayers }),
 };
 
 /** Hashes the graphs of all phases, with the options of their sessions. None is compiled. */
@@ -65,7 +73,8 @@ describe('graphs of released arithmetics', () => {
   for (const [name, getRecipe] of Object.entries(recipes))
     test(`${name} keeps its graphs`, async (t) => {
       if (!requireBuild(t)) return;
-      backend ??= await loadTensorflow();
+      // Without the padded products, which only some processors get, and which change no bits.
+      backend ??= tfjsNodeBackend('tensorflow', 'CPU', (await loadTensorflow()).tf);
       const recipe = await getRecipe();
       const hashes: Record<number, string> = {};
       for (let arithmetic = 1; arithmetic <= lastRelease.arithmetic; arithmetic += 1)

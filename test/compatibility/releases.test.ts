@@ -1,6 +1,6 @@
 /**
  * Today's code resumes the runs of releases to their weights. Bits on `wasm` are the same everywhere,
- * so those runs are stored. Native bits depend on the processor, so the last release trains here.
+ * so those runs are stored. Native bits depend on the processor, so the releases train here.
  */
 import assert from 'node:assert/strict';
 import { existsSync } from 'node:fs';
@@ -26,7 +26,7 @@ import { startObjectStore } from '../support/object-store.ts';
 import { eventsNamed } from '../support/scenarios.ts';
 import { nativeStore, requireBuild } from '../support/tensorflow.ts';
 import { tinyStylegan } from '../support/tiny-stylegan.ts';
-import { buildLastRelease, lastRelease, releases } from './releases.ts';
+import { buildRelease, lastRelease, releases } from './releases.ts';
 
 const stored = join(root, 'test/fixtures/stored-runs');
 const timeoutMs = 600_000;
@@ -106,17 +106,16 @@ async function assertKeepsRollback(t: TestContext, bin: string): Promise<void> {
 }
 
 describe('runs of releases', () => {
-  for (const { version } of releases)
-    test(`the stored run of ${version} resumes to its weights`, async (t) => {
+  for (const release of releases)
+    test(`the stored run of ${release.version} resumes to its weights`, async (t) => {
       const scratch = await temporaryDirectory(t);
       cacheIn(t, scratch);
       await writeFiles(scratch, unzipSync(await readFile(join(stored, 'sample-files/data.zip'))));
       const recipe = join(stored, 'sample-files/images.mjs');
       const args = ['--recipe', recipe, '--data', join(scratch, 'images')];
-      const fixture = join(stored, 'releases', version);
+      const fixture = join(stored, 'releases', release.version);
       if (process.env['UPDATE_GOLDEN'] === '1' && !existsSync(fixture)) {
-        assert.equal(version, lastRelease.version);
-        const bin = await buildLastRelease(t);
+        const bin = await buildRelease(t, release);
         if (bin === undefined) return;
         const run = await startRun(t, { bin, args: [...args, ...threeSteps, '--backend', 'wasm'] });
         await run.completed();
@@ -128,32 +127,36 @@ describe('runs of releases', () => {
       await assertResumes(t, trainHere, { directory, args });
     });
 
-  test('native runs of the last release resume to its weights', async (suite) => {
-    const bin = requireBuild(suite) ? await buildLastRelease(suite) : undefined;
-    if (bin === undefined) return;
-    await suite.test('a mirrored run that has gone back', (t) => assertKeepsRollback(t, bin));
-    for (const { recipe, flags, backends } of nativeRuns)
-      for (const backend of ['tensorflow', 'cuda']) {
-        const isOnGpu = backend === 'cuda';
-        const skip = (!backends.includes(backend) && longOnly) || (isOnGpu && withoutCuda);
-        await suite.test(`${recipe} on ${backend}`, { skip }, async (t) => {
-          const environment = {
-            LOCKSTEP_NATIVE_DIR: nativeStore,
-            ...(isOnGpu && (await standIn(await temporaryDirectory(t), { computes: true }))),
-          };
-          const args = [
-            ...(await flags(t)),
-            ...threeSteps,
-            '--recipe',
-            recipe,
-            '--backend',
-            backend,
-          ];
-          const run = await startRun(t, { bin, args, environment, timeoutMs });
-          await run.completed();
-          const { directory } = run;
-          await assertResumes(t, startRun, { directory, args: [], environment, timeoutMs });
-        });
-      }
-  });
+  // The first release recorded rollbacks in another way. In the short form, it leaves `cuda` to the last.
+  for (const release of new Set([releases[0], lastRelease]))
+    test(`native runs of ${release.version} resume to its weights`, async (suite) => {
+      const bin = requireBuild(suite) ? await buildRelease(suite, release) : undefined;
+      if (bin === undefined) return;
+      if (release === releases[0])
+        await suite.test('a mirrored run that has gone back', (t) => assertKeepsRollback(t, bin));
+      for (const { recipe, flags, backends } of nativeRuns)
+        for (const backend of ['tensorflow', 'cuda']) {
+          const isOnGpu = backend === 'cuda';
+          const isShort = backends.includes(backend) && (!isOnGpu || release === lastRelease);
+          const skip = (!isShort && longOnly) || (isOnGpu && withoutCuda);
+          await suite.test(`${recipe} on ${backend}`, { skip }, async (t) => {
+            const environment = {
+              LOCKSTEP_NATIVE_DIR: nativeStore,
+              ...(isOnGpu && (await standIn(await temporaryDirectory(t), { computes: true }))),
+            };
+            const args = [
+              ...(await flags(t)),
+              ...threeSteps,
+              '--recipe',
+              recipe,
+              '--backend',
+              backend,
+            ];
+            const run = await startRun(t, { bin, args, environment, timeoutMs });
+            await run.completed();
+            const { directory } = run;
+            await assertResumes(t, startRun, { directory, args: [], environment, timeoutMs });
+          });
+        }
+    });
 });

@@ -1,4 +1,4 @@
-/** The releases that tests compare with, and the programs of the last one. */
+/** The releases that tests compare with, and their programs. */
 import { execFile } from 'node:child_process';
 import { join } from 'node:path';
 import type { TestContext } from 'node:test';
@@ -12,17 +12,21 @@ export const releases = [
   { version: '0.13.0', commit: '5303ff929bb0293fad54ece0c4fe96483b86ba84', arithmetic: 10 },
 ] as const;
 
+export type Release = (typeof releases)[number];
+
 export const lastRelease = releases.at(-1)!;
 
 const execute = (program: string, ...args: string[]): Promise<unknown> =>
   promisify(execFile)(program, args, { cwd: root, timeout: 600_000 });
 
 /**
- * Builds the last release with today's dependencies, and returns the path of its coordinator. In a
+ * Builds a release with today's dependencies, and returns the path of its coordinator. In a
  * checkout without that commit, it skips the test and returns undefined.
  */
-export async function buildLastRelease(t: TestContext): Promise<string | undefined> {
-  const { version, commit } = lastRelease;
+export async function buildRelease(
+  t: TestContext,
+  { version, commit }: Release,
+): Promise<string | undefined> {
   try {
     await execute('git', 'cat-file', '-e', commit);
   } catch {
