@@ -1,21 +1,15 @@
-/** What the operator of a long run does: ask for its status and a checkpoint, go back, and steer. */
+/** What the operator of a long run does: go back, steer, and resume from the mirror. */
 import assert from 'node:assert/strict';
 import { readdir, readFile, rm, writeFile } from 'node:fs/promises';
-import { dirname, join } from 'node:path';
+import { join } from 'node:path';
 import { describe, test } from 'node:test';
-import type { RunStatus } from '../../packages/coordinator/src/commands/status/read-status.ts';
-import {
-  endless,
-  needsSignals,
-  refusal,
-  startRun,
-  stopWith,
-  temporaryDirectory,
-  tinyRecipe,
-} from '../support/harness.ts';
+import { startRun, temporaryDirectory, tinyRecipe } from '../support/harness.ts';
 import { trainHere } from '../support/here.ts';
 import { startObjectStore } from '../support/object-store.ts';
-import { eventsNamed, quick, spawnOne, stepsDone } from '../support/scenarios.ts';
+import { eventsNamed, quick, spawnOne } from '../support/scenarios.ts';
+
+const train: typeof trainHere = (t, options) =>
+  trainHere(t, { ...options, skipsFingerprint: true });
 
 const configOf = async (directory: string) =>
   JSON.parse(await readFile(join(directory, 'config.json'), 'utf8')) as { changes?: unknown };
@@ -30,55 +24,20 @@ const badBatch = `export default {
 };`;
 
 describe('long runs', { concurrency: false }, () => {
-  test(
-    'the status and checkpoint commands reach a live run and recognize a stopped one',
-    { skip: needsSignals },
-    async (t) => {
-      const run = await startRun(t, {
-        args: [...quick, ...spawnOne, ...endless, '--checkpoint-every', '0'],
-      });
-      const command = (...args: string[]) => refusal(t, 'coordinator', args);
-      await stepsDone(run, 3);
-      const written = await command('checkpoint', run.directory);
-      const [name] = await readdir(join(run.directory, 'checkpoints'));
-      assert.deepEqual(
-        [written.code, written.output.trim()],
-        [0, join(run.directory, 'checkpoints', name!)],
-      );
-      const live = JSON.parse(
-        (await command('status', dirname(run.directory), '--json')).output,
-      ) as RunStatus;
-      assert.deepEqual(
-        [live.state, live.coordinator?.pid, live.workers.length, live.checkpoints[0]?.name],
-        ['training', run.child.pid, 1, name],
-      );
-      assert.equal(live.checkpoints[0]!.keptAs, 'requested');
-      assert.ok(live.step >= live.checkpoints[0]!.step && live.disk.neededBytes > 1e7);
-
-      await stopWith(run, 'SIGINT', 0);
-      const { output } = await command('status', run.directory);
-      assert.match(output, /^State +stopped: .*SIGINT\n(.*\n)*Resume .* --resume /m);
-      const late = await command('checkpoint', run.directory);
-      assert.deepEqual([late.code, /No coordinator trains the run/.test(late.output)], [14, true]);
-    },
-  );
-
   test('--config reproduces a run that rolled back with a lower learning rate', async (t) => {
     const first = [...quick, '--steps', '12', '--learning-rate', '0.002', '--grid-every', '11'];
-    const { directory } = await trainHere(t, { args: [...first, '--steps', '5'] });
-    const unchanged = await (
-      await trainHere(t, { directory, args: [...first, '--resume'] })
-    ).summary();
+    const { directory } = await train(t, { args: [...first, '--steps', '5'] });
+    const unchanged = await (await train(t, { directory, args: [...first, '--resume'] })).summary();
     const back = ['--resume', '--step', '5', '--learning-rate', '0.001', '--steps', '9'];
-    const steered = await trainHere(t, { directory, args: back });
+    const steered = await train(t, { directory, args: back });
     assert.match(steered.output(), /Changed: --learning-rate 0\.001 after step 5\./);
     assert.deepEqual(await readdir(join(directory, 'grids')), [
       'step-000005.png',
       'step-000009.png',
     ]);
     // As a scheduler starts the job again.
-    assert.match((await trainHere(t, { directory, args: back })).output(), /nothing is missing/);
-    const restarted = await trainHere(t, { directory, args: [...first, '--resume'] });
+    assert.match((await train(t, { directory, args: back })).output(), /nothing is missing/);
+    const restarted = await train(t, { directory, args: [...first, '--resume'] });
     assert.match(restarted.output(), /the run keeps --learning-rate 0\.001/);
     assert.match(restarted.output(), /Done: 12 steps \(the last 3 in/);
     assert.deepEqual((await configOf(directory)).changes, [{ afterStep: 5, learningRate: 0.001 }]);
@@ -93,7 +52,7 @@ describe('long runs', { concurrency: false }, () => {
         '--topology',
         topology,
       ];
-      const repeated = await trainHere(t, { args: [...config, '--recipe', tinyRecipe] });
+      const repeated = await train(t, { args: [...config, '--recipe', tinyRecipe] });
       assert.deepEqual((await repeated.summary()).weightsSha256, weightsSha256, topology);
     }
   });

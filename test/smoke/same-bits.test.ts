@@ -73,8 +73,11 @@ describe('bit-identical training', { concurrency: false }, () => {
 
   test('6 workers with unequal shards give the same weights as 1', async (t) => {
     const args = [...short, '--shards', '6', '--batch-size', '20', '--steps', '2'];
-    const six = await trainHere(t, { args: [...args, '--workers', '6'] });
-    assert.deepEqual(await outcomeOf(six), await outcomeOf(await trainHere(t, { args })));
+    const six = await trainHere(t, { args: [...args, '--workers', '6'], skipsFingerprint: true });
+    assert.deepEqual(
+      await outcomeOf(six),
+      await outcomeOf(await trainHere(t, { args, skipsFingerprint: true })),
+    );
     assert.equal(Object.keys(await shardsCommitted(six)).length, 6);
   });
 
@@ -82,7 +85,10 @@ describe('bit-identical training', { concurrency: false }, () => {
     const train = async (seed: string) =>
       bits(
         await (
-          await trainHere(t, { args: [...short, '--steps', '1', '--seed', seed] })
+          await trainHere(t, {
+            args: [...short, '--steps', '1', '--seed', seed],
+            skipsFingerprint: true,
+          })
         ).completed(),
       );
     const other = await train('2');

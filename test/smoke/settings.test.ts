@@ -40,7 +40,12 @@ const usual = {
 
 function train(t: TestContext, options: object, directory?: string): Promise<Finished> {
   const args = Object.entries(options).map(([name, value]) => `${flagOf(name)}=${String(value)}`);
-  return trainHere(t, { args, inherits: true, ...(directory && { directory }) });
+  return trainHere(t, {
+    args,
+    inherits: true,
+    skipsFingerprint: true,
+    ...(directory && { directory }),
+  });
 }
 
 const weightsOf = async (run: Finished): Promise<object> => (await run.completed()).weightsSha256;

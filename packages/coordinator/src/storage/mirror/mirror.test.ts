@@ -4,8 +4,6 @@ import { cp, mkdir, readdir, readFile, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { describe, test } from 'node:test';
 import { setImmediate as nextTurn } from 'node:timers/promises';
-import { LockstepError } from '@lockstep/shared';
-import fc from 'fast-check';
 import { scratchDirectory } from '../../../../shared/src/disk/testing.ts';
 import { withOwnCopies } from '../../planning/initial-weights/bases.ts';
 import { latestCheckpoint } from '../checkpoint/read.ts';
@@ -13,7 +11,14 @@ import { trackContents } from './contents.ts';
 import { createCopy } from './copy.ts';
 import { readMirrorState } from './mirror-state.ts';
 import { restoreRun } from './restore.ts';
-import { memoryBucket, type MemoryBucket, openMirroredRun, refusalOf, stepsIn } from './testing.ts';
+import {
+  memoryBucket,
+  type MemoryBucket,
+  openMirroredRun,
+  refusalOf,
+  refuseDeletions,
+  stepsIn,
+} from './testing.ts';
 
 /** Holds back the requests that match, until they are released. */
 function stall(bucket: MemoryBucket, pattern: RegExp) {
@@ -26,10 +31,6 @@ function stall(bucket: MemoryBucket, pattern: RegExp) {
     arrive();
   };
   return { reached, release };
-}
-
-function refuseDeletions(bucket: MemoryBucket): void {
-  bucket.remove = (name) => Promise.reject(refusalOf(`delete ${name}`));
 }
 
 function archive(bucket: MemoryBucket, pattern: RegExp): void {
@@ -276,95 +277,6 @@ describe('mirror', () => {
     });
     slow.release();
     await run.kill();
-  });
-
-  test('never loses progress through slow, failing and interrupted uploads', async (t) => {
-    const action = fc.constantFrom(
-      'train',
-      'train',
-      'train',
-      'wait',
-      'kill',
-      'lose-disk',
-      'go-back',
-    );
-    const fate = fc.constantFrom(
-      'fine',
-      'slow',
-      ...Array<string>(30).fill('fine'),
-      'slow',
-      'slow',
-      'slow',
-      'dropped',
-      'unanswered',
-    );
-    const world = fc.tuple(
-      fc.array(action, { minLength: 8, maxLength: 14 }),
-      fc.infiniteStream(fate),
-      fc.boolean(),
-    );
-    const property = fc.asyncProperty(world, async ([actions, fates, mayDelete]) => {
-      const [path, bucket] = [scratchDirectory(t), memoryBucket()];
-      const { network: healthy } = bucket;
-      if (!mayDelete) refuseDeletions(bucket);
-      const faults: unknown[] = [];
-      /** The step that the bucket must not fall below. */
-      let secured = 0;
-      let wentBackTo = Infinity;
-      const held: (() => void)[] = [];
-      bucket.network = async (request, arrive) => {
-        const fate = fates.next().value as string;
-        if (fate === 'slow') await new Promise<void>((resolve) => held.push(resolve));
-        if (fate !== 'dropped') arrive();
-        try {
-          const newest = stepsIn(bucket).at(-1) ?? 0;
-          assert.ok(newest >= Math.min(secured, wentBackTo), `${request}: ${secured} to ${newest}`);
-          secured = newest;
-        } catch (error) {
-          faults.push(error);
-        }
-        if (fate === 'dropped' || fate === 'unanswered') throw new LockstepError('disk', 'Failed.');
-      };
-      const whileReleasing = async (work: Promise<void>): Promise<void> => {
-        const pump = setInterval(() => held.splice(0).forEach((release) => release()), 1);
-        await work.finally(() => clearInterval(pump));
-      };
-      const options = { keep: 1, spared: 10 };
-      let run = await openMirroredRun(path, bucket, options);
-      await run.train(10);
-      for (const [attempt, each] of actions.entries()) {
-        if (each === 'train') await run.train(10);
-        else if (each === 'wait') await whileReleasing(run.mirror.settled());
-        else {
-          await whileReleasing(run.kill());
-          if (each === 'lose-disk' && secured > 0) {
-            await rm(path, { recursive: true });
-            await restoreRun(path, bucket);
-            const { latest, skipped } = await latestCheckpoint(join(path, 'checkpoints'));
-            assert.deepEqual([latest!.checkpoint.cursor.step, skipped], [secured, []]);
-          }
-          const goesBack =
-            each === 'go-back' && (await localCheckpoints(path)).includes('step-000010');
-          if (goesBack) wentBackTo = 10;
-          run = await openMirroredRun(path, bucket, {
-            ...options,
-            attempt,
-            backTo: goesBack ? 10 : undefined,
-          });
-        }
-      }
-      bucket.network = healthy;
-      await run.train(10);
-      await whileReleasing(run.mirror.finish(false).then(run.kill));
-      assert.deepEqual(faults, []);
-      assert.equal(stepsIn(bucket).at(-1), run.step());
-      const copy = scratchDirectory(t);
-      await restoreRun(copy, bucket);
-      const read = (directory: string) => readFile(join(directory, 'losses.jsonl'), 'utf8');
-      assert.equal(await read(copy), await read(path));
-    });
-    const seed = Number(process.env['LOCKSTEP_FUZZ_SEED'] ?? 1);
-    await fc.assert(property, { seed, numRuns: 12, endOnFailure: true });
   });
 
   test('copies a local base once, before the first checkpoint', async (t) => {

@@ -164,3 +164,7 @@ export async function openMirroredRun(path: string, bucket: Bucket, options: Run
     },
   };
 }
+
+export function refuseDeletions(bucket: MemoryBucket): void {
+  bucket.remove = (name) => Promise.reject(refusalOf(`delete ${name}`));
+}
