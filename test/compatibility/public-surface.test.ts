@@ -72,7 +72,7 @@ describe('public interface', () => {
     has('config.json', [...optionNames, 'about'], released.runDirectory['config.json']);
     has(
       'coordinator train',
-      [...optionNames, 'resume', 'step', 'config', 'dryRun'].map(flagOf),
+      [...optionNames, 'resume', 'step', 'attempt', 'config', 'dryRun'].map(flagOf),
       released.flags['coordinator train']!,
     );
   });

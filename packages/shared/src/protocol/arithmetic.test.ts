@@ -35,6 +35,7 @@ const released: readonly (readonly [number, readonly ArithmeticSwitch[]])[] = [
       'checksIndices',
     ],
   ],
+  [11, ['batchesTimeSteps', 'fusesRelu6']],
 ];
 
 describe('arithmetic versions', () => {
