@@ -21,7 +21,8 @@ const trials: Readonly<Record<SettingName, Trial>> = {
   execution: { value: 'eager', hasNoEffect: 'wasm runs the same kernels either way' },
   onNonfinite: { value: 'skip', hasNoEffect: 'all gradients are finite' },
   wire: { value: 'bf16' },
-  arithmetic: { value: 9 },
+  // Version 9 would hide the effect of arithmeticWithout, where both are given.
+  arithmetic: { value: 10, hasNoEffect: 'the model has no layer that later versions change' },
   precision: { value: 'float32', hasNoEffect: 'only GPUs have TF32' },
   scheduleSteps: { value: 5 },
   evaluateEvery: { value: 1 },
@@ -54,6 +55,13 @@ async function readJson(...path: string[]): Promise<Record<string, object>> {
   return JSON.parse(await readFile(join(...path), 'utf8')) as Record<string, object>;
 }
 
+/** The option that gives a setting, with its second value. */
+function trialOf(name: SettingName): [string, Trial['value']] {
+  const { value } = trials[name] ?? assert.fail(`Add ${name} to the trials.`);
+  const { option } = settingTable[name];
+  return [typeof option === 'string' ? option : name, value];
+}
+
 describe('run settings', { concurrency: false }, () => {
   let reference: { weights: object; config: Record<string, object> } | undefined;
   async function trainUsually(t: TestContext): Promise<NonNullable<typeof reference>> {
@@ -62,33 +70,36 @@ describe('run settings', { concurrency: false }, () => {
   }
 
   for (const name of settingNames)
-    test(`${name} holds in a star, in replicas and after a resume`, async (t) => {
-      const { value, hasNoEffect } = trials[name] ?? assert.fail(`Add ${name} to the trials.`);
-      const { option } = settingTable[name];
-      const key = typeof option === 'string' ? option : name;
-      const options = { ...usual, [key]: value };
+    test(`${name} has its effect in a star`, async (t) => {
+      const [key, value] = trialOf(name);
+      const { hasNoEffect } = trials[name];
       reference ??= await trainUsually(t);
-      const star = await weightsOf(await train(t, options));
-      if (hasNoEffect === undefined)
-        assert.notDeepEqual(star, reference.weights, 'The setting has no effect in a star.');
+      const star = await weightsOf(await train(t, { ...usual, [key]: value }));
+      if (hasNoEffect === undefined) assert.notDeepEqual(star, reference.weights);
       else assert.deepEqual(star, reference.weights, hasNoEffect);
+    });
 
-      const { directory } = await train(t, { ...options, topology: 'mesh', workers: 2, steps: 1 });
-      const resumed = await train(t, { resume: true, steps: usual.steps }, directory);
-      await assertLent(resumed);
-      assert.deepEqual(await weightsOf(resumed), star, 'Resumed replicas differ from a star.');
+  test('all hold in replicas and after a resume', async (t) => {
+    const changed = Object.fromEntries(settingNames.map(trialOf));
+    const options = { ...usual, ...changed };
+    const star = await weightsOf(await train(t, options));
+    const { directory } = await train(t, { ...options, topology: 'mesh', workers: 2, steps: 1 });
+    const resumed = await train(t, { resume: true, steps: usual.steps }, directory);
+    await assertLent(resumed);
+    assert.deepEqual(await weightsOf(resumed), star, 'Resumed replicas differ from a star.');
 
-      // The checkpoint knows the value too, and refuses a config.json that has another.
-      const edited = {
-        ...(await readJson(directory, 'config.json')),
-        [key]: reference.config[key],
-      };
+    // The checkpoint knows each value too, and refuses a config.json that has another.
+    reference ??= await trainUsually(t);
+    const config = await readJson(directory, 'config.json');
+    for (const key of Object.keys(changed)) {
+      const edited = { ...config, [key]: reference.config[key] };
       await writeFile(join(directory, 'config.json'), JSON.stringify(edited));
       await assert.rejects(train(t, { resume: true }, directory), {
         code: 'resume-invalid',
         message: new RegExp(`cannot be resumed: .*(${flagOf(key)}|${key})`),
       });
-    });
+    }
+  });
 
   test('only a new run is warned that its arithmetic augments pairs apart', async (t) => {
     const warning = /WARN With --arithmetic 9, image and real are augmented differently/;
