@@ -2,7 +2,8 @@
  * Arithmetic on tiny numbers, for optimizers. The moments of a weight whose gradient stays zero, as
  * behind a dead ReLU, decay to denormals, and stay there. Intel's processors take a hundred times
  * as long to multiply or divide those. In float64 they are normal numbers, and the result, rounded
- * to float32, has the same bits (src/numbers/tensor/sum.ts says why).
+ * to float32, has the same bits (src/numbers/tensor/sum.ts says why). Flushing them to zero would
+ * change the results.
  */
 
 /**
