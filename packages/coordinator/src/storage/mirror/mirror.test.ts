@@ -153,6 +153,28 @@ describe('mirror', () => {
     assert.deepEqual([await localCheckpoints(path), stepsIn(bucket)], [['step-000010'], [10]]);
   });
 
+  test('pruning spares a later checkpoint that is still being uploaded from memory', async (t) => {
+    const bucket = memoryBucket();
+    const run = await openMirroredRun(scratchDirectory(t), bucket);
+    const losses = stall(bucket, /losses/);
+    await run.train(10);
+    await losses.reached;
+    const header = stall(bucket, /step-000020\/checkpoint\.json/);
+    const files = ['weights.bin', 'checkpoint.json'];
+    const rescue = run.mirror.rescue(
+      'step-000020',
+      new Map(files.map((file) => [file, Buffer.from('{}')])),
+    );
+    await header.reached;
+    // The bucket is pruned once it has the losses.
+    losses.release();
+    await run.mirror.settled();
+    header.release();
+    await rescue.then(run.kill);
+    for (const file of files)
+      assert.ok(bucket.objects.has(`checkpoints/step-000020/${file}`), file);
+  });
+
   test('a rollback sets aside a newest checkpoint that only the bucket has', async (t) => {
     const [path, bucket] = [scratchDirectory(t), memoryBucket()];
     const run = await openMirroredRun(path, bucket, { keep: 2 });
