@@ -108,7 +108,7 @@ export const metricTable = {
   ),
   runCollapsed: gauge(
     'lockstep_run_collapsed',
-    'Whether (1 or 0) the run is much worse than it was, by this sign: quality (the fid or coverage of its images, also if they stay those of noise) or loss (its median over 25 steps is 30 times that of the first step).',
+    'Whether (1 or 0) the run is much worse than it was, by this sign: quality (the fid or coverage of its images, also if they stay those of noise) or loss (its median over 25 steps is 30 times that of the first step, or a single loss has stayed at twice its lowest for 300 steps).',
     { sign: collapseSigns },
   ),
   runRemaining: gauge(
