@@ -77,13 +77,14 @@ describe('figures in the docs', () => {
     checkConclusion('README.md', 'the default GAN trains faster', gan! > 1);
     checkConclusion(benchmarks, 'about as fast as Opacus', privacy! >= 0.9);
     checkConclusion('README.md', 'So do [DCGAN and StyleGAN]', otherGans! > 1);
-    checkConclusion('README.md', 'up to a fifth slower', diffusion! >= 0.8 && diffusion! < 1);
-    const areLevel = ['training-dcgan', 'training-stylegan']
-      .map((benchmark) => readNumber(readResults(benchmark)[1], /all cores$/, '1 worker'))
-      .every((ratio) => Math.abs(ratio - 1) < 0.15);
-    checkConclusion('README.md', 'the other GANs are about level', areLevel);
-    const lead = readNumber(readResults('main-job')[1], /all cores$/, '1 worker');
-    checkConclusion('README.md', 'the default GAN still leads', lead >= 1.15);
+    const isLevel = (ratio: number): boolean => Math.abs(ratio - 1) < 0.15;
+    checkConclusion('README.md', 'the diffusion model is about as fast', isLevel(diffusion!));
+    const onAllCores = (...names: string[]): number[] =>
+      names.map((name) => readNumber(readResults(name)[1], /all cores$/, '1 worker'));
+    const areLevel = onAllCores('training-dcgan', 'training-pictures-32').every(isLevel);
+    checkConclusion('README.md', 'the other two are about level', areLevel);
+    const lead = Math.min(...onAllCores('main-job', 'training-stylegan'));
+    checkConclusion('README.md', 'the default GAN and StyleGAN still lead', lead >= 1.15);
   });
 
   test('the GPU predictions match the benchmarks', () => {
