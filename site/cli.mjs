@@ -36,16 +36,6 @@ const prose = (text) =>
       code.startsWith('`') ? code : `\`${code}\``,
     );
 
-/**
- * Splits the examples into commands and their effects. The effect stands above its command, as a
- * comment.
- */
-const examplesOf = (lines) =>
-  lines.split('\n\n').map((example) => {
-    const rows = example.split('\n').map((row) => row.trim());
-    return [rows.at(-1), rows.slice(0, -1).join(' ').replace('# ', '')];
-  });
-
 function tableOf(name, title, rows) {
   const lines = rows.map(
     ([label, text]) => `| \`${label.replaceAll('|', '\\|')}\` | ${prose(text)} |`,
@@ -60,7 +50,7 @@ function tableOf(name, title, rows) {
  * names such an option, and adds its own.
  */
 function markdownOf(name, help, explained) {
-  const [options, examples] = help.split('\n\nExamples:\n');
+  const [options] = help.split('\n\nExamples:\n');
   const [usage, ...blocks] = options.split('\n\n');
   const parts = blocks.map((block) => {
     const [, title, lines] = /^(\S.*):\n( {2}[^]*)$/.exec(block) ?? [];
@@ -81,8 +71,7 @@ function markdownOf(name, help, explained) {
   return [
     `## ${name}`,
     `    ${usage.replace('Usage: ', '')}`,
-    ...parts,
-    tableOf(name, 'Examples', examplesOf(examples)),
+    ...parts.filter((part) => part !== ''),
   ].join('\n\n');
 }
 
@@ -91,7 +80,7 @@ export function cliReference() {
   const commands = rowsOf(/^Commands:\n([^]*?)\n\n/m.exec(main)[1]).map(([name]) => name);
   const explained = new Map();
   return [
-    '`--help` prints the usual options of a command, and `--help all` those below.',
+    '`--help` prints the usual options of a command, with examples, and `--help all` those below. [Commands](cli.md) has the common tasks.',
     markdownOf('coordinator', main, explained),
     markdownOf('worker', helpOf('worker', 'worker', '--help', 'all'), explained),
     ...commands

@@ -2,7 +2,8 @@
  * Chooses the CPU core that each spawned worker is bound to. Linux tends to put two workers that
  * are woken together onto one core while another idles: with a worker for each of two cores,
  * binding made a small GAN 1.04 to 1.25 times as fast. Workers are bound only if they fill the
- * cores evenly: on larger machines, two runs would crowd onto the same cores.
+ * cores evenly: on larger machines, two runs would crowd onto the same cores. GPU workers are never
+ * bound, since their libraries use many threads.
  */
 import { execFile } from 'node:child_process';
 import { system } from '@lockstep/shared';
