@@ -159,17 +159,17 @@ describe('mirror', () => {
     const losses = stall(bucket, /losses/);
     await run.train(10);
     await losses.reached;
-    const header = stall(bucket, /step-000020\/checkpoint\.json/);
-    const files = ['weights.bin', 'checkpoint.json'];
+    const secondFile = stall(bucket, /^put .*moments/);
+    const files = ['weights.bin', 'moments.bin', 'checkpoint.json'];
     const rescue = run.mirror.rescue(
       'step-000020',
       new Map(files.map((file) => [file, Buffer.from('{}')])),
     );
-    await header.reached;
+    await secondFile.reached;
     // The bucket is pruned once it has the losses.
     losses.release();
     await run.mirror.settled();
-    header.release();
+    secondFile.release();
     await rescue.then(run.kill);
     for (const file of files)
       assert.ok(bucket.objects.has(`checkpoints/step-000020/${file}`), file);
