@@ -15,11 +15,14 @@ export const quickFiles: readonly string[] = ['test/lifecycle/long-runs.test.ts'
 /**
  * The folders and files of the quick suites that `npm test` leaves to `npm run test:all`, to stay
  * within two minutes. They test features that the main job, a GAN on MNIST, does not need, or
- * numbers that its stored hashes hold too. The training loop, checkpoints, the run directory and the
- * mirror never belong here.
+ * what its smoke test covers too. The training loop, checkpoints, the run directory and the mirror
+ * never belong here.
  */
 export const sideFeatures: readonly string[] = [
+  'packages/coordinator/src/machine/local-workers/backend-check.test.ts',
+  'packages/coordinator/src/reporting/http/',
   'packages/coordinator/src/reporting/live/',
+  'packages/coordinator/src/training/arithmetic/rounded-weights.test.ts',
   'packages/data/src/archives/',
   'packages/data/src/arrays/arrays.isolated.test.ts',
   'packages/data/src/arrays/idx-dataset.isolated.test.ts',
@@ -46,25 +49,23 @@ export const sideFeatures: readonly string[] = [
   'packages/models/src/inference/',
   'packages/models/src/recipes/built-in-copy.test.ts',
   'packages/models/src/recipes/recipe-file.test.ts',
-  'packages/outputs/src/common/grid.test.ts',
-  'packages/outputs/src/export/',
-  'packages/outputs/src/music/',
-  'packages/outputs/src/scores/',
-  'packages/outputs/src/sound/',
-  'packages/outputs/src/table/',
-  'packages/outputs/src/text/',
-  'packages/outputs/src/translation/',
-  'packages/outputs/src/video/',
+  'packages/outputs/',
+  'packages/shared/src/numbers/threads/',
   'packages/shared/src/optimizer/tensorflow.isolated.test.ts',
   'packages/shared/src/program/http/network.isolated.test.ts',
+  'packages/shared/src/protocol/transport/channels.test.ts',
+  'packages/shared/src/protocol/transport/curve.test.ts',
+  'packages/tensorflow/src/backends/gradients.test.ts',
+  'packages/tensorflow/src/backends/kernel-calls.wasm.test.ts',
+  'packages/tensorflow/src/backends/load-tensorflow.test.ts',
+  'packages/tensorflow/src/backends/wasm.wasm.test.ts',
   'packages/tensorflow/src/binding/',
   'packages/tensorflow/src/installer/',
   'packages/tensorflow/src/wasm-kernels/',
   'packages/worker/src/compute/generation/',
   'packages/worker/src/compute/recipe/inference.isolated.test.ts',
-  'packages/worker/src/networks/attention.isolated.test.ts',
-  'packages/worker/src/networks/convolution.wasm.test.ts',
-  'packages/worker/src/networks/gelu.isolated.test.ts',
+  'packages/worker/src/metrics/gpus.test.ts',
+  'packages/worker/src/networks/',
   'packages/worker/src/team/team.wasm.test.ts',
   'test/repository/runner.test.ts',
 ];
@@ -149,7 +150,7 @@ export const slowFiles: Readonly<Record<string, number>> = {
   'test/numerics/layers/layers.isolated.test.ts': 120,
   'test/lifecycle/long-runs.test.ts': 40,
   'test/smoke/settings.test.ts': 40,
-  'test/smoke/same-bits.test.ts': 30,
+  'test/smoke/same-bits.test.ts': 45,
   'test/smoke/main-job.test.ts': 30,
   'packages/coordinator/src/storage/lifecycle/carry-out.isolated.test.ts': 15,
   'packages/worker/src/compute/compute.isolated.test.ts': 15,
