@@ -23,9 +23,16 @@ const compiler = join(
   'bin',
   'tsc',
 );
-const packages = ['shared', 'data', 'models', 'tensorflow', 'outputs', 'coordinator', 'worker'].map(
-  (name) => `packages/${name}`,
-);
+const packages = [
+  'shared',
+  'compiler',
+  'data',
+  'models',
+  'tensorflow',
+  'outputs',
+  'coordinator',
+  'worker',
+].map((name) => `packages/${name}`);
 // Types are checked by `npm run check`: here that would take two thirds of the time. Each further
 // checker would resolve the same types again.
 const flags = ['-b', '--noCheck', '--checkers', '1'];
@@ -68,12 +75,14 @@ const programs = {
     thread: 'numbers/threads/thread',
     'list-cuda-devices': 'machine/list-cuda-devices',
   },
+  compiler: { index: 'index' },
   data: { index: 'index' },
   models: { index: 'index', authoring: 'recipes/authoring' },
   tensorflow: {
     index: 'index',
     'lockstep-native': 'installer/main',
     'train-one-step': 'installer/train-one-step',
+    trial: 'machine-code/trial',
   },
   outputs: { index: 'index', export: 'export/index', predict: 'predict/index' },
   coordinator: {

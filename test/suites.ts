@@ -10,7 +10,10 @@ export const testRoots: readonly string[] = ['packages', 'test', 'bench'];
 export const quickSuites: readonly string[] = ['packages', 'repository', 'simulation', 'smoke'];
 
 /** The files of other suites that `npm test` runs too. */
-export const quickFiles: readonly string[] = ['test/lifecycle/long-runs.test.ts'];
+export const quickFiles: readonly string[] = [
+  'test/jit/random-graphs.test.ts',
+  'test/lifecycle/long-runs.test.ts',
+];
 
 /**
  * The folders and files of the quick suites that `npm test` leaves to `npm run test:all`, to stay

@@ -40,7 +40,8 @@ const rooms: Readonly<Record<string, readonly string[]>> = {
     'scores',
     'common',
   ],
-  tensorflow: ['installer', 'onnx', 'backends', 'binding', 'store', 'wasm-kernels'],
+  tensorflow: ['installer', 'onnx', 'backends', 'machine-code', 'binding', 'store', 'wasm-kernels'],
+  compiler: ['passes', 'targets', 'forms', 'operators', 'graph'],
   models: ['export', 'recipes', 'bases', 'hub', 'formats', 'families', 'layers', 'inference'],
   data: [
     'columns',

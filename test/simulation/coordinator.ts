@@ -175,6 +175,7 @@ async function drivePool(options: CoordinatorOptions): Promise<End> {
     runId,
     first: { recipe: recipeOf(settings), run },
     recipeFile: undefined,
+    order: { backends: [], reason: '' },
   };
   let ended!: Promise<End>;
   const pool = new WorkerPool(setup.first, (driver, signal) => {

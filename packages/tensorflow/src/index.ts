@@ -18,6 +18,7 @@ export type {
   PhaseOutputs,
   GradientSegment,
   SegmentedOutputs,
+  ShardSum,
   Pixels,
   Replayed,
   StagedPass,
@@ -34,6 +35,7 @@ export { loadTensorFlow, type TensorFlowOptions } from './backends/load-tensorfl
 export { requireForScript } from './backends/native-library.ts';
 export { explainRefusal } from './backends/refused-on-gpu.ts';
 export { useArithmetic } from './backends/use-arithmetic.ts';
+export { whyNoJit } from './machine-code/processor.ts';
 export { repairKernels } from './wasm-kernels/index.ts';
 export {
   dequantize,

@@ -36,8 +36,11 @@ async function main(): Promise<number> {
   const log = createLogger({ level: options.logLevel });
   for (const warning of warnings) log.warn(warning);
   const stopRequested = Promise.race([stopSignals(log), coordinatorProcessGone()]);
-  const { backend, device, card, pinsOnlyWritable, dataSha256, createCompute, close } =
-    await openBackend(options, log);
+  const { identify, card, pinsOnlyWritable, dataSha256, createCompute, close } = await openBackend(
+    options,
+    log,
+  );
+  const { backend, device } = identify();
   log.info(
     `Backend ${backend} on ${card ?? device}. Looking for a coordinator at ${options.connect}.`,
   );
@@ -73,10 +76,8 @@ async function main(): Promise<number> {
     onFailure: options.persistent ? restart.noteFailure : undefined,
     stopTimeoutMs: options.stopTimeout * 1000,
     sharing: createSharing(() => pinsOnlyWritable),
-    async createCompute(run) {
-      restart.check(run);
-      return createCompute(run);
-    },
+    createCompute: (run) => createCompute(run, (loaded) => restart.check(run, loaded)),
+    identify,
     dataSha256,
     async openMesh({ wildcard }) {
       const { meshPort: ports, meshAddress: address } = options;

@@ -530,7 +530,7 @@ const changeableTable = {
     group: 'speed',
     defaultDescription: 'the cores divided by the workers, at most 16',
     describe:
-      'With --spawn and the backend tensorflow: inter-op threads of each worker. Any number gives the same weights',
+      'With --spawn and the backend jit or tensorflow: threads of each worker. Any number gives the same weights',
     check: whole(1, 64),
   },
   joinTimeout: {

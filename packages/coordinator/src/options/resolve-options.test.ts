@@ -82,7 +82,7 @@ describe('coordinator options', () => {
     ['--bind tcp://127.0.0.1:99999', /--bind takes/],
     [
       '--backend metal --spawn',
-      /--backend takes one of auto, cuda, tensorflow, wasm, webgpu, not 'metal'/,
+      /--backend takes one of auto, cuda, jit, tensorflow, wasm, webgpu, not 'metal'/,
     ],
     ['--log-level loud', /--log-level takes one of/],
     ['--steps 3 --epochs 2', /--steps contradicts --epochs/],

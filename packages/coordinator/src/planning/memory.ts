@@ -17,10 +17,17 @@ import {
   visibleGpus,
   memoryBytes,
 } from '@lockstep/shared';
+import {
+  type BackendFlags,
+  expectBackend,
+  hasLargeBase,
+  orderBackends,
+} from '../machine/backend-order.ts';
 import type { Options } from '../options/option-table.ts';
 
 export type MemoryFlags = Pick<Options, 'spawn' | 'backend' | 'workers' | 'shards'> &
-  Partial<Pick<Options, 'gpus'>>;
+  Partial<Pick<Options, 'gpus'>> &
+  BackendFlags;
 
 /** The memory that workers on other hosts are assumed to have for stored activations. */
 const defaultActivationBytes = 4e9;
@@ -42,7 +49,7 @@ export async function fitToMemory(
   options: MemoryFlags,
   log: Logger,
 ): Promise<Fit> {
-  const budget = await budgetFor(options);
+  const budget = await budgetFor(options, hasLargeBase(need, asked));
   const recomputeSetting =
     need.recompute === undefined ? 'false' : String(asked.settings[need.recompute]);
   if (!['auto', 'true', 'false'].includes(recomputeSetting))
@@ -115,13 +122,13 @@ export function chooseFit(
   return fit(rows, decided ?? bytesOf(rows, false) > budget.bytes / budget.sharers);
 }
 
-/** A shard of so many rows. WebAssembly has no bfloat16. */
+/** A shard of so many rows. */
 export function shardShape(
   { base }: RecipeArguments,
   rows: number,
   budget?: MemoryBudget,
 ): ShardShape {
-  const isWidened = budget === wasmBudget;
+  const isWidened = budget?.isWidened === true;
   const isFloat32 = (base?.config['dtype'] ?? base?.config['torch_dtype']) === 'float32';
   return {
     rows,
@@ -147,6 +154,8 @@ export interface MemoryBudget {
   /** The number of workers that share these bytes. */
   readonly sharers: number;
   readonly isGpu?: true;
+  /** Whether the backend has no bfloat16, and holds frozen weights in 32 bits. */
+  readonly isWidened?: boolean;
   /** Advice on how to get more memory. */
   readonly advice: string;
 }
@@ -156,6 +165,7 @@ const wasmBudget: MemoryBudget = {
   name: 'the backend wasm',
   bytes: 2 ** 32,
   sharers: 1,
+  isWidened: true,
   advice: system.hasNativeBackends
     ? `TensorFlow: '${commandFor('lockstep-native')}' installs it, for --backend tensorflow`
     : '--backend tensorflow, on a system for which TensorFlow has a library (docs/start/install.md)',
@@ -164,28 +174,28 @@ const wasmBudget: MemoryBudget = {
 /**
  * The memory for workers that the coordinator starts. Undefined if it starts none, or cannot tell.
  */
-async function budgetFor({
-  spawn,
-  backend,
-  workers = 1,
-  gpus: wanted,
-}: MemoryFlags): Promise<MemoryBudget | undefined> {
+async function budgetFor(
+  options: MemoryFlags,
+  isBaseLarge: boolean,
+): Promise<MemoryBudget | undefined> {
+  const { spawn, backend, workers = 1, gpus: wanted } = options;
   if (!spawn || backend === 'webgpu') return undefined;
   const mayUseGpu = backend === 'auto' || runsOn(backend, 'nvidia-gpu');
   const visible = mayUseGpu ? await visibleGpus(process.env).catch(() => []) : [];
   const [gpu] = mayUseGpu && typeof wanted === 'object' ? selectGpus(visible, wanted) : visible;
-  const isWasm =
-    backend === 'auto' && gpu === undefined
-      ? !(await import('@lockstep/tensorflow')).isNativeInstalled()
-      : backend === 'wasm';
-  if (isWasm) return wasmBudget;
-  if (gpu === undefined)
+  if (gpu === undefined) {
+    const onCpu = await expectBackend(backend, orderBackends(options, isBaseLarge));
+    if (onCpu === 'wasm') return wasmBudget;
+    // It has weights in the memory of `wasm`, but activations elsewhere.
+    if (onCpu === 'jit' && isBaseLarge) return { ...wasmBudget, name: 'the backend jit' };
     return {
       name: 'this machine',
       bytes: memoryBytes(),
       sharers: workers,
+      isWidened: onCpu === 'jit',
       advice: 'a machine with more memory',
     };
+  }
   const { memoryBytes: all, computeCapability } =
     (await installedGpus(process.env).catch(() => [])).find(({ uuid }) => uuid === gpu.uuid) ?? {};
   if (all === undefined) return undefined;

@@ -12,6 +12,12 @@ import {
 import type { Options } from '../options/option-table.ts';
 import { checkWorkers, defaultWorkers } from '../options/resolve-options.ts';
 import { shortPath } from '../options/short-path.ts';
+import {
+  type BackendOrder,
+  expectBackend,
+  keepingBackend,
+  orderBackends,
+} from '../machine/backend-order.ts';
 import type { Cores } from './advice/workers.ts';
 import { chooseBackend } from '../machine/local-workers/backend-check.ts';
 import type { Cleanups } from '../machine/cleanups.ts';
@@ -19,7 +25,6 @@ import { gpusForWorkers, takeGpus } from '../machine/local-workers/gpus.ts';
 import {
   type Devices,
   findDevices,
-  offersThreads,
   workersOnCpu,
   planLocalWorkers,
 } from '../machine/local-workers/plan-local-workers.ts';
@@ -28,6 +33,8 @@ export interface Placement {
   /** The session's options, with the backend that was chosen. */
   readonly options: Options;
   readonly devices: Devices;
+  /** The backends for workers with `--backend auto` on CPUs. */
+  readonly order: BackendOrder;
   /** Given if local workers compute on the CPU, and no option says on how many cores. */
   readonly cores?: Cores;
   /** The file that workers get as `--recipe`; undefined for a built-in recipe. */
@@ -40,6 +47,7 @@ interface Workload extends Pick<Placement, 'recipeFile'> {
   readonly weights: readonly { readonly byteLength: number }[];
   /** The memory that a worker needs, if the recipe estimates it. */
   readonly workerBytes?: number | undefined;
+  readonly hasLargeBase?: boolean;
   /** The backends with which the model has been computed so far. */
   readonly backends: Parameters<typeof chooseBackend>[1];
   /** The device on which it has been trained so far. */
@@ -51,37 +59,46 @@ interface Workload extends Pick<Placement, 'recipeFile'> {
 /** Throws for options that cannot work. Other runs pass over the GPUs until the clean-up. */
 export async function placeWorkers(
   asked: Options,
-  { recipeFile, run, weights, workerBytes, backends, device, gpus }: Workload,
+  { recipeFile, run, weights, workerBytes, hasLargeBase, backends, device, gpus }: Workload,
   log: Logger,
   cleanups: Pick<Cleanups, 'defer'>,
 ): Promise<Placement> {
   const options = { ...asked, backend: await chooseBackend(asked, backends, log.info) };
+  const order = keepingBackend(
+    orderBackends(run, hasLargeBase),
+    backends.checkpoint ?? backends.config,
+  );
   if (!options.spawn) {
     const devices = { workers: options.workers ?? defaultWorkers, gpus: [], cores: [] };
-    return { options, devices, recipeFile };
+    return { options, devices, order, recipeFile };
   }
   const weightBytes = weights.reduce((sum, { byteLength }) => sum + byteLength, 0);
   const found = gpus ?? (await gpusForWorkers(options, process.env, log));
   const claim = await takeGpus(options, found, device, log);
   cleanups.defer(claim.release);
+  const cpuBackend = await expectBackend(
+    options.backend,
+    order,
+    claim.gpus.length === 0 ? log.warn : undefined,
+  );
   const devices = await findDevices(
     options,
     process.env,
     log,
-    { run, weightBytes, workerBytes },
+    { run, weightBytes, workerBytes, cpuBackend },
     claim.gpus,
   );
   checkWorkers(options, devices.workers);
   planLocalWorkers({ ...options, endpoint: options.bind, recipeFile }, devices);
   if (devices.threads === undefined || (options.workers ?? options.workerThreads) !== undefined)
-    return { options, devices, recipeFile };
+    return { options, devices, order, recipeFile };
   const cores = {
     count: usableCores(),
     threadsPerWorker: devices.threads,
     mostWorkers: workersOnCpu(options, { shards: Infinity, weightBytes, workerBytes }),
-    needsNative: system.hasNativeBackends && !(await offersThreads(options.backend)),
+    needsNative: system.hasNativeBackends && cpuBackend === 'wasm' && options.backend === 'auto',
   };
-  return { options, devices, cores, recipeFile };
+  return { options, devices, order, cores, recipeFile };
 }
 
 /**

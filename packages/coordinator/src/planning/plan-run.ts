@@ -5,6 +5,7 @@
 import { createListings, type Listings } from '@lockstep/data';
 import { LockstepError } from '@lockstep/shared';
 import type { Options } from '../options/option-table.ts';
+import { hasLargeBase } from '../machine/backend-order.ts';
 import { mergeDecisions } from './data-decisions.ts';
 import { checkEvaluationFlags, lacksInterval } from './evaluations.ts';
 import { findBases } from './initial-weights/bases.ts';
@@ -124,6 +125,7 @@ function assemblePlan(
     request,
     dataDecisions: { ...mergeDecisions(context.stored?.data, decisions), spec },
     workerBytes: given && needs.memory?.bytes(given, shardShape(given, batch.shardRows)),
+    hasLargeBase: Boolean(given && needs.memory && hasLargeBase(needs.memory, given)),
     dependsOnDevices,
     gpuBatchSize:
       batch.onGpu === undefined ? model.recipe.onGpu?.batchSize : batch.defaultBatchSize,

@@ -11,6 +11,7 @@ import {
 } from '@lockstep/shared';
 import type { Options } from '../options/option-table.ts';
 import type { Plan } from '../training/core/plan.ts';
+import type { Placement } from './place-workers.ts';
 import { timeoutsOf } from './timeouts.ts';
 
 interface PlannedModel {
@@ -23,11 +24,12 @@ interface PlannedModel {
 export function planWorkers(
   options: Options,
   { recipe, recipeFile, run, workerBytes }: PlannedModel,
-  workers: number,
+  { devices, order }: Pick<Placement, 'devices' | 'order'>,
   endpoint: string,
 ) {
   return {
-    workersWanted: workers,
+    workersWanted: devices.workers,
+    backends: order.backends,
     workerBytes,
     // An audit compares two workers' answers.
     minWorkers: Math.max(options.minWorkers, options.audit > 0 ? 2 : 1),

@@ -157,6 +157,8 @@ export interface RunPlan extends Schedule {
   readonly dataDecisions: StoredData;
   /** The memory that a worker needs, if the recipe estimates it. */
   readonly workerBytes: number | undefined;
+  /** Whether its pretrained model is one for which `--backend auto` prefers TensorFlow. */
+  readonly hasLargeBase: boolean;
   /** Whether the plan would differ on the other kind of device. */
   readonly dependsOnDevices: boolean;
   /** The batch size that the recipe has for GPUs, if it has one. */

@@ -54,6 +54,8 @@ export function warnOfPlan(planned: PlannedTraining, placement: Placement, log: 
 /** Whether the run may compute on a backend. Workers that are started separately may have any. */
 function mayUseBackend({ options, devices }: Placement, backend: BackendName): boolean {
   if (!options.spawn) return true;
+  // `jit` leaves some operations to `wasm`.
+  if (options.backend === 'jit' && backend === 'wasm') return true;
   if (options.backend !== 'auto') return options.backend === backend;
   const hasGpus = devices.gpus.length > 0;
   return runsOn(backend, 'nvidia-gpu') === hasGpus;

@@ -40,7 +40,10 @@ export function dryRun(
       await checkVacant(resolve(options.runDir), commandLine, planned);
     checkSecret(planned, options, start.checkpoint?.cursor.step ?? 0);
     const placement = await placeTraining(planned, start, log, cleanups);
-    const workers = explainWorkers(planned, placement);
+    const workers = {
+      ...explainWorkers(planned, placement),
+      ...explainBackend(planned, placement),
+    };
     print(
       formatPlan({ ...planned.plan.values, ...explainPrecision(planned, placement), ...workers }),
     );
@@ -107,6 +110,27 @@ function explainWorkers(
     workers: {
       value: workers,
       ...(given ?? derived(gpus.length > 0 ? ['devices'] : ['devices', 'shards'])),
+    },
+  };
+}
+
+/** Shows the rule of `--backend auto` for CPUs, and with `--spawn` what comes of it here. */
+function explainBackend(
+  { context, expected, options: asked }: PlannedTraining,
+  { options, devices, order: { backends, reason } }: Placement,
+): PlanValues {
+  if (asked.backend !== 'auto')
+    return {
+      backend: { value: asked.backend, ...(context.given?.['backend'] ?? { origin: 'typed' }) },
+    };
+  if (options.spawn ? devices.backend === undefined : expected.kind === 'gpu') return {};
+  const { backend = backends.join(', else ') } = devices;
+  const isSecond = options.spawn && backend !== backends[0];
+  const why = isSecond ? `${reason}; ${backends[0]} is not available here` : reason;
+  return {
+    backend: {
+      value: backend,
+      ...derived(['model', ...(options.spawn ? ['this machine'] : [])], why),
     },
   };
 }

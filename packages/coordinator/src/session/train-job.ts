@@ -120,7 +120,7 @@ export async function lacksLastPreview(
 function planCore(
   { plan, recipe, dataset, heldOut, expected }: PlannedTraining,
   { record: { formerEnds } }: OpenRun,
-  { options, devices, recipeFile }: Placement,
+  { options, recipeFile, ...placed }: Placement,
   endpoint: string,
   previewer: Previewer | undefined,
 ): Omit<Plan, 'runId' | 'term'> {
@@ -142,7 +142,7 @@ function planCore(
     dataSha256: dataset.filesSha256,
     dataSpec: specForWorkers(plan.dataDecisions),
     networks: Object.keys(recipe.networks),
-    ...planWorkers(options, { ...plan, recipe, recipeFile }, devices.workers, endpoint),
+    ...planWorkers(options, { ...plan, recipe, recipeFile }, placed, endpoint),
     checkpointEverySteps: typeof checkpointEvery === 'number' ? checkpointEvery : 0,
     checkpointEveryMs: intervalsMs.length === 0 ? undefined : Math.min(...intervalsMs),
     ...(options.gridEvery === undefined ? defaultPreviews : { gridEverySteps: options.gridEvery }),

@@ -58,7 +58,7 @@ const persistenceAdvice =
   "Without persistence mode the driver initializes again for each program: 'nvidia-smi -pm 1', as root, turns it on.";
 
 const cpuAdvice = (): UserMessage =>
-  msg`use the CPU: ${option({ backend: 'wasm' })}, and name no GPU.`;
+  msg`use the CPU: ${option({ backend: 'jit' })}, and name no GPU.`;
 
 /** Makes the error for a driver that has to be installed or repaired. */
 export function unusableDriver(

@@ -7,9 +7,9 @@ export interface BackendTraits {
   readonly runsOn: 'cpu' | 'nvidia-gpu' | 'any-gpu';
   readonly hasXla: boolean;
   readonly hasBfloat16: boolean;
-  /** Whether a worker can use several cores, with inter-op threads. */
+  /** Whether a worker can use several cores. */
   readonly hasThreads: boolean;
-  /** Whether `--backend auto` tries the backend. It tries them in the order of the table. */
+  /** Whether `--backend auto` tries the backend: in the order of the table, until a run asks for another. */
   readonly triedByAuto: boolean;
 }
 
@@ -21,6 +21,7 @@ export const backendTable = {
     hasThreads: false,
     triedByAuto: true,
   },
+  jit: { runsOn: 'cpu', hasXla: false, hasBfloat16: false, hasThreads: true, triedByAuto: true },
   tensorflow: {
     runsOn: 'cpu',
     hasXla: true,

@@ -42,6 +42,11 @@ export interface System {
    * the file or one below it open.
    */
   readonly renameWaitsMs: readonly number[];
+  /**
+   * Whether generated machine code is known to run. Where it is not, a child process tries it first:
+   * a system that objects to it kills the process.
+   */
+  readonly runsGeneratedCode: boolean;
   /** The software that `--backend webgpu` needs to find a GPU. */
   readonly webgpuNeeds: string;
 }
@@ -63,6 +68,7 @@ const systems = {
     hasNativeBackends: ['x64', 'arm64'].includes(process.arch),
     lock: 'abstract-socket',
     ignoresCase: false,
+    runsGeneratedCode: true,
     webgpuNeeds:
       "the Vulkan loader (Debian: apt-get install libvulkan1) and the GPU's Vulkan driver (NVIDIA's own; for AMD and Intel mesa-vulkan-drivers)",
   },
@@ -73,6 +79,7 @@ const systems = {
     hasNativeBackends: process.arch === 'arm64',
     lock: 'flock',
     ignoresCase: true,
+    runsGeneratedCode: false,
     webgpuNeeds: 'macOS 26 or newer',
   },
   win32: {
@@ -87,6 +94,7 @@ const systems = {
     ignoresCase: true,
     syncsDirectories: false,
     renameWaitsMs: [10, 30, 100, 300, 1000, 2000],
+    runsGeneratedCode: true,
     webgpuNeeds: "the GPU's driver and Microsoft's Visual C++ runtime",
   },
 } as const satisfies Partial<Record<NodeJS.Platform, System>>;

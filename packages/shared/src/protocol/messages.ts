@@ -69,6 +69,9 @@ const ready = z.object({
   ...fence,
   /** In a pool: the id of the variant that the WELCOME had. */
   variant: whole.exactOptional(),
+  /** What computes for this run, which may differ from what HELLO has named. */
+  backend: name.exactOptional(),
+  device: name.exactOptional(),
   manifests: z.record(name, manifestSchema),
   /**
    * SHA-256 over every phase's gradient from fixed inputs on the run's shapes: workers with equal
@@ -210,6 +213,8 @@ const welcome = z.object({
   isMesh: flag,
   /** The address of all interfaces, if the coordinator listens there: other hosts may take part. */
   wildcard: z.enum(wildcards).exactOptional(),
+  /** For a worker with `--backend auto` on a CPU: it takes the first of these that works. */
+  backends: listOf(name, 16).exactOptional(),
   /**
    * For a worker whose backend has threads: the number of workers that may share its machine, and
    * the memory that each needs, if the recipe estimates that.

@@ -1,7 +1,8 @@
 /**
- * How many inter-op threads a worker on the backend `tensorflow` gets. The coordinator decides it
+ * How many threads a worker on a CPU gets. The coordinator decides it
  * for the workers that it starts, and other workers for themselves, by the same rule. Pure.
  */
+import { hasThreads } from '../machine/backends.ts';
 import { arithmeticHas, formatArithmetic, resolveArithmetic } from './arithmetic.ts';
 import type { RunSettings } from './run-settings.ts';
 
@@ -19,11 +20,14 @@ export type ThreadedRun = Pick<
 >;
 
 /** Why the workers of a run have one thread, as a clause. Undefined if they may have more. */
-export function whyOneThread(run: ThreadedRun): string | undefined {
+export function whyOneThread(run: ThreadedRun, backend = 'tensorflow'): string | undefined {
   const { execution, generatesOnly } = run;
   const arithmetic = resolveArithmetic(run);
-  if (generatesOnly === true) return 'samples are generated operation by operation';
+  if (!hasThreads(backend)) return `the backend ${backend} has no threads`;
   if (execution !== 'graph') return `the run's execution is ${execution}`;
+  // It compiles what generates samples too, and none of its bits depends on threads.
+  if (backend === 'jit') return undefined;
+  if (generatesOnly === true) return 'samples are generated operation by operation';
   return arithmeticHas(arithmetic, 'ordersSums')
     ? undefined
     : `the run has the arithmetic ${formatArithmetic(arithmetic)}, whose last bits would depend on threads`;

@@ -55,9 +55,12 @@ export const engineEnvironment: Readonly<Record<string, string>> = pinsEngine
 export interface Restart {
   /**
    * Checks that the loaded TensorFlow has the kernels for the run. Throws `stopped` if this program
-   * has to start again.
+   * has to start again. `backend`: the one that it has changed to.
    */
-  check(run: Partial<Pick<RunSettings, 'arithmetic' | 'arithmeticWithout' | 'execution'>>): void;
+  check(
+    run: Partial<Pick<RunSettings, 'arithmetic' | 'arithmeticWithout' | 'execution'>>,
+    backend?: string,
+  ): void;
   /**
    * Starts this program again if it ended for the reason that `check` threw. Throws
    * `backend-unavailable` if it cannot.
@@ -71,7 +74,7 @@ export interface Restart {
  * Returns the means to restart this program for a run's older arithmetic. `isRepeatable`: whether
  * it could read its input again.
  */
-export function createRestart(backend: string, isRepeatable: boolean): Restart {
+export function createRestart(firstBackend: string, isRepeatable: boolean): Restart {
   const loaded = formatArithmetic(loadedArithmetic);
   let wanted = loaded;
   let hasFailed = false;
@@ -82,7 +85,7 @@ export function createRestart(backend: string, isRepeatable: boolean): Restart {
       : `it starts again, for the arithmetic ${wanted} of this run`;
   return {
     noteFailure: () => void (hasFailed = isRepeatable && canReplaceProcess()),
-    check(run) {
+    check(run, backend = firstBackend) {
       const arithmetic = resolveArithmetic(run);
       const differs = (name: ArithmeticSwitch): boolean =>
         arithmeticHas(arithmetic, name) !== arithmeticHas(loadedArithmetic, name);

@@ -43,6 +43,16 @@ export type SegmentedOutputs = Pick<PhaseOutputs, 'loss' | 'metrics'> & {
   readonly segments: GradientSegment[];
 };
 
+export interface ShardSum {
+  /** The sum of the gradients, apart from `tables`. */
+  readonly flat: Float32Array;
+  /** The ranges of `flat` that are still to be written: for each, the sparse gradient of every shard. */
+  readonly tables: readonly { readonly start: number; readonly addends: GradientSegment[] }[];
+  readonly metricNames: readonly string[];
+  /** For each shard, its loss and then its metrics. */
+  readonly scalars: readonly Float32Array[];
+}
+
 /**
  * Where a phase is split into stages. `none`: nowhere. `early`: before the first use of weights that
  * are still being updated. `buckets`: wherever the backward pass has completed a bucket.
@@ -95,6 +105,15 @@ export interface PhaseFunction {
    * undefined, and computes nothing, if the phase has no such gradient or the backend no `readerOf`.
    */
   sparse?(inputs: PhaseInputs): SegmentedOutputs | undefined;
+  /** The most shards like the last one that `sumShards` computes in less time than single calls do. */
+  mostShards?(): number;
+  /**
+   * Computes several shards with the same weights in one pass, and adds their gradients in the tree of
+   * so many shards. The bits are those of single calls. `memoryFor` provides the array for the sum.
+   */
+  sumShards?(shards: readonly PhaseInputs[], memoryFor: (length: number) => Float32Array): ShardSum;
+  /** Why the phase has run eagerly, on a backend that does so with what it cannot record. */
+  obstacle?(): string | undefined;
   close?(): void;
 }
 
@@ -174,7 +193,7 @@ export interface Backend {
   readonly accelerator?: Accelerator | undefined;
   /**
    * Copies the elements of float32 tensors into an array, one after the other. Present where that
-   * saves a copy: TensorFlow on a CPU.
+   * saves a copy: on `jit`, and TensorFlow on a CPU.
    */
   readonly readInto?: ((flat: Float32Array, tensors: readonly Tensor[]) => void) | undefined;
   /**
@@ -182,7 +201,12 @@ export interface Backend {
    * `readInto`.
    */
   readonly readerOf?: ((tensor: Tensor) => (into: Float32Array, start: number) => void) | undefined;
-  /** Whether compiled phases have `inStages`: on TensorFlow, without XLA. */
+  /**
+   * Makes a tensor that may read an array in place, which must then not change. Present where
+   * `tf.tensor` would copy it.
+   */
+  readonly tensorOver?: (values: Float32Array, shape: readonly number[]) => Tensor;
+  /** Whether compiled phases have `inStages`: on `jit`, and on TensorFlow without XLA. */
   readonly hasStages?: boolean;
   /**
    * Returns the phase in the form that runs fastest here: an eager backend returns it unchanged.
@@ -198,6 +222,11 @@ export interface Backend {
    * that costs too much for `replay`, whose shapes may change with every call: TensorFlow on a CPU.
    */
   compileEvaluation?: ((eager: TensorFunction) => Replayed) | undefined;
+  /**
+   * Whether `replay` and `compileEvaluation` give other last bits than eager execution after all, as on
+   * `jit`. Whether a call is compiled must then not depend on the calls before it.
+   */
+  readonly compilingChangesBits?: boolean;
   /**
    * This backend with phases compiled by XLA (`--execution xla`). Absent if it has no XLA. Throws
    * `backend-unavailable`.

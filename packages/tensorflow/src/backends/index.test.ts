@@ -51,21 +51,26 @@ describe('loadBackend auto', () => {
     assert.deepEqual(tried, ['cuda 1']);
   });
 
-  it('falls back to tensorflow without a GPU, and says why', async () => {
+  it('falls back to jit without a GPU, and says why', async () => {
     const { tried, all } = loaders({}, []);
     const { backend, skipped } = await loadBackend('auto', undefined, all);
-    assert.deepEqual([backend.name, tried], ['tensorflow', ['tensorflow']]);
+    assert.deepEqual([backend.name, tried], ['jit', ['jit']]);
     assert.equal(skipped[0]?.backend, 'cuda');
     assert.match(skipped[0]?.reason ?? '', /no visible GPU/);
   });
 
   it("falls back to wasm last, and lists each backend's failure in order", async () => {
     const noDriver = new LockstepError('gpu-unavailable', 'no nvidia-smi');
-    const { tried, all } = loaders({ findGpus: noDriver, tensorflow: missing('tensorflow') });
+    const { tried, all } = loaders({
+      findGpus: noDriver,
+      jit: missing('AVX2'),
+      tensorflow: missing('tensorflow'),
+    });
     const { backend, skipped } = await loadBackend('auto', undefined, all);
-    assert.deepEqual([backend.name, tried], ['wasm', ['tensorflow', 'wasm']]);
+    assert.deepEqual([backend.name, tried], ['wasm', ['jit', 'tensorflow', 'wasm']]);
     assert.deepEqual(skipped, [
       { backend: 'cuda', reason: 'no nvidia-smi', level: 'debug' },
+      { backend: 'jit', reason: 'AVX2 is missing', level: 'warn' },
       { backend: 'tensorflow', reason: 'tensorflow is missing', level: 'debug' },
     ]);
   });
@@ -85,37 +90,36 @@ describe('loadBackend auto', () => {
     }
   });
 
-  it('falls back to tensorflow with a warning if the GPU package is missing', async () => {
+  it('falls back to jit with a warning if the GPU package is missing', async () => {
     const { tried, all } = loaders({ cuda: missing('cuda') });
     const { backend, skipped } = await loadBackend('auto', undefined, all);
-    assert.deepEqual(
-      [backend.name, tried, skipped[0]!.level],
-      ['tensorflow', ['cuda 0', 'tensorflow'], 'warn'],
-    );
+    assert.deepEqual([backend.name, tried, skipped[0]!.level], ['jit', ['cuda 0', 'jit'], 'warn']);
   });
 
   it('falls back to wasm if the GPU build of TensorFlow computes on the CPU', async () => {
     const second = new LockstepError('backend-unavailable', 'can hold only one');
     const { tried, all } = loaders({
       cuda: new LockstepError('gpu-unavailable', 'computes on the CPU'),
+      jit: missing('jit'),
       tensorflow: second,
     });
     const { backend, skipped } = await loadBackend('auto', undefined, all);
-    assert.deepEqual([backend.name, tried], ['wasm', ['cuda 0', 'tensorflow', 'wasm']]);
+    assert.deepEqual([backend.name, tried], ['wasm', ['cuda 0', 'jit', 'tensorflow', 'wasm']]);
     assert.deepEqual(
       skipped.map(({ backend: name }) => name),
-      ['cuda', 'tensorflow'],
+      ['cuda', 'jit', 'tensorflow'],
     );
   });
 
   it('never takes webgpu, not even when nothing else works', async () => {
     const { tried, all } = loaders({
       cuda: missing('cuda'),
+      jit: missing('jit'),
       tensorflow: missing('tensorflow'),
       wasm: missing('wasm'),
     });
     await assert.rejects(loadBackend('auto', undefined, all), /wasm is missing/);
-    assert.deepEqual(tried, ['cuda 0', 'tensorflow', 'wasm']);
+    assert.deepEqual(tried, ['cuda 0', 'jit', 'tensorflow', 'wasm']);
   });
 
   it('rethrows internal errors instead of falling back', async () => {

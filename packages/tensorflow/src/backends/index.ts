@@ -21,7 +21,7 @@ export interface Skipped {
   readonly reason: string;
   /**
    * The level at which `reason` is logged: `warn` if the machine has a GPU, or may have one, that
-   * stays idle.
+   * stays idle, and for `jit`, which needs no installation.
    */
   readonly level: 'debug' | 'warn';
 }
@@ -46,21 +46,23 @@ export type Loaders = { readonly findGpus: () => Promise<GpuListing> } & {
 export const ownLoaders: Loaders = {
   findGpus: () => listGpus(process.env),
   cuda: async (gpu) => (await import('./cuda.ts')).loadCuda(gpu),
+  jit: async () => (await import('./jit/backend.ts')).loadJit(),
   tensorflow: async () => (await import('./tensorflow.ts')).loadTensorflow(),
   wasm: async () => (await import('./wasm.ts')).loadWasm(),
   webgpu: async (adapter) => (await import('./webgpu.ts')).loadWebgpu(adapter),
 };
 
 /**
- * Loads a backend; `auto` takes the first that works. With `gpu` (`--gpu`) it uses that GPU, or
+ * Loads a backend; `auto` takes the first of `tried` that works. With `gpu` (`--gpu`) it uses that GPU, or
  * throws `gpu-unavailable`.
  */
 export async function loadBackend(
   choice: BackendChoice,
   gpu: string | undefined,
   loaders: Loaders = ownLoaders,
+  tried: readonly BackendName[] = autoBackends,
 ): Promise<LoadedBackend> {
-  if (choice === 'auto' && gpu === undefined) return firstThatWorks(loaders);
+  if (choice === 'auto' && gpu === undefined) return firstThatWorks(tried, loaders);
   return {
     backend: await loadOne(choice === 'auto' ? autoGpuBackend : choice, gpu, loaders),
     skipped: [],
@@ -82,22 +84,25 @@ async function loadOne(
   return loaders[name]();
 }
 
-async function firstThatWorks(loaders: Loaders): Promise<LoadedBackend> {
+async function firstThatWorks(
+  tried: readonly BackendName[],
+  loaders: Loaders,
+): Promise<LoadedBackend> {
   const skipped: Skipped[] = [];
   let failure: unknown;
   let listing: GpuListing = { gpus: [] };
   const findGpus = async (): Promise<GpuListing> => (listing = await loaders.findGpus());
-  for (const name of autoBackends) {
+  for (const name of tried) {
     try {
       return { backend: await loadOne(name, undefined, { ...loaders, findGpus }), skipped };
     } catch (error) {
-      // Any other error is a bug in Lockstep.
-      if (!(error instanceof LockstepError)) throw error;
+      // Any other error is a bug in Lockstep, or a wrong setting.
+      if (!(error instanceof LockstepError) || error.code === 'usage') throw error;
       const isIdle =
         error instanceof DriverError
           ? error.fault !== 'missing'
           : runsOn(name, 'nvidia-gpu') && listing.gpus.length > 0;
-      const level = isIdle ? 'warn' : 'debug';
+      const level = isIdle || name === 'jit' ? 'warn' : 'debug';
       skipped.push({ backend: name, reason: error.message, level });
       failure = error;
     }

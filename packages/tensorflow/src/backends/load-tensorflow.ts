@@ -1,4 +1,10 @@
-import { type BackendChoice, newestArithmetic, type Tf, usableCores } from '@lockstep/shared';
+import {
+  autoBackends,
+  type BackendChoice,
+  newestArithmetic,
+  type Tf,
+  usableCores,
+} from '@lockstep/shared';
 import { loadBackend, ownLoaders } from './index.ts';
 import { loadTensorflow } from './tensorflow.ts';
 import { useArithmetic } from './use-arithmetic.ts';
@@ -6,7 +12,7 @@ import { useArithmetic } from './use-arithmetic.ts';
 export interface TensorFlowOptions {
   /**
    * The backend that TF.js computes with. Default: `auto`, the first that works of an NVIDIA GPU,
-   * TensorFlow on the CPU, and WebAssembly.
+   * TensorFlow on the CPU, and WebAssembly. `jit` means WebAssembly here.
    */
   readonly backend?: BackendChoice;
   readonly gpu?: number;
@@ -30,6 +36,8 @@ export async function loadTensorFlow(options: TensorFlowOptions = {}): Promise<T
     choice,
     gpu === undefined ? undefined : String(gpu),
     loaders,
+    // It compiles whole functions, and leaves single operations to `wasm`.
+    autoBackends.filter((name) => name !== 'jit'),
   );
   for (const { backend: name, reason, level } of skipped)
     if (level === 'warn') process.emitWarning(`Backend ${name} was skipped: ${reason}`);

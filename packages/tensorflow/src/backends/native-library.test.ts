@@ -14,7 +14,7 @@ describe('loadNativePackage', () => {
       assert.equal(error.code, 'backend-unavailable');
       assert.match(
         error.message,
-        /^Backend tensorflow: @lockstep\/absent is not installed\. Run 'npx --no -- lockstep-native', or choose --backend wasm\.$/,
+        /^Backend tensorflow: @lockstep\/absent is not installed\. Run 'npx --no -- lockstep-native', or choose --backend jit\.$/,
       );
       return true;
     });

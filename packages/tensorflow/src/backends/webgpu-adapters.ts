@@ -72,7 +72,7 @@ export async function openAdapter(
   if (software !== undefined && allowSoftware) return software;
   throw new LockstepError(
     'gpu-unavailable',
-    msg`Backend webgpu: adapter ${describe(names, candidates)} computes on the CPU. Install the GPU's own driver, or use ${option({ backend: 'wasm' })}, which is faster there.`,
+    msg`Backend webgpu: adapter ${describe(names, candidates)} computes on the CPU. Install the GPU's own driver, or use ${option({ backend: 'jit' })}, which is faster there.`,
   );
 }
 
@@ -143,5 +143,5 @@ function describe(names: readonly string[], indices: readonly number[]): string 
 }
 
 function noAdapter(): UserMessage {
-  return msg`Backend webgpu: Dawn found no GPU. Install ${system.webgpuNeeds}, or choose ${option({ backend: 'wasm' })}.`;
+  return msg`Backend webgpu: Dawn found no GPU. Install ${system.webgpuNeeds}, or choose ${option({ backend: 'jit' })}.`;
 }

@@ -101,7 +101,7 @@ async function loadPackage<T>(packageName: string, load: () => Promise<T>): Prom
     // On macOS and Windows, a binary that is there and does not load lacks a part of the system.
     const lacksLibrary =
       !system.isLinux && (cause as NodeJS.ErrnoException).code === 'ERR_DLOPEN_FAILED';
-    const cure = msg`${lacksLibrary ? `Install ${system.webgpuNeeds}` : `Run '${installCommand(packageName)}'`}, or choose ${option({ backend: 'wasm' })}.`;
+    const cure = msg`${lacksLibrary ? `Install ${system.webgpuNeeds}` : `Run '${installCommand(packageName)}'`}, or choose ${option({ backend: 'jit' })}.`;
     throw new LockstepError(
       'backend-unavailable',
       msg`Backend webgpu: ${packageName} ${whyNotLoaded(packageName, cause)}. ${cure}`,

@@ -75,7 +75,11 @@ export async function install(request: Request, context: Context): Promise<void>
       log.info(
         `No GPU was usable just now (${record.problem}), so the step was trained on the CPU; --backend cuda will need one.`,
       );
-    log.info(`New runs use it automatically, as --backend ${kind}.`);
+    log.info(
+      kind === 'cuda'
+        ? 'New runs use it automatically, as --backend cuda.'
+        : 'New runs use it where the backend jit cannot do as well, and with --backend tensorflow.',
+    );
   });
 }
 

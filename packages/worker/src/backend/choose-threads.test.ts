@@ -6,7 +6,7 @@ import { chooseThreads, type ThreadedWorker } from './choose-threads.ts';
 function choose(worker: Partial<ThreadedWorker>, run: object, environment = {}) {
   const warnings: unknown[] = [];
   const threads = chooseThreads(
-    { threads: undefined, processes: 1, hasThreads: true, ...worker },
+    { backend: 'tensorflow', threads: undefined, processes: 1, hasThreads: true, ...worker },
     { execution: 'graph', arithmetic: newestArithmetic, ...run },
     { debug() {}, info() {}, warn: (sentence) => warnings.push(sentence) },
     { cores: 16, memoryBytes: 2 ** 34 },

@@ -14,25 +14,26 @@ export interface ThreadedWorker {
   /** The value of --threads. */
   readonly threads: number | undefined;
   readonly processes: number;
-  /** Whether its backend has inter-op threads. */
+  readonly backend: string;
+  /** Whether its backend has threads: an old TensorFlow has none. */
   readonly hasThreads: boolean;
 }
 
 /**
- * Decides how many inter-op threads each process of a worker has in a run, and logs it. Without
+ * Decides how many threads each process of a worker has in a run, and logs it. Without
  * --threads, it leaves room for all other workers of the run: those that have not joined yet may be
  * on this machine, and so may containers with other host names. Only Slurm says how many are.
  */
 export function chooseThreads(
-  { threads: given, processes, hasThreads }: ThreadedWorker,
+  { threads: given, processes, backend, hasThreads }: ThreadedWorker,
   run: ThreadedRun & Pick<Run, 'workers'>,
   log: Pick<Logger, 'debug' | 'info' | 'warn'>,
   machine = { cores: usableCores(), memoryBytes: memoryBytes() },
   environment: NodeJS.ProcessEnv = process.env,
 ): number {
   const obstacle = hasThreads
-    ? whyOneThread(run)
-    : 'only the TensorFlow for CPUs that lockstep-native installs has threads';
+    ? whyOneThread(run, backend)
+    : 'only jit, and the TensorFlow for CPUs that lockstep-native installs, have threads';
   if (obstacle !== undefined) {
     if ((given ?? 1) > 1) log.warn(`--threads ${given} has no effect: ${obstacle}.`);
     else if (hasThreads) log.debug(`Using 1 CPU thread: ${obstacle}.`);

@@ -1,6 +1,20 @@
 /** Opens the backend of a worker: in its own process, or in a team of processes. */
-import { findLauncher, type Logger, type Recipe, systemClock } from '@lockstep/shared';
-import { backendFor, loadBackend, ownLoaders } from '@lockstep/tensorflow';
+import {
+  type BackendChoice,
+  type BackendName,
+  findLauncher,
+  type Logger,
+  type Recipe,
+  runsOn,
+  systemClock,
+} from '@lockstep/shared';
+import {
+  type Backend,
+  backendFor,
+  isNativeInstalled,
+  loadBackend,
+  ownLoaders,
+} from '@lockstep/tensorflow';
 import { createCompute } from '../compute/compute.ts';
 import type { Compute } from '../compute/compute-interface.ts';
 import { findRecipe } from '../compute/find-recipe.ts';
@@ -15,11 +29,18 @@ import { findDevices, processesFor } from '../team/devices.ts';
 import { openTeam } from '../team/team.ts';
 import { startTeamProcess } from '../team/team-process.ts';
 import { cacheByVariant, keepVariants } from '../compute/variants.ts';
+import type { BackendFacts } from '../team/messages.ts';
+import { followRun, type Switchable } from './follow-run.ts';
 import { findOwnGpu } from './own-gpu.ts';
 
-export interface WorkerBackend {
+interface Identity {
   readonly backend: string;
   readonly device: string;
+}
+
+export interface WorkerBackend {
+  /** What computes now. With `--backend auto` on a CPU, that may change with the run. */
+  readonly identify: () => Identity;
   /** The device as nvidia-smi numbers it, if that differs. */
   readonly card: string | undefined;
   /** That of a backend in this process. */
@@ -29,7 +50,8 @@ export interface WorkerBackend {
    * run; undefined without --data.
    */
   readonly dataSha256: () => string | undefined;
-  createCompute(run: Run): Promise<Compute>;
+  /** `checkLoaded` is called with the run's backend, before that computes. */
+  createCompute(run: Run, checkLoaded: (backend: string) => void): Promise<Compute>;
   /** Ends the processes of a team, which would outlast a restart of this program. */
   readonly close: (() => Promise<unknown>) | undefined;
 }
@@ -67,29 +89,45 @@ export async function openBackend(workerOptions: Options, log: Logger): Promise<
   const request = await data?.prepareOwnData({ ...flags, path: path! }, workerOptions.runConfig);
   let own: OwnData | undefined;
   const loadRecipe = cacheByVariant((run) => findRecipe(run.recipe, workerOptions.recipe));
-  const { loaded, ...opened } = await (processes === 1
+  const opened = await (processes === 1
     ? openHere(workerOptions, log)
     : openWithTeam({ ...workerOptions, processes }, log));
+  let { loaded } = opened;
   for (const { backend, reason, level } of loaded.skipped)
     log[level](`Backend ${backend} was skipped: ${reason}`);
   if (loaded.remark !== undefined) log.warn(loaded.remark);
-  const threaded = { threads: workerOptions.threads, processes, hasThreads: loaded.hasThreads };
-  const threadsFor = cacheByVariant(async (run) => chooseThreads(threaded, run, log));
+  const threadsFor = cacheByVariant(async (run) =>
+    chooseThreads({ ...loaded, threads: workerOptions.threads, processes }, run, log),
+  );
   const times = processes === 1 ? '' : `${processes} x `;
+  const identify = (): Identity => ({ backend: loaded.backend, device: times + loaded.device });
+  const follows = workerOptions.backend === 'auto' && runsOn(loaded.backend as BackendName, 'cpu');
   return {
-    backend: loaded.backend,
-    device: `${times}${loaded.device}`,
+    identify,
     card: loaded.card && `${times}${loaded.card}`,
-    pinsOnlyWritable: 'pinsOnlyWritable' in loaded && loaded.pinsOnlyWritable,
+    pinsOnlyWritable: 'pinsOnlyWritable' in loaded && loaded.pinsOnlyWritable === true,
     dataSha256: () => own?.sha256,
     close: 'close' in opened ? opened.close : undefined,
-    async createCompute(run) {
+    async createCompute(wanted, checkLoaded) {
+      const { backends: _, ...run } = wanted;
       const recipe = await loadRecipe(run);
       own = await data?.openOwnData(request!, run, recipe, log);
-      const compute = await opened.createCompute(
-        { ...run, threads: await threadsFor(run) },
-        recipe,
-      );
+      const switchable: Switchable = {
+        current: () => loaded.backend,
+        hasTensorFlow: isNativeInstalled,
+        async load(name) {
+          loaded = await opened.load(name);
+          log.info(`Backend ${name} on ${identify().device}, for this run.`);
+        },
+        async createCompute() {
+          checkLoaded(loaded.backend);
+          const placed = { ...run, backend: loaded.backend };
+          return opened.createCompute({ ...placed, threads: await threadsFor(placed) }, recipe);
+        },
+      };
+      const compute = await (follows
+        ? followRun(wanted, switchable, log)
+        : switchable.createCompute());
       return own === undefined ? compute : data!.readingSamples(compute, own, recipe, run);
     },
   };
@@ -97,16 +135,19 @@ export async function openBackend(workerOptions: Options, log: Logger): Promise<
 
 async function openHere(options: Options, log: Logger) {
   const loaders = { ...ownLoaders, findGpus: () => findOwnGpu(options.gpu, process.env, log) };
-  const { backend, skipped } = await loadBackend(options.backend, options.gpu, loaders);
-  const { name, device, card, remark, pinsOnlyWritable = false } = backend;
-  const hasThreads = backend.withThreads !== undefined;
+  let backend: Backend;
+  async function load(choice: BackendChoice): Promise<Omit<BackendFacts, 'region'>> {
+    const loaded = await loadBackend(choice, options.gpu, loaders);
+    backend = loaded.backend;
+    const { name, device, card, remark, pinsOnlyWritable = false } = backend;
+    const hasThreads = backend.withThreads !== undefined;
+    const facts = { backend: name, device, card, remark, pinsOnlyWritable, hasThreads };
+    return { ...facts, skipped: loaded.skipped };
+  }
   const create = keepVariants((run, recipe: Recipe) =>
     createCompute({ backend: backendFor(run, backend), recipe, run, warn: log.warn }),
   );
-  return {
-    loaded: { backend: name, device, card, remark, skipped, pinsOnlyWritable, hasThreads },
-    createCompute: create,
-  };
+  return { loaded: await load(options.backend), load, createCompute: create };
 }
 
 async function openWithTeam(options: Options, log: Logger) {

@@ -48,7 +48,10 @@ export function createHeldWeights(networks: Networks, errors: ErrorContext) {
         throw new Error(`the recipe has no network '${network}'`);
       const { split, splitState, manifest } = networks[network];
       const moved = manifest.state === undefined ? 0 : movedLength(manifest.state);
-      const changing = [...split(flat), ...splitState(state.subarray(0, moved))];
+      const changing = [
+        ...split(flat, errors.backend.tensorOver),
+        ...splitState(state.subarray(0, moved)),
+      ];
       dispose(held.get(network)?.changing);
       held.set(network, { version, changing });
       // A copy, since the array is freed or overwritten with the next version.

@@ -15,7 +15,7 @@ import {
   type Stopped,
   toReason,
 } from '@lockstep/shared';
-import type { Answer, Event, Order, RoundOrder, Run } from '../core/events.ts';
+import type { Answer, Event, NetworkFacts, Order, RoundOrder, Run } from '../core/events.ts';
 import type { Mesh } from '../mesh/mesh.ts';
 import type { Observer } from '../metrics/observer.ts';
 import type { Compute } from './compute-interface.ts';
@@ -31,6 +31,8 @@ export interface JobsOptions {
   /** Begins the transfer of a model for the LOAN or WORK of this number. */
   readonly beginTransfer: (fence: Fence, number: number) => ModelTransfer;
   readonly dataSha256?: () => string | undefined;
+  /** The backend and the device with which the last run was built. */
+  readonly identify?: () => { readonly backend: string; readonly device: string };
   /**
    * Provides the buffer for a sum in a star's answer. `room` is the length of the run's longest
    * sum.
@@ -92,7 +94,7 @@ async function takePart(
 type Tools = Pick<JobsOptions, 'clock' | 'observer' | 'emit' | 'answerMemory'> & PreparedRun;
 
 export function createJobs(given: JobsOptions) {
-  const { createCompute, openMesh, beginTransfer, dataSha256, log, ...options } = given;
+  const { createCompute, openMesh, beginTransfer, log, ...options } = given;
   const { clock, emit } = options;
   let current: PreparedRun | undefined;
   let mesh: Mesh | undefined;
@@ -121,11 +123,7 @@ export function createJobs(given: JobsOptions) {
         const replica = createKeptReplica(compute, run, clock, log.warn);
         const weights = createOwnedWeights(compute);
         current = { run, compute, weights, frozenFrom: new Map(), replica };
-        const sha256 = dataSha256?.();
-        const built = {
-          ...(await describeNetworks(compute, run.recipe.name, run, log.warn)),
-          ...(sha256 && { dataSha256: sha256 }),
-        };
+        const built = await describeBuilt(compute, run, given);
         if (run.isMesh && mesh === undefined) {
           mesh = await openMesh(run);
           // The worker may have ended while its networks were built.
@@ -179,6 +177,18 @@ export function createJobs(given: JobsOptions) {
       await mesh?.close();
     },
   };
+}
+
+/** What READY says of a run's networks, and of what computes them. */
+async function describeBuilt(
+  compute: Compute,
+  run: Run,
+  options: JobsOptions,
+): Promise<NetworkFacts> {
+  const [identity, dataSha256] = [options.identify?.(), options.dataSha256?.()];
+  if (identity !== undefined) options.observer.computesWith(identity);
+  const networks = await describeNetworks(compute, run.recipe.name, run, options.log.warn);
+  return { ...identity, ...networks, ...(dataSha256 && { dataSha256 }) };
 }
 
 /** Creates the function that runs jobs one after the other, and reports their failures. */

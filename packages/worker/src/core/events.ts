@@ -31,8 +31,9 @@ import type {
  * Settings of the run that the worker takes part in. The other fields are as in WELCOME.
  */
 export type Run = RunSettings &
-  Pick<Welcome, 'isMesh' | 'wildcard' | 'dataSpec' | 'workers'> & {
-    /** The inter-op threads of each process, once the worker has chosen them. */
+  Pick<Welcome, 'isMesh' | 'wildcard' | 'dataSpec' | 'workers' | 'backends'> & {
+    /** The backend and the threads of each process, once the worker has chosen them. */
+    readonly backend?: string;
     readonly threads?: number;
   };
 

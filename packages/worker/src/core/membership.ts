@@ -95,13 +95,14 @@ export function join(
     const reason = `The run has a setting that Lockstep ${version} does not know (${read.unknown}). Install the coordinator's version on the worker's machine.`;
     return leave(state, reason, 'version-mismatch');
   }
-  const { isMesh, wildcard, dataSpec, workers } = welcome;
+  const { isMesh, wildcard, dataSpec, workers, backends } = welcome;
   const run: Run = {
     ...read.settings,
     ...(isMesh && { isMesh }),
     ...(wildcard && { wildcard }),
     ...(dataSpec && { dataSpec }),
     ...(workers && { workers }),
+    ...(backends && { backends }),
   };
   if (state.fence?.term !== fence.term || state.fence.runId !== fence.runId) {
     state.disconnects = undefined;
@@ -116,7 +117,7 @@ export function join(
   state.computing = undefined;
   state.handedOut = undefined;
   state.loan = undefined;
-  if (state.prepared !== undefined && same(state.prepared.run, run))
+  if (state.prepared !== undefined && serves(state.prepared, run))
     return beReady(state, state.prepared);
   state.stage = 'preparing';
   if (isPreparing(state, run)) return [];
@@ -136,6 +137,14 @@ export function isCurrent(state: State, { term, runId }: Fence): boolean {
  */
 function same(a: Run, b: Run): boolean {
   return JSON.stringify(a) === JSON.stringify(b);
+}
+
+/** Whether the networks that were built are those of a run, which may have settled on their backend since. */
+function serves({ run: former, built }: NonNullable<State['prepared']>, run: Run): boolean {
+  const [first] = run.backends ?? [];
+  const hasSettled =
+    first !== undefined && first === built.backend && former.backends !== undefined;
+  return same(hasSettled ? { ...former, backends: run.backends! } : former, run);
 }
 
 /**

@@ -37,16 +37,17 @@ export function createMetrics({ backend, device, gpuEnvironment, nowMs }: Metric
   const registry = createRegistry();
   const instruments = createInstruments(metricTable, registry, { networks: [], phases: [] });
   addProcessMetrics(registry);
-  instruments.processInfo.set({ version, protocol: protocolVersion, backend, device }, 1);
+  const observer = observe(instruments, nowMs);
+  observer.computesWith({ backend, device });
   if (gpuEnvironment !== undefined) {
     const readNext = createGpuReader(instruments, gpuEnvironment, nowMs);
     onScrape(registry, () => void readNext());
   }
-  return { registry, ...observe(instruments, nowMs) };
+  return { registry, ...observer };
 }
 
 function observe(
-  { loopTime, results, connected, copiedBytes }: Instruments<typeof metricTable>,
+  { processInfo, loopTime, results, connected, copiedBytes }: Instruments<typeof metricTable>,
   nowMs: () => number,
 ): Observer {
   const idle = loopTime.labels({ part: 'idle' });
@@ -54,6 +55,10 @@ function observe(
   connected.set(0);
   return {
     connected: (isConnected) => connected.set(isConnected ? 1 : 0),
+    computesWith({ backend, device }) {
+      processInfo.reset();
+      processInfo.set({ version, protocol: protocolVersion, backend, device }, 1);
+    },
     answered: (task) => results.inc({ task }),
     copied({ toDevice, fromDevice }) {
       copiedBytes.inc({ direction: 'to' }, toDevice);

@@ -5,6 +5,7 @@ import type { LoopPart } from './table.ts';
 /** Functions that a worker calls to record its own metrics. */
 export interface Observer {
   connected(isConnected: boolean): void;
+  computesWith(identity: { readonly backend: string; readonly device: string }): void;
   /**
    * Records time that the worker has just spent on a part of its work. The time between such calls
    * is idle.
@@ -15,4 +16,10 @@ export interface Observer {
   copied(bytes: Readonly<CopiedBytes>): void;
 }
 
-export const noObserver: Observer = { connected() {}, spent() {}, answered() {}, copied() {} };
+export const noObserver: Observer = {
+  connected() {},
+  computesWith() {},
+  spent() {},
+  answered() {},
+  copied() {},
+};

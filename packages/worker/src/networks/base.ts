@@ -32,8 +32,8 @@ import { baseOperations, type FrozenWeight } from './base-operations.ts';
 import type { Network, Weights } from './networks.ts';
 
 /**
- * The most float32 numbers of bases on `wasm`, whose memory has 4 GB and must hold the activations
- * too.
+ * The most float32 numbers of bases on `wasm` and `jit`, whose memory has 4 GB and must hold more than
+ * these.
  */
 const maximumOnWasm = 2 ** 29;
 
@@ -76,7 +76,7 @@ async function openBase(
   if (tf.getBackend() === 'wasm' && count > maximumOnWasm)
     throw new LockstepError(
       'backend-unavailable',
-      `The base model '${name}' has ${count} parameters, and the backend wasm holds at most ${maximumOnWasm}. ${remedy}`,
+      `The base model '${name}' has ${count} parameters, and the backends jit and wasm hold at most ${maximumOnWasm}. ${remedy}`,
     );
   const loaded = spec.convert === undefined ? [] : await loadConverted(tf, name, base, spec);
   // One at a time, so that no more than one weight is in memory twice.

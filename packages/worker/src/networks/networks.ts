@@ -37,6 +37,7 @@ import {
   withNoise,
   withSeededRandom,
 } from '@lockstep/models';
+import type { Backend } from '@lockstep/tensorflow';
 import {
   isBatchNormalization,
   type LayerVariable,
@@ -76,7 +77,7 @@ export interface Network {
    * Cuts a flat array into one tensor for each parameter. It must not be written afterwards: a
    * backend may read it later.
    */
-  split(flat: Float32Array): Tensor[];
+  split(flat: Float32Array, tensorOver?: Backend['tensorOver']): Tensor[];
   /** The same for the state, or for the part of it that begins at `start`. */
   splitState(flat: Float32Array, start?: number): Tensor[];
   withWeights(weights: Weights, pass?: Pass): Apply;
@@ -156,7 +157,7 @@ async function buildNetwork(
     layers,
     drawsNoise: hasNoiseLayers || mayCallRandom(tf, model),
     state: [...averages, ...kernels],
-    split: (flat) => splitFlat(tf, manifest, flat),
+    split: (flat, tensorOver) => splitFlat(tf, manifest, flat, tensorOver),
     splitState: (flat, start = 0) =>
       splitFlat(tf, partOf(manifest.state, start, flat.length), flat),
     withWeights(weights, pass = plainPass) {
@@ -408,13 +409,18 @@ function partOf(layout: Layout | undefined, start: number, length: number): Layo
   };
 }
 
-function splitFlat(tf: Tf, manifest: Layout, flat: Float32Array): Tensor[] {
+function splitFlat(
+  tf: Tf,
+  manifest: Layout,
+  flat: Float32Array,
+  tensorOver: Backend['tensorOver'] = (values, shape) => tf.tensor(values, [...shape]),
+): Tensor[] {
   if (flat.length !== manifest.length)
     throw new Error(
       `the weight buffer has ${flat.length} elements, but the network has ${manifest.length}`,
     );
   return manifest.parameters.map(({ shape, offset }) =>
-    tf.tensor(flat.subarray(offset, offset + elementCount(shape)), shape as number[]),
+    tensorOver(flat.subarray(offset, offset + elementCount(shape)), shape),
   );
 }
 

@@ -46,12 +46,12 @@ export const optionTable = {
   threads: {
     defaultDescription: "the cores divided by the run's workers, at most 16",
     describe:
-      'With the backend tensorflow: inter-op threads of each process, which run independent operations side by side. Any number gives the same weights',
+      'With the backends jit and tensorflow: threads of each process. Any number gives the same weights',
     check: whole(1, 64),
   },
   backend: {
     default: 'auto',
-    describe: `Compute backend. auto tries ${autoBackends.join(', ')}`,
+    describe: `Compute backend. auto tries ${autoBackends.join(', ')}; on a CPU, in the order that the run asks for`,
     check: choice(backendChoices),
   },
   recipe: { describe: 'Recipe file, if the recipe of the run is not built in', check: filePath },

@@ -51,7 +51,7 @@ export async function findDevices(
     const indices = gpus.map(({ index }) => String(index));
     return { backend: backend === 'auto' ? autoGpuBackend : backend, gpus: indices };
   }
-  const advice = `Use --processes ${Math.max(1, found.length)}, or --backend wasm for processes on the CPU.`;
+  const advice = `Use --processes ${Math.max(1, found.length)}, or --backend jit for processes on the CPU.`;
   throw new LockstepError(
     'gpu-unavailable',
     `--processes ${processes} needs one GPU for each process. Visible: ${describeGpus(found)}. ${advice}`,

@@ -5,6 +5,7 @@
 import { randomBytes } from 'node:crypto';
 import {
   atOnce,
+  type BackendChoice,
   type Carriers,
   type ErrorEntry,
   errorTable,
@@ -174,6 +175,7 @@ function createLives({ index, load, recipeFile, start, carriers, log }: MemberOp
   let region: RegionOffer | undefined;
   let isReady = false;
   let fruitless = 0;
+  let { backend } = load;
   let last: { readonly run: Run; readonly fingerprint: string } | undefined;
   let restarted: Promise<unknown> = Promise.resolve();
 
@@ -181,7 +183,7 @@ function createLives({ index, load, recipeFile, start, carriers, log }: MemberOp
     const begun = lifeOf(start());
     life = begun;
     void begun.process.ended.then((how) => follow(begun, how));
-    const loaded = await begun.process.ask<'load'>(load);
+    const loaded = await begun.process.ask<'load'>({ ...load, backend });
     region = carriers.greet(peer, loaded.region);
     return loaded;
   }
@@ -227,25 +229,21 @@ function createLives({ index, load, recipeFile, start, carriers, log }: MemberOp
     );
   }
 
-  /**
-   * Turns the end of a process into an error for people, where it is not replaced: before the run's
-   * networks are built.
-   */
-  const explained = <T>(found: Promise<T>): Promise<T> =>
-    found.catch((error: unknown): never => {
-      throw error instanceof ProcessEnded
-        ? new LockstepError('compute-failed', `${name} has ended: ${error.message}.`)
-        : error;
-    });
-
   return {
     /** Starts this process of the worker, which loads a backend. */
-    open: () => explained(open()),
+    open: () => explainEnd(name, open()),
+    /** Changes to another backend, which a process that is started again will have too. */
+    async load(other: BackendChoice): Promise<BackendFacts> {
+      await restarted;
+      const loaded = await explainEnd(name, life.process.ask<'load'>({ ...load, backend: other }));
+      backend = other;
+      return loaded;
+    },
     /**
      * Builds the run's networks in the member's process. Waits for one that is being started;
      * rejects if none is started any more.
      */
-    prepare: (run: Run) => restarted.then(() => explained(prepare(run))),
+    prepare: (run: Run) => restarted.then(() => explainEnd(name, prepare(run))),
     /** Resolves when the member's process can compute; rejects if none ever can. */
     whenReady: () => restarted,
     /** Ends the process for good. Jobs that wait for it stay unanswered. */
@@ -259,6 +257,18 @@ function createLives({ index, load, recipeFile, start, carriers, log }: MemberOp
     /** The member's process, if it can compute. */
     current: () => (isReady ? life : undefined),
   };
+}
+
+/**
+ * Turns the end of a process into an error for people, where it is not replaced: before the run's
+ * networks are built.
+ */
+function explainEnd<T>(name: string, found: Promise<T>): Promise<T> {
+  return found.catch((error: unknown): never => {
+    throw error instanceof ProcessEnded
+      ? new LockstepError('compute-failed', `${name} has ended: ${error.message}.`)
+      : error;
+  });
 }
 
 /** Ends a process whose backend has failed: another one may work, as a restarted worker may. */

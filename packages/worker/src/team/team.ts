@@ -7,6 +7,7 @@
 import {
   assignShards,
   atOnce,
+  type BackendChoice,
   type Clock,
   createCarriers,
   createFlatPool,
@@ -57,6 +58,9 @@ export async function openTeam({ gpus, backend, recipeFile, start, clock, log }:
   return {
     /** Backend and device that the first process has loaded. */
     loaded: loaded!,
+    /** Has every process change to another backend for CPUs. */
+    load: async (name: BackendChoice) =>
+      (await Promise.all(members.map((member) => member.load(name))))[0]!,
     /** Ends the processes, and waits until they have released their GPUs. */
     close: (): Promise<unknown> =>
       new Promise((resolve) => {

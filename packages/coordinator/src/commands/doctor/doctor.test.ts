@@ -175,6 +175,7 @@ describe("doctor's backend checks", { skip: process.platform !== 'linux' && 'nee
     assert.deepEqual(working, ['wasm']);
     assert.deepEqual(lines, [
       '-      backend cuda         Needs an NVIDIA GPU that is visible.',
+      '-      backend jit          Not installed.',
       '-      backend tensorflow   Not installed.',
       'fine   backend wasm         Trains on wasm (SIMD).',
       '-      backend webgpu       Not installed.',

@@ -75,6 +75,8 @@ export async function whyNot(
   environment: NodeJS.ProcessEnv,
   timeoutMs?: number,
 ): Promise<string | undefined> {
+  // It needs no library, and tries its code in a child process where that may crash.
+  if (backend === 'jit') return (await import('@lockstep/tensorflow')).whyNoJit();
   // The first GPU may be one that others have filled.
   const gpu = backend === autoGpuBackend ? await freestGpu(environment) : undefined;
   const check = { environment, ...(gpu && { gpu: gpu.uuid }), ...(timeoutMs && { timeoutMs }) };

@@ -16,6 +16,7 @@ interface Situation {
   readonly options?: Partial<Parameters<typeof createNativeOffer>[0]>;
   readonly isNew?: boolean;
   readonly hasGpu?: boolean;
+  readonly hasJit?: boolean;
   readonly installed?: NativeKind[];
   /** What the user answers. Undefined without a terminal. */
   readonly answer?: boolean;
@@ -30,6 +31,7 @@ async function happenings(
     options,
     isNew = true,
     hasGpu = false,
+    hasJit = false,
     installed = [],
     answer,
     fails,
@@ -55,6 +57,7 @@ async function happenings(
     },
     {
       hasGpu: async () => hasGpu,
+      hasJit: () => hasJit,
       isInstalled: (kind) => installed.includes(kind),
       hasFailingAddon: async () => hasFailingAddon,
       downloadBytes: (kind) => (kind === 'cuda' ? 900e6 : 274e6),
@@ -78,6 +81,8 @@ describe('offer to install native TensorFlow', () => {
     assert.equal(await happenings(long, { answer: false }), '|, ask 274 MB, lockstep-native');
     assert.equal(await happenings(long, {}), '|, lockstep-native');
     assert.equal(await happenings(work(1000, [128], 'int32'), {}), '|, lockstep-native');
+    const eager: Situation = { hasJit: true, options: { execution: 'eager' } };
+    assert.equal(await happenings(long, eager), '|, lockstep-native');
   });
 
   test('is made once, before reading data, for a GPU, pretrained model or named backend', async () => {
@@ -106,6 +111,8 @@ describe('offer to install native TensorFlow', () => {
     );
     for (const situation of [
       { installed: ['tensorflow'] },
+      { hasJit: true },
+      { hasJit: true, options: { initFrom: 'hf:a/b' } },
       { installed: ['cuda'], hasGpu: true },
       { isNew: false, hasGpu: true },
       { options: { spawn: false }, hasGpu: true },

@@ -1,6 +1,6 @@
 /**
- * Offers to download TensorFlow before a new run that would be slow without it. Where nobody can be
- * asked, it names the command.
+ * Offers to download TensorFlow before a new run that would be slow without it: on a GPU, and on a
+ * CPU where `jit` cannot compute the run. Where nobody can be asked, it names the command.
  */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -12,8 +12,10 @@ import {
   isNativeInstalled,
   nativeCommand,
   type NativeKind,
+  whyNoJit,
 } from '@lockstep/tensorflow';
 import type { Options } from '../../options/option-table.ts';
+import { type BackendFlags, orderBackends } from '../backend-order.ts';
 import { whyNot } from './backend-check.ts';
 
 /** Asks the user for yes or no. */
@@ -50,6 +52,7 @@ const thisMachine = {
   /** Whether `cuda` has only the addon of tfjs-node-gpu, and that fails, as it does without CUDA 11. */
   hasFailingAddon: async (): Promise<boolean> =>
     !isInStore('cuda') && (await whyNot('cuda', process.env)) !== undefined,
+  hasJit: (): boolean => whyNoJit() === undefined,
   downloadBytes,
   install: runInstaller,
 };
@@ -69,16 +72,12 @@ const manySteps = 100;
  * run is neither resumed nor repeated, which keep their backend.
  */
 export function createNativeOffer(
-  {
-    spawn: spawns,
-    backend,
-    initFrom,
-    steps = Infinity,
-  }: Pick<Options, 'spawn' | 'backend' | 'initFrom' | 'steps'>,
+  options: Pick<Options, 'spawn' | 'backend' | 'initFrom' | 'steps'> & BackendFlags,
   isNew: boolean,
   { log, confirm, stop }: OfferOptions,
   machine = thisMachine,
 ): NativeOffer {
+  const { spawn: spawns, backend, initFrom, steps = Infinity } = options;
   const offered = new Set<NativeKind>();
   const isMissing = async (kind: NativeKind): Promise<boolean> =>
     !machine.isInstalled(kind) || (kind === 'cuda' && (await machine.hasFailingAddon()));
@@ -105,6 +104,7 @@ export function createNativeOffer(
   const offerForCpu = async (): Promise<void> => {
     if (
       machine.isInstalled('tensorflow') ||
+      (orderBackends(options).backends.includes('jit') && machine.hasJit()) ||
       (machine.isInstalled('cuda') && (await machine.hasGpu()) && !(await isMissing('cuda')))
     )
       return;

@@ -56,7 +56,7 @@ describe('local workers', () => {
       () => planLocalWorkers({ ...options, backend: 'cuda' }, { workers: 3, gpus, cores: [] }),
       (error: LockstepError) =>
         error.code === 'gpu-unavailable' &&
-        /--workers 3 .*Use --workers 2, or --backend wasm/.test(error.message),
+        /--workers 3 .*Use --workers 2, or --backend jit/.test(error.message),
     );
   });
 
@@ -104,7 +104,7 @@ describe('local workers', () => {
         ...flags,
       } as const;
       const run = { shardCount: 4, execution: 'graph', arithmetic } as const;
-      const workload = { run, weightBytes: 0, workerBytes };
+      const workload = { run, weightBytes: 0, workerBytes, cpuBackend: given.backend };
       const machine = { cores, memoryBytes: 2 ** 34 };
       const devices = await findDevices(given, {}, silentLogger, workload, [], machine);
       if (devices.threads! > 1) assert.deepEqual(devices.cores, [], 'not bound to one core');
@@ -121,6 +121,7 @@ describe('local workers', () => {
     assert.deepEqual(await plan({ cores: 2 }, { workerThreads: 3 }), [3, 3]);
     assert.deepEqual(await plan({ arithmetic: 8 }, { workerThreads: 3 }), [1, 1, 1, 1]);
     assert.deepEqual(await plan({}, { backend: 'wasm' }), [1, 1, 1, 1]);
+    assert.deepEqual(await plan({ arithmetic: 8 }, { backend: 'jit' }), [4, 4, 4, 4]);
   });
 
   test('default to a single worker with webgpu', () => {

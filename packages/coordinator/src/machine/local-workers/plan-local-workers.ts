@@ -7,11 +7,11 @@ import {
   arithmeticVariable,
   autoGpuBackend,
   type BackendChoice,
+  type BackendName,
   backendTable,
   describeGpus,
   formatArithmetic,
   type Gpu,
-  hasThreads,
   LockstepError,
   type Logger,
   manualPage,
@@ -52,6 +52,8 @@ export interface Devices {
   readonly cores: readonly number[];
   /** The threads of each local worker. Absent if none is started, or none computes on the CPU. */
   readonly threads?: number;
+  /** Their backend, likewise. */
+  readonly backend?: BackendName;
 }
 
 /** What is known of a model's size before a worker has built it. */
@@ -63,6 +65,8 @@ interface ModelSize {
 
 interface Workload extends ModelSize {
   readonly run: ThreadedRun & Pick<RunSettings, 'shardCount'>;
+  /** The backend that workers will have if they get no GPU. */
+  readonly cpuBackend: BackendName;
 }
 
 interface Machine {
@@ -96,7 +100,7 @@ export async function findDevices(
   >,
   environment: NodeJS.ProcessEnv,
   log: Logger,
-  { run, ...size }: Workload,
+  { run, cpuBackend, ...size }: Workload,
   known?: readonly Gpu[],
   machine = thisMachine(),
 ): Promise<Devices> {
@@ -110,23 +114,14 @@ export async function findDevices(
     (gpus.length || workersOnCpu(options, { ...size, shards: run.shardCount }, machine));
   const { backend, workerThreads } = options;
   const isOnCpu = gpus.length === 0 && !sharesGpu(backend);
-  const obstacle =
-    isOnCpu && (await offersThreads(backend))
-      ? whyOneThread(run)
-      : 'only the backend tensorflow has threads';
+  const obstacle = isOnCpu ? whyOneThread(run, cpuBackend) : 'only workers on a CPU have threads';
   if (obstacle !== undefined && workerThreads !== undefined && workerThreads > 1)
     log.warn(msg`${option({ workerThreads })} has no effect: ${obstacle}.`);
   if (!isOnCpu) return { workers, gpus, cores: [] };
   const threads =
     obstacle === undefined ? (workerThreads ?? threadsOnCpu(workers, size, machine)) : 1;
-  return { workers, gpus, threads, cores: threads === 1 ? await coresFor(workers) : [] };
-}
-
-/** Whether a worker on the CPU with this --backend will have threads. */
-export async function offersThreads(backend: BackendChoice): Promise<boolean> {
-  return backend === 'auto'
-    ? (await import('@lockstep/tensorflow')).isNativeInstalled()
-    : hasThreads(backend);
+  const cores = threads === 1 ? await coresFor(workers) : [];
+  return { workers, gpus, threads, backend: cpuBackend, cores };
 }
 
 /**
@@ -188,7 +183,7 @@ export function planLocalWorkers(
   if (gpus.length > 0 && workers > gpus.length) {
     throw new LockstepError(
       'gpu-unavailable',
-      msg`${option({ workers })} asks for more local workers than there are visible GPUs: ${describeGpus(gpus)}. Use ${option({ workers: gpus.length })}, or ${option({ backend: 'wasm' })} for CPU processes.`,
+      msg`${option({ workers })} asks for more local workers than there are visible GPUs: ${describeGpus(gpus)}. Use ${option({ workers: gpus.length })}, or ${option({ backend: 'jit' })} for CPU processes.`,
     );
   }
   const flags = {

@@ -66,7 +66,7 @@ export function createPoolJob(
   return {
     recipe: first.recipe,
     async open(endpoint, cleanups) {
-      const plan = planPool(setup, driver, devices, endpoint);
+      const plan = planPool(setup, driver, placement, endpoint);
       const start = {
         cursor: firstCursor(plan),
         versions: Object.fromEntries(plan.networks.map((name) => [name, 0])),
@@ -98,7 +98,7 @@ export function createPoolJob(
 }
 
 /** All variants have the phases, networks and evaluations of the first, by name. */
-function planPool(setup: PoolSetup, driver: Driver, { workers }: Devices, endpoint: string): Plan {
+function planPool(setup: PoolSetup, driver: Driver, placement: Placement, endpoint: string): Plan {
   const { options, runId, first, recipeFile, expectedSteps } = setup;
   const { recipe } = first;
   // Each request gives the size of its evaluation. Only `quality` must allocate for it in advance.
@@ -108,7 +108,7 @@ function planPool(setup: PoolSetup, driver: Driver, { workers }: Devices, endpoi
     samples: index === quality ? (options.qualityImages ?? 0) : 0,
   }));
   return {
-    ...planWorkers(options, { ...first, recipeFile }, workers, endpoint),
+    ...planWorkers(options, { ...first, recipeFile }, placement, endpoint),
     isDriven: true,
     isOneJob: true,
     runId,

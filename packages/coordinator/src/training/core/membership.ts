@@ -138,6 +138,7 @@ function welcome(state: State, worker: Worker): void {
     ...(readsData && dataSpec !== undefined && { dataSpec }),
     ...mesh,
     ...(hasThreads(backend) && { workers }),
+    ...(state.backends && { backends: state.backends }),
   } as const;
   state.effects.push({ do: 'welcome', message, region });
 }
@@ -215,7 +216,8 @@ export function admit(
   event: Extract<Event, { type: 'ready' }>,
 ): void {
   const { manifestKey, manifests, fingerprint, dataSha256, remark, carrier, replicaFault } = event;
-  const { name, peer, host, pid, backend, device, card } = worker;
+  const { name, peer, host, pid, card } = worker;
+  const { backend = worker.backend, device = worker.device } = event;
   const { round } = state.cursor;
   const { variant } = state.plan.run;
   if (worker.isReady || event.variant !== worker.welcomedVariant) return;
@@ -244,6 +246,9 @@ export function admit(
     const reason = `The worker's --data is not the data of the run (SHA-256 ${dataSha256.slice(0, 12)}, the run has ${state.plan.dataSha256?.slice(0, 12)}). Give the worker a copy of the coordinator's data, and for text the run's --tokenizer, or leave --data out.`;
     return refuseMismatch(state, worker, 'data-invalid', reason);
   }
+  if (state.fingerprint === fingerprint && state.backends?.includes(backend) === true)
+    state.backends = [...new Set([backend, ...state.backends])];
+  Object.assign(worker, { backend, device });
   worker.isReady = true;
   worker.contact = event.contact;
   worker.hasData = dataSha256 !== undefined || event.hasSamples === true;

@@ -58,6 +58,8 @@ export interface Plan {
   readonly networks: readonly string[];
   readonly totalSteps: number;
   readonly workersWanted: number;
+  /** The backends that workers with `--backend auto` try on a CPU, in this order. */
+  readonly backends?: readonly string[];
   /** The memory of a worker, if the recipe estimates it. */
   readonly workerBytes?: number | undefined;
   readonly minWorkers: number;

@@ -339,6 +339,8 @@ export class State {
    */
   manifestKey: string | undefined;
   fingerprint: string | undefined;
+  /** As in the plan, but the backend of the run's workers comes first. */
+  backends: readonly string[] | undefined;
   /**
    * Whether norms of gradients are summed block by block, as the first worker's device needs it.
    */
@@ -374,6 +376,7 @@ export class State {
     this.checkpointedMs = nowMs;
     this.manifestKey = start.manifestKey;
     this.fingerprint = start.fingerprint;
+    this.backends = plan.backends;
     this.nowMs = nowMs;
   }
 }

@@ -21,6 +21,11 @@ export interface Recorder<Call> extends Recordable<Call> {
    * they cost least.
    */
   readonly stowing?: ((sizes: readonly number[]) => (tensor: Tensor) => Tensor) | undefined;
+  /**
+   * For a recorder that computes nothing. Calls `recordWith` in a `tf.tidy`, with a function that
+   * makes the tensor without values that stands for an input.
+   */
+  readonly withPlaceholders?: (recordWith: (replace: (input: Tensor) => Tensor) => void) => void;
 }
 
 /**
@@ -42,7 +47,7 @@ export function compileRecorded<Call>(
   };
   const named = (tensors: readonly Tensor[]): Record<string, Tensor> =>
     Object.fromEntries(metricNames.map((name, index) => [name, tensors[index]!]));
-  const { run, sessionFor, close } = compileFunction(tf, listed, recorder);
+  const { run, sessionFor, obstacle, close } = compileFunction(tf, listed, recorder);
   const phase: PhaseFunction = (inputs) => {
     const [gradient, loss, ...others] = run(inputs);
     const rest = others.splice(metricNames.length);
@@ -54,11 +59,23 @@ export function compileRecorded<Call>(
     };
   };
 
+  let last: Session | undefined;
   phase.sparse = (inputs) => {
-    const found = sessionFor(inputs)?.runSparse?.(listInputs(inputs), 1 + metricNames.length);
+    last = sessionFor(inputs);
+    const found = last?.runSparse?.(listInputs(inputs), 1 + metricNames.length);
     if (found === undefined) return undefined;
     const [loss, ...metrics] = found.scalars;
     return { segments: found.segments, loss: loss!, metrics: named(metrics) };
+  };
+  phase.mostShards = () => last?.mostShards?.() ?? 1;
+  phase.sumShards = (shards, memoryFor) => {
+    const lists = shards.map((inputs) => listInputs(inputs));
+    const weightCount = Object.values(shards[0]!.weights).flat().length;
+    const session = sessionFor(shards[0]!)!;
+    return {
+      ...session.sumShards!(lists, weightCount, 1 + metricNames.length, memoryFor),
+      metricNames,
+    };
   };
   phase.inStages = (inputs, { late = [], pixels = {}, ...options }) => {
     const session = sessionFor(inputs)!;
@@ -72,6 +89,7 @@ export function compileRecorded<Call>(
     const stages = session.inStages!(listInputs(inputs), plan);
     return { ...stages, begin: (given) => stages.begin(listInputs(given)) };
   };
+  phase.obstacle = obstacle;
   phase.close = close;
   return phase;
 }
@@ -79,6 +97,8 @@ export function compileRecorded<Call>(
 export interface CompiledFunction extends Replayed {
   /** Returns the session for inputs of these shapes. Undefined if the function runs eagerly. */
   readonly sessionFor: (inputs: PhaseInputs) => Session | undefined;
+  /** Why the function runs eagerly, if it has done so. */
+  readonly obstacle: () => string | undefined;
 }
 
 /**
@@ -92,6 +112,7 @@ export function compileFunction<Call>(
   recorder: Recorder<Call>,
 ): CompiledFunction {
   const compiled = new Map<string, Session | undefined>();
+  let obstacle: string | undefined;
   const isChanged = (tensor: Tensor): boolean => tensor.dtype === 'float32' && !isFrozen(tensor);
 
   const build = (given: PhaseInputs): Session => {
@@ -105,13 +126,15 @@ export function compileFunction<Call>(
       const change = (tensor: Tensor): Tensor =>
         isChanged(tensor) ? tf.tidy(() => stow(tf.add(tf.mul(tensor, scale), offset))) : tensor;
       let recording!: Recording<Call>;
-      tf.tidy(() => {
+      const recordWith = (replace: (input: Tensor) => Tensor): void => {
         const inputs = {
-          weights: mapValues(given.weights, (tensors) => tensors.map(change)),
-          inputs: mapValues(given.inputs, change),
+          weights: mapValues(given.weights, (tensors) => tensors.map(replace)),
+          inputs: mapValues(given.inputs, replace),
         };
         recording = record(recorder, listInputs(inputs), () => eager(inputs));
-      });
+      };
+      if (recorder.withPlaceholders === undefined) tf.tidy(() => recordWith(change));
+      else recorder.withPlaceholders(recordWith);
       return recording;
     };
     const recording = recordOnce(1, 0);
@@ -125,6 +148,7 @@ export function compileFunction<Call>(
     } catch (error) {
       if (recorder.isOptional !== true) throw error;
       // If the function itself is wrong, its eager run throws the same error.
+      obstacle ??= error instanceof Error ? error.message : String(error);
       return undefined;
     }
   };
@@ -147,6 +171,7 @@ export function compileFunction<Call>(
 
   return {
     sessionFor,
+    obstacle: () => obstacle,
     run: (inputs) => sessionFor(inputs)?.run(listInputs(inputs)) ?? eager(inputs),
     close() {
       for (const each of compiled.values()) each?.close();

@@ -1,6 +1,6 @@
 /** Recorded operations that are ready to run. Types only. */
 import type { Tensor } from '@lockstep/shared';
-import type { GradientSegment, Pixels, StageOptions, Stages } from '../backend.ts';
+import type { GradientSegment, Pixels, ShardSum, StageOptions, Stages } from '../backend.ts';
 
 export interface SparseResults {
   /** The loss and the metrics. */
@@ -16,6 +16,15 @@ export interface Session {
    * recording's outputs.
    */
   run(inputs: readonly Tensor[]): Tensor[];
+  /** As in `PhaseFunction`. Absent if the backend cannot. */
+  readonly mostShards?: () => number;
+  readonly sumShards?: (
+    shards: readonly (readonly Tensor[])[],
+    /** The number of inputs that are weights, which come first. */
+    weightCount: number,
+    scalarCount: number,
+    memoryFor: (length: number) => Float32Array,
+  ) => Omit<ShardSum, 'metricNames'>;
   /** As `PhaseFunction.inStages`. Absent if the backend cannot. */
   readonly inStages?: (inputs: readonly Tensor[], plan: StagePlan) => Stages<readonly Tensor[]>;
   close(): void;

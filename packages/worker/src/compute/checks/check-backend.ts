@@ -48,11 +48,9 @@ async function train(backend: Backend): Promise<Finding> {
   try {
     await trainKnownStep(backend.tf);
     const recipe = builtInRecipe('classifier');
+    const compiles = backend.accelerator !== undefined || backend.compilingChangesBits === true;
     const compute = await createCompute({
-      backend: backendFor(
-        { execution: backend.accelerator === undefined ? 'eager' : 'graph' },
-        backend,
-      ),
+      backend: backendFor({ execution: compiles ? 'graph' : 'eager' }, backend),
       recipe,
       run: { seed: 1, batchSize: 8, shardCount: 1, arithmetic: newestArithmetic },
     });

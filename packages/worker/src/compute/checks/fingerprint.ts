@@ -156,6 +156,7 @@ async function fingerprintOf(
     const remarks: (UserMessage | string)[] = [
       ...[context.watch.warning() ?? []].flat(),
       ...(dependent.length > 0 ? [dependenceOf(recipe, dependent)] : []),
+      ...context.runner.remarks(),
       ...(context.clipping?.remarks() ?? []),
     ];
     if (backend.warning !== undefined) remarks.push(backend.warning);

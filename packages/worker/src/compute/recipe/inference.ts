@@ -77,8 +77,9 @@ export function createInference(backend: Backend, networks: Networks) {
   };
 }
 
-function inferenceOf({ tf, replay }: Backend, network: Network) {
-  let callCount = 0;
+function inferenceOf({ tf, replay, compilingChangesBits }: Backend, network: Network) {
+  // Recording a network that is called once would cost more than it saves.
+  let staysEager = compilingChangesBits !== true;
   let hasSeveralOutputs = false;
   const replayed = replay?.(({ weights, inputs }) => {
     const outputs = network.withWeights(
@@ -97,8 +98,9 @@ function inferenceOf({ tf, replay }: Backend, network: Network) {
       if (replayed === undefined || network.frozen !== undefined) return apply;
       const call = (...inputs: Tensor[]): unknown => {
         network.checkInputs(inputs);
-        callCount += 1;
-        if (callCount === 1 || isDifferentiated()) return apply(...inputs);
+        const isEager = staysEager || isDifferentiated();
+        staysEager = false;
+        if (isEager) return apply(...inputs);
         const outputs = replayed.run({
           weights: { network: weights },
           inputs: Object.fromEntries(inputs.entries()),

@@ -3,7 +3,14 @@
  * memory. Each gradient is then read once, and the sum is written once. Of an embedding, only the
  * rows that were used are read. The bits are those of `sumInto` on whole arrays, in the same tree.
  */
-import { createArenaFor, elementCount, emptyFlat, openRowSums, sumInto } from '@lockstep/shared';
+import {
+  createArenaFor,
+  elementCount,
+  emptyFlat,
+  foldSums,
+  openRowSums,
+  sumInto,
+} from '@lockstep/shared';
 import type { Backend, GradientSegment } from '@lockstep/tensorflow';
 import type { Offer } from '../inputs/tensors.ts';
 
@@ -99,6 +106,20 @@ export function toFlat(sum: HostSum): Float32Array {
   } finally {
     sum.release();
   }
+}
+
+/** Writes the sum of the sparse gradients of some shards, from the start of `target` on, and frees their tensors. */
+export function writeTable(
+  target: Float32Array,
+  addends: readonly GradientSegment[],
+  readerOf: NonNullable<Backend['readerOf']>,
+): void {
+  const offered: Offer = (length) => target.subarray(0, length);
+  const leaves = addends.map((addend, index) => ({
+    node: { level: 0, index },
+    flat: holdGradient([addend], readerOf, offered),
+  }));
+  toFlat(foldSums(leaves, leaves.length, (left, right) => addLazily(left, right)!));
 }
 
 /** Few enough elements for the processor's cache. */

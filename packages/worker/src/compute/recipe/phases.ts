@@ -1,17 +1,18 @@
 /**
  * The phases of a recipe as functions of plain arrays: the gradient, loss and metrics of one shard.
  */
-import { free, LockstepError, msg, type Phase, updatedNetworks } from '@lockstep/shared';
+import { emptyFlat, free, LockstepError, msg, type Phase, updatedNetworks } from '@lockstep/shared';
 import type {
   Backend,
   PhaseInputs,
   PhaseOutputs,
   SegmentedOutputs,
+  ShardSum,
   StageOptions,
 } from '@lockstep/tensorflow';
 import type { Pass } from '../../networks/pass.ts';
 import { eagerPhase } from './differentiate.ts';
-import { holdGradient, type HostSum, toFlat } from './lazy-sum.ts';
+import { holdGradient, type HostSum, toFlat, writeTable } from './lazy-sum.ts';
 import { type DrawNoise, findNoise, noiseInputs } from './phase-pass.ts';
 import {
   applyAll,
@@ -52,7 +53,8 @@ export function createPhases(
 ) {
   const { tf, recipe, networks } = model;
   const tensors = createInputTensors(tf, recipe);
-  const { compiledFor, dispose } = createPhaseCache(backend, model, batchSize, tensors);
+  const cache = createPhaseCache(backend, model, batchSize, tensors);
+  const { compiledFor } = cache;
 
   /**
    * Computes the gradient, loss and metrics of a phase over `count` samples; `drawNoise` is for
@@ -99,15 +101,43 @@ export function createPhases(
     }
   }
 
+  /**
+   * Computes shards of `count` samples in one pass, and adds their gradients. Only for as many as
+   * `mostShards` of the compiled phase allows.
+   */
+  function sumShards(
+    phase: number,
+    count: number,
+    weights: WeightsByNetwork,
+    shards: readonly { readonly rows: Rows; readonly drawNoise: DrawNoise }[],
+    offered: Offer,
+  ): Omit<ShardSum, 'tables'> {
+    const compiled = compiledFor(phase, count, weights, () => shards[0]!.rows);
+    let sum!: ShardSum;
+    tf.tidy(() => {
+      const given = shards.map(({ rows, drawNoise }) => {
+        const drawn = compiled.noise.map(({ spec }, index) => drawNoise(spec, index));
+        const inputs = { ...tensors(rows, count), ...noiseInputs(tf, compiled.noise, drawn) };
+        // The one backend that computes shards together has copied them.
+        drawn.forEach(free);
+        return { weights, inputs };
+      });
+      sum = compiled.sumShards(given, (length) => offered(length) ?? emptyFlat(length));
+      for (const { start, addends } of sum.tables)
+        writeTable(sum.flat.subarray(start), addends, backend.readerOf!);
+    });
+    return sum;
+  }
+
   return {
-    compiledFor,
+    ...cache,
+    sumShards,
     lazyGradient,
     /** The same with the gradient in an array, which may be the memory that is `offered`. */
     async gradient(...shard: Parameters<typeof lazyGradient>): Promise<PhaseStats> {
       const stats = await lazyGradient(...shard);
       return { ...stats, flat: toFlat(stats.flat) };
     },
-    dispose,
   };
 }
 
@@ -135,6 +165,10 @@ function createPhaseCache(
       runInSegments: (given: PhaseInputs) =>
         naming(where, () => compiled.sparse?.(given) ?? inSegments(compiled(given))),
       inStages: (given: PhaseInputs, options: StageOptions) => compiled.inStages!(given, options),
+      mostShards: (): number => compiled.mostShards?.() ?? 1,
+      sumShards: (...given: Parameters<NonNullable<typeof compiled.sumShards>>) =>
+        compiled.sumShards!(...given),
+      remark: () => describeEagerRun(backend, where, compiled.obstacle?.()),
       close: compiled.close,
     };
   };
@@ -163,7 +197,24 @@ function createPhaseCache(
     return phases.get(key)!;
   };
 
-  return { compiledFor, dispose: (): void => phases.forEach(({ close }) => close?.()) };
+  return {
+    compiledFor,
+    /** A sentence for each phase that has turned out to be far slower than it could be. */
+    remarks: (): string[] => [
+      ...new Set([...phases.values()].flatMap(({ remark }) => remark() ?? [])),
+    ],
+    dispose: (): void => phases.forEach(({ close }) => close?.()),
+  };
+}
+
+/** Undefined where running eagerly costs little more than a recording. */
+function describeEagerRun(
+  backend: Backend,
+  where: string,
+  obstacle: string | undefined,
+): string | undefined {
+  if (obstacle === undefined || backend.compilingChangesBits !== true) return undefined;
+  return `${where} runs uncompiled, which is several times as slow: ${obstacle.replace(/\.?$/, '.')}`;
 }
 
 /** Only a backend with `readInto` has more than one segment. */

@@ -51,7 +51,7 @@ export function createRecipeRunner(
       const found = callLoss(model, recipe.phases[phase]!, networks, inputs);
       return withWeight({ loss: found.loss }, found.weight);
     });
-  const { gradient, lazyGradient, compiledFor, dispose } = createPhases(
+  const { gradient, lazyGradient, sumShards, compiledFor, remarks, dispose } = createPhases(
     backend,
     model,
     batchSize,
@@ -61,7 +61,9 @@ export function createRecipeRunner(
     loss,
     gradient,
     lazyGradient,
+    sumShards,
     compiledFor,
+    remarks,
     infer: inference.run,
     ...createSampling(model, inference, tensors),
     /** Returns the function that computes an evaluation's metrics. `isRepeated`: of a split. */

@@ -75,6 +75,13 @@ export function openOnHost(
 
   return {
     outcomes,
+    sumAtOnce(shards) {
+      const joined = isPrivate
+        ? undefined
+        : joinShards(runner, stages, round, shards, readRows, offerFor(shards[0]!));
+      outcomes.push(...(joined?.outcomes ?? []));
+      return joined?.flat;
+    },
     close: () => held.forEach(({ release }) => release()),
     async gradient(shard) {
       const { rows, drawn } = readRows(shard);
@@ -115,6 +122,36 @@ export function openOnHost(
       return addInBuckets(pass, earlier.map(toFlat), round, offerFor(shard));
     },
   };
+}
+
+/** Computes several shards in one pass, if that is faster. */
+function joinShards(
+  runner: ComputeContext['runner'],
+  stages: StageCache,
+  round: Round,
+  shards: readonly number[],
+  readRows: (shard: number) => ShardRows,
+  offered: Offer,
+): { readonly flat: Float32Array; readonly outcomes: ShardOutcome[] } | undefined {
+  const { phase, sizes, rounded, weights, random } = round;
+  const count = sizes[shards[0]!]!;
+  // `--wire` rounds each gradient and each sum. Another size of batch is seldom worth compiling for.
+  if (shards.length < 2 || rounded.count > 0 || !round.isRegular) return undefined;
+  const { mostShards } = runner.compiledFor(phase, count, weights, () => readRows(shards[0]!).rows);
+  if (shards.length > mostShards() || shards.some((shard) => sizes[shard] !== count))
+    return undefined;
+  const given = shards.map((shard) => ({
+    ...readRows(shard),
+    drawNoise: random.noiseOf(round.round, shard),
+  }));
+  const { flat, metricNames, scalars } = stages.compilingOnce(
+    `${phase} ${count} ${shards.length}`,
+    () => runner.sumShards(phase, count, weights, given, offered),
+  );
+  for (const { drawn } of given) drawn.forEach(free);
+  const outcomes = shards.map((shard, index) => readOutcome(shard, metricNames, scalars[index]!));
+  // A shard whose samples are all masked out has to be left out of the sum.
+  return outcomes.every(hasCounted) ? { flat, outcomes } : undefined;
 }
 
 /** Adds each bucket of the last shard's gradient to its siblings in the tree, once it is computed. */

@@ -7,7 +7,7 @@
  * keeps them there for the all-reduce (`keptGradient`). A GPU may have begun the round early
  * (`ahead.ts`).
  */
-import { childrenOf, foldTree, type Rounded, type TreeNode } from '@lockstep/shared';
+import { childrenOf, foldTree, type Rounded, shardsUnder, type TreeNode } from '@lockstep/shared';
 import type { ComputeContext } from '../compute-context.ts';
 import type { GradientAnswer, GradientJob, KeptAnswer, SumMemory } from '../gradient-job.ts';
 import { createDataRows, createDeclaredInputs } from '../inputs/rows.ts';
@@ -34,16 +34,23 @@ async function sumShards<Flat>(
     shardDone?.();
     return gradient;
   };
+  const computeSubtree = (node: TreeNode): Flat | undefined => {
+    const under = shardsUnder(node, sizes.length);
+    const sum = device.sumAtOnce?.(under);
+    if (sum !== undefined) under.forEach(() => shardDone?.());
+    return sum;
+  };
   const sumEach = async (subtrees: readonly TreeNode[]): Promise<Flat[]> => {
     const sums: Flat[] = [];
     for (const node of subtrees)
-      sums.push(await foldTree(node, sizes.length, computeShard, device.add));
+      sums.push(await foldTree(node, sizes.length, computeShard, device.add, computeSubtree));
     return sums;
   };
+  if (!inBuckets) return { sums: await sumEach(nodes), pending: undefined };
   const sums = await sumEach(nodes.slice(0, -1));
   const siblings = await sumEach(findLeftSiblings(nodes.at(-1)!, sizes.length));
   const last = shards.at(-1)!;
-  const pending = inBuckets ? device.beginBuckets(last, siblings) : undefined;
+  const pending = device.beginBuckets(last, siblings);
   sums.push(
     pending?.sum ??
       siblings.reduceRight((sum, sibling) => device.add(sibling, sum), await computeShard(last)),

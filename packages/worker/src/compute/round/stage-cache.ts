@@ -45,6 +45,7 @@ export function createStageCache({ backend, recipe, warn }: ComputeContext) {
   const { tf } = backend;
   const cache = new Map<string, CheckedStages>();
   const refused = recipe.phases.map(() => new Set<Cut>());
+  const called = new Set<string>();
   let compileMs = 0;
 
   const allows = ({ phase, isRegular }: Round, cut: Cut): boolean =>
@@ -96,6 +97,15 @@ export function createStageCache({ backend, recipe, warn }: ComputeContext) {
         compileMs += systemClock.nowMs() - startMs;
       }
       return cache.get(key);
+    },
+    /** Counts the first call with each key as time spent on compiling. */
+    compilingOnce<T>(key: string, run: () => T): T {
+      if (called.has(key)) return run();
+      called.add(key);
+      const startMs = systemClock.nowMs();
+      const result = run();
+      compileMs += systemClock.nowMs() - startMs;
+      return result;
     },
     /** Returns the time spent on compiling since the last call, if any. */
     takeCompileSeconds(): number | undefined {

@@ -1,0 +1,58 @@
+/** A compiled graph: machine code, and all else that a host needs to run it. It holds no real address yet. */
+
+/**
+ * The memories that a host provides for a plan, each at a multiple of 64 bytes. `yield` is a function
+ * of C that lets other threads run, and `number` is at address 0.
+ */
+export type Region =
+  | 'code'
+  | 'constants'
+  | 'table'
+  | 'scratch'
+  | 'meeting'
+  | 'report'
+  | 'yield'
+  | 'number'
+  | `${'input' | 'output'} ${number}`;
+
+export interface Address {
+  readonly region: Region;
+  readonly bytes: number;
+}
+
+/** The lists of calls that the threads run. */
+export interface Lists {
+  /** The content of the region `table`. Each address takes 64 bits. */
+  readonly table: readonly Address[];
+  /** For each thread, the bytes into the table at which its list begins. */
+  readonly starts: readonly number[];
+  /** So much of the region `meeting` has to be zero. */
+  readonly meetingBytes: number;
+}
+
+export interface ExternalCall {
+  readonly id: number;
+  readonly result: Address;
+  readonly operands: readonly Address[];
+}
+
+export type Segment = (Lists | ExternalCall) & {
+  /** The outputs that are complete after it. */
+  readonly completes: readonly number[];
+};
+
+export interface Plan {
+  readonly code: Uint8Array;
+  /** The position in `code` of the function that a thread calls with its frame. */
+  readonly entry: number;
+  /** They run one after the other. */
+  readonly segments: readonly Segment[];
+  readonly constants: readonly { readonly words: Int32Array; readonly bytes: number }[];
+  readonly constantBytes: number;
+  readonly scratchBytes: number;
+  /** The bytes of each thread's frame. */
+  readonly frameBytes: number;
+  /** By index, the elements of each input that is read, and of each output. The proof of safety assumes these. */
+  readonly inputSizes: ReadonlyMap<number, number>;
+  readonly outputSizes: readonly number[];
+}

@@ -1,0 +1,127 @@
+/**
+ * Computes a graph for several sets of inputs at once, as `jax.vmap` does: what depends on those
+ * inputs gets a new first axis. A product then reads its weights once for all sets. No fold goes along
+ * the new axis, so each set has the bits that it has alone.
+ */
+import { findReaders, type Graph } from './graph.ts';
+import {
+  along,
+  concat,
+  gather,
+  type Node,
+  type NodeOf,
+  repeated,
+  reshape,
+  scatterAdd,
+  view,
+} from './node.ts';
+import { range, sizeOf, sumOf } from './shape.ts';
+
+export interface Replicated {
+  /** For each set of inputs, the graph's outputs. */
+  readonly outputs: readonly (readonly Node[])[];
+  /** The new nodes, in the order of the graph. */
+  readonly program: readonly Node[];
+}
+
+/** `inputsFor` returns an input's node in each set, or undefined if all sets share it. */
+export function replicate(
+  graph: Graph,
+  count: number,
+  inputsFor: (input: NodeOf<'input'>) => readonly Node[] | undefined,
+): Replicated {
+  const tail = findTail(graph);
+  const stacked = new Map<Node, Node>();
+  const apart = new Map<Node, readonly Node[]>();
+  const program: Node[] = [];
+  const varies = (node: Node): boolean => stacked.has(node) || apart.has(node);
+
+  const stack = (parts: readonly Node[]): Node =>
+    concat(
+      parts.map((part) => reshape(part, [1, ...part.shape])),
+      0,
+    );
+  function ofAll(node: Node): Node {
+    if (stacked.has(node)) return stacked.get(node)!;
+    if (node.kind === 'view')
+      return view(node.operands[0]!, [repeated(count), ...node.axes], node.start);
+    return view(node, [repeated(count), ...node.shape.map((size, axis) => along(axis, size))]);
+  }
+  function ofSet(node: Node, set: number): Node {
+    if (!stacked.has(node)) return apart.get(node)?.[set] ?? node;
+    const axes = node.shape.map((size, axis) => along(axis + 1, size));
+    return view(stacked.get(node)!, axes, [set, ...axes.map(() => 0)]);
+  }
+  const inEachSet = (node: Node): Node[] =>
+    range(count).map((set) => ({
+      ...node,
+      operands: node.operands.map((each) => ofSet(each, set)),
+    }));
+
+  for (const node of graph.nodes) {
+    const inputs = node.kind === 'input' ? inputsFor(node) : undefined;
+    if (inputs !== undefined) stacked.set(node, stack(inputs));
+    else if (node.operands.some(varies)) {
+      if (tail.has(node)) apart.set(node, inEachSet(node));
+      else if (node.kind === 'external') stacked.set(node, stack(inEachSet(node)));
+      else stacked.set(node, withFirstAxis(node, node.operands.map(ofAll), count));
+    }
+    program.push(...(apart.get(node) ?? [stacked.get(node) ?? node]));
+  }
+  return {
+    outputs: range(count).map((set) => graph.outputs.map((node) => ofSet(node, set))),
+    program,
+  };
+}
+
+/**
+ * The nodes that stay apart: those from the last folds to the outputs. A weight's gradient is such a
+ * fold, and the gradients of all sets can then be added before any of them is written.
+ */
+function findTail(graph: Graph): Set<Node> {
+  const readers = findReaders(graph);
+  const tail = new Set<Node>();
+  /** The folds of the tail, and the views that they read. */
+  const ends = new Set<Node>();
+  for (const node of graph.nodes.toReversed()) {
+    const all = readers.get(node)!;
+    const isOfFold = node.kind === 'view' && all.some(({ kind }) => kind === 'fold');
+    const isOpen = (reader: Node): boolean =>
+      !ends.has(reader) || (isOfFold && reader.kind === 'fold');
+    if (!all.every((reader) => tail.has(reader) && isOpen(reader))) continue;
+    tail.add(node);
+    if (node.kind === 'fold' || isOfFold) ends.add(node);
+  }
+  return tail;
+}
+
+/** About how many elements `replicate` keeps for each set: the results of products and lookups. */
+export function countActivations(graph: Graph): number {
+  const tail = findTail(graph);
+  const kept = graph.nodes.filter(
+    (node) => ['fold', 'gather'].includes(node.kind) && !tail.has(node),
+  );
+  return sumOf(kept.map(({ shape }) => sizeOf(shape)));
+}
+
+function withFirstAxis(node: Node, operands: readonly Node[], count: number): Node {
+  const shape = [count, ...node.shape];
+  const [first, second] = operands as [Node, Node];
+  const merged = (x: Node): Node => reshape(x, [count * x.shape[1]!, ...x.shape.slice(2)]);
+  switch (node.kind) {
+    case 'reshape':
+      return reshape(first, shape);
+    case 'view': {
+      const axes = node.axes.map((axis) => ({ ...axis, source: axis.source + 1 }));
+      return view(first, [along(0, count), ...axes], [0, ...node.start]);
+    }
+    case 'concat':
+      return concat(operands, node.axis + 1);
+    case 'gather':
+      return reshape(gather(merged(first), merged(second)), shape);
+    case 'scatterAdd':
+      return reshape(scatterAdd(merged(first), merged(second), node.shape[1]!), shape);
+    default:
+      return { ...node, shape, operands };
+  }
+}

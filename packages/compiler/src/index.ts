@@ -1,0 +1,44 @@
+/** The compiler: graphs, the operators that build them, their interpreter, and `compile`. All of it is pure. */
+export { compile, type CompileOptions } from './compile.ts';
+export { reportFields } from './forms/kernel.ts';
+export type { Address, ExternalCall, Lists, Plan, Region } from './forms/plan.ts';
+export { createGraph, type Graph } from './graph/graph.ts';
+export { IndexOutOfRange, interpret } from './graph/interpret.ts';
+export {
+  concat,
+  constant,
+  external,
+  filled,
+  gather,
+  input,
+  type Node,
+  reshape,
+  scatterAdd,
+  ShapeError,
+  uniformWord,
+  withoutReshape,
+} from './graph/node.ts';
+export { floatOf } from './graph/primitives.ts';
+export { countActivations, replicate } from './graph/replicate.ts';
+export type { Shape } from './graph/shape.ts';
+export { convolve, filterGradient, inputGradient } from './operators/convolution.ts';
+export { apply, type ElementwiseName } from './operators/elementwise.ts';
+export { matMul } from './operators/mat-mul.ts';
+export {
+  broadcastTo,
+  mirrorPad,
+  narrow,
+  pad,
+  reverse,
+  slice,
+  stack,
+  tile,
+  transpose,
+} from './operators/movement.ts';
+export { averagePool, maxPool, maxPoolGradient, sumPoolGradient } from './operators/pooling.ts';
+export { mean, reduce, reducers, softmax } from './operators/reductions.ts';
+export { resize, resizeGradient } from './operators/resize.ts';
+export type { Slide } from './operators/windows.ts';
+export type { Target } from './targets/assembler.ts';
+export { type InstructionSet, targets } from './targets/index.ts';
+export { readFeatures, writeFeatureProbe } from './targets/x64.ts';

@@ -1,0 +1,62 @@
+/** Sums and maxima along axes. The order of their additions depends on shapes alone. */
+import { defineFormula, scalar } from '../graph/formula.ts';
+import { concat, fold, type Node, type Reducer, reshape } from '../graph/node.ts';
+import { range, sizeOf } from '../graph/shape.ts';
+import { apply, formulas } from './elementwise.ts';
+import { narrow, transpose } from './movement.ts';
+
+export const reducers = {
+  sum: { formula: formulas.add, initial: 0 },
+  max: { formula: formulas.maximum, initial: -Infinity },
+  min: { formula: formulas.minimum, initial: Infinity },
+  /** A sum of products, each of which is added without being rounded. */
+  dot: { formula: defineFormula('dot', (total, a, b) => scalar.fma(a, b, total)), initial: 0 },
+} as const satisfies Record<string, Reducer>;
+
+/** Reduces along some axes, which keep a size of 1. Runs of neighbouring axes go from the first. */
+export function reduce(reducer: Reducer, x: Node, axes: readonly number[]): Node {
+  const first = x.shape.findIndex((size, axis) => size > 1 && axes.includes(axis));
+  if (first === -1) return x;
+  let end = first + 1;
+  while (end < x.shape.length && (axes.includes(end) || x.shape[end] === 1)) end += 1;
+  const sizes = [x.shape.slice(0, first), x.shape.slice(first, end), x.shape.slice(end)];
+  const reduced = reduceRows(reducer, reshape(x, sizes.map(sizeOf)));
+  const shape = x.shape.map((size, axis) => (axis >= first && axis < end ? 1 : size));
+  return reduce(reducer, reshape(reduced, shape), axes);
+}
+
+/**
+ * Reduces [outer, rows, width] to [outer, width]. One chain along narrow rows would leave the lanes
+ * of a vector idle, and would round more. So row i goes to chain i mod `chains`. The totals of the
+ * chains, followed by the rows that were left over, are then reduced in the same way. The order does
+ * not depend on `outer`, so a sample gets the same result in any batch.
+ */
+function reduceRows(reducer: Reducer, x: Node): Node {
+  const [outer, rows, width] = x.shape as [number, number, number];
+  const chains = countChains(rows, width);
+  if (chains === 1) return fold(reducer, [transpose(x, [0, 2, 1])], 1);
+  const whole = rows - (rows % chains);
+  const dealt = reshape(narrow(x, 1, 0, whole), [outer, whole / chains, chains, width]);
+  const totals = fold(reducer, [transpose(dealt, [0, 2, 3, 1])], 1);
+  const rest = whole < rows ? [narrow(x, 1, whole, rows - whole)] : [];
+  return reduceRows(reducer, concat([totals, ...rest], 1));
+}
+
+/** The least power of two that gives enough elements side by side. A chain has two rows or more. */
+function countChains(rows: number, width: number): number {
+  const wanted = rows * width >= 4096 ? 256 : 16;
+  let chains = 1;
+  while (chains * width < wanted && 4 * chains <= rows) chains *= 2;
+  return rows < 32 ? 1 : chains;
+}
+
+export function mean(x: Node, axes: readonly number[]): Node {
+  return apply('divide', reduce(reducers.sum, x, axes), sizeOf(axes.map((axis) => x.shape[axis]!)));
+}
+
+/** Along the last axis. */
+export function softmax(x: Node): Node {
+  const last = range(x.shape.length).slice(-1);
+  const powers = apply('exp', apply('subtract', x, reduce(reducers.max, x, last)));
+  return apply('multiply', powers, apply('divide', 1, reduce(reducers.sum, powers, last)));
+}

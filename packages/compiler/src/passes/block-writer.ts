@@ -1,0 +1,105 @@
+/** Writes the instructions of a block for `unroll.ts`. Each result gets a new register, and nothing is loaded twice. */
+import type { Access, Instruction } from '../forms/kernel.ts';
+import type { Expression } from '../forms/nest.ts';
+import type { Formula } from '../graph/formula.ts';
+import type { Fold } from './cycles.ts';
+
+/** Elements that are computed side by side. For each pointer: where the first is, and how far apart they are. */
+export interface Vector {
+  readonly offsets: readonly number[];
+  readonly strides: readonly number[];
+  readonly count: number;
+}
+
+export type BlockWriter = ReturnType<typeof createBlockWriter>;
+
+/** The first `totals` registers are taken. */
+export function createBlockWriter(
+  expressions: readonly Expression[],
+  totals: number,
+  lanes: number,
+) {
+  const instructions: Instruction[] = [];
+  const loaded = new Map<string | number, number>();
+  let registerCount = totals;
+
+  function word(value: number): number {
+    if (!loaded.has(value)) {
+      loaded.set(value, registerCount);
+      instructions.push({ op: 'word', to: registerCount++, from: [], word: value });
+    }
+    return loaded.get(value)!;
+  }
+
+  function load(given: Access): number {
+    const isBroadcast = given.stride === 0 || given.count === 1;
+    const access = isBroadcast ? { ...given, stride: 0, count: lanes } : given;
+    const key = `${access.pointer} ${access.offset} ${access.count}`;
+    if (!loaded.has(key)) {
+      loaded.set(key, registerCount);
+      instructions.push({ op: 'load', to: registerCount++, from: [], access });
+    }
+    return loaded.get(key)!;
+  }
+
+  /** Applies a formula to several vectors, step by step, so that their chains overlap. */
+  function apply({ steps }: Formula, parameters: readonly number[][], result?: number): number[] {
+    const registers: number[][] = [];
+    for (const step of steps) {
+      const compute = (_: number, vector: number): number => {
+        if ('word' in step) return word(step.word);
+        if ('parameter' in step) return parameters[step.parameter]![vector]!;
+        const to = (step === steps.at(-1) ? result : undefined) ?? registerCount++;
+        const from = step.operands.map((operand) => registers[operand]![vector]!);
+        instructions.push({ op: step.primitive, to, from });
+        return to;
+      };
+      registers.push(parameters[0]!.map(compute));
+    }
+    return registers.at(-1)!;
+  }
+
+  /** Returns the register of an expression for each vector. `totalOf` gives that of a fold. */
+  function evaluate(
+    index: number,
+    vectors: readonly Vector[],
+    totalOf?: (fold: Fold, vector: number) => number,
+    known: number[][] = [],
+  ): number[] {
+    const expression = expressions[index]!;
+    if (expression.kind === 'apply') {
+      const operandOf = (operand: number): number[] => evaluate(operand, vectors, totalOf, known);
+      return (known[index] ??= apply(expression.formula, expression.operands.map(operandOf)));
+    }
+    return vectors.map(({ offsets, strides, count }, vector) => {
+      if (expression.kind === 'word') return word(expression.word);
+      if (expression.kind === 'fold') return totalOf!(expression, vector);
+      const { pointer } = expression;
+      return load({ pointer, offset: offsets[pointer]!, stride: strides[pointer]!, count });
+    });
+  }
+
+  return {
+    instructions,
+    word,
+    load,
+    evaluate,
+    store: (access: Access, register: number): void =>
+      void instructions.push({ op: 'store', from: [register], access }),
+    /** Asks for the cache lines that lie so many elements behind those of some vectors. */
+    prefetch(pointer: number, vectors: readonly Vector[], ahead: number): void {
+      const lines = new Set(vectors.map(({ offsets }) => Math.floor(offsets[pointer]! / 16)));
+      for (const line of lines)
+        instructions.push({
+          op: 'prefetch',
+          from: [],
+          access: { pointer, offset: 16 * line + ahead, stride: 1, count: 1 },
+        });
+    },
+    /** Takes one step of a fold, whose total is in this register. */
+    update(total: number, { reducer, operands }: Fold, vector: Vector): void {
+      const elements = operands.map((operand) => evaluate(operand, [vector]));
+      apply(reducer.formula, [[total], ...elements], total);
+    },
+  };
+}

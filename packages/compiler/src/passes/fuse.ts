@@ -1,0 +1,149 @@
+/**
+ * Turns a graph into nests of loops. A node stays a term for as long as possible, so that a product,
+ * its bias and its activation become one nest, and nothing between them goes through memory. Every
+ * element still gets the primitives of its nodes, in their order.
+ */
+import { contiguous, viewLayout } from '../forms/layout.ts';
+import type { Machine } from '../forms/machine.ts';
+import { mostPointers, type Step } from '../forms/nest.ts';
+import { changeLayouts, costOf, foldsOf, layoutsOf, type Term } from '../forms/term.ts';
+import type { Graph } from '../graph/graph.ts';
+import { type Node, type NodeOf, uniformWord, withoutReshape } from '../graph/node.ts';
+import { sizeOf } from '../graph/shape.ts';
+import { findHomes, outputHome, partHomes } from './homes.ts';
+import { createLookups } from './lookups.ts';
+import { createOrienter } from './orient.ts';
+import { findShared } from './sharing.ts';
+import { createValues, hasFold, inMemory, type Value, type Values } from './values.ts';
+
+export function fuse(graph: Graph, machine: Machine): Step[] {
+  const steps: Step[] = [];
+  const values = createValues(steps);
+  const ofOutputs = graph.outputs.map(outputHome);
+  const homes = findHomes(graph, ofOutputs);
+  const shared = findShared(graph, homes);
+  const known = new Map<Node, Value>();
+  const valueOf = (node: Node): Value => known.get(withoutReshape(node))!;
+  const orient = createOrienter(graph, machine, steps, (node) =>
+    values.layoutOf(valueOf(node), node.shape),
+  );
+  const lookups = createLookups(steps, values);
+
+  function lower(node: Node, operands: readonly Value[]): Value {
+    const { shape } = node;
+    const size = sizeOf(shape);
+    const word = uniformWord(node);
+    if (word !== undefined) return { shape, term: { kind: 'word', word, operands: [] } };
+    switch (node.kind) {
+      case 'input':
+        return inMemory(contiguous({ kind: 'input', index: node.index, size }, shape), shape);
+      case 'constant':
+        return inMemory(contiguous({ kind: 'constant', words: node.words, size }, shape), shape);
+      case 'reshape':
+        return operands[0]!;
+      case 'view':
+        return lowerView(node, operands[0]!, values);
+      case 'map':
+        return lowerMap(node, operands, values);
+      case 'fold':
+        return lowerFold(node, operands, values, orient);
+      case 'concat': {
+        const { layout } = homes.get(node)!;
+        partHomes(node, layout).forEach((home, index) => values.moveInto(operands[index]!, home));
+        return inMemory(layout, shape);
+      }
+      case 'gather':
+      case 'scatterAdd':
+        return lookups[node.kind](node, operands[0]!, operands[1]!, homes.get(node));
+      case 'external': {
+        const result = contiguous({ kind: 'scratch', size }, shape);
+        steps.push({ id: node.id, places: [result, ...operands.map(values.contiguousLayoutOf)] });
+        return inMemory(result, shape);
+      }
+    }
+  }
+
+  for (const node of graph.nodes) {
+    if (node.kind === 'reshape') continue;
+    const value = lower(node, node.operands.map(valueOf));
+    known.set(node, value);
+    const home = homes.get(node);
+    if (home !== undefined && value.term.operands.length > 0) values.moveInto(value, home);
+    else if ((shared.has(node) && !isCheap(value)) || isLongFold(value, machine))
+      values.store(value);
+  }
+  graph.outputs.forEach((output, index) => values.moveInto(valueOf(output), ofOutputs[index]!));
+  return steps;
+}
+
+/** Whether computing a value again costs about as much as reading it. */
+function isCheap(value: Value): boolean {
+  const whole = layoutsOf(value.term).filter(({ strides }) =>
+    value.shape.every((size, axis) => size === 1 || strides[axis] !== 0),
+  );
+  return whole.length <= 1 && costOf(value.term) <= 4 && !hasFold(value);
+}
+
+/** Such a fold is computed in blocks, between which its totals lie in the result. */
+const isLongFold = ({ term }: Value, { longestUnblockedDepth }: Machine): boolean =>
+  term.kind === 'fold' && sizeOf(term.depth) > longestUnblockedDepth;
+
+function lowerView(node: NodeOf<'view'>, source: Value, { store, termOf }: Values): Value {
+  const { shape } = node.operands[0]!;
+  // A view that has elements twice would compute them twice.
+  const repeats = node.axes.some(({ size, step }) => step === 0 && size > 1);
+  if (repeats || sizeOf(node.shape) > sizeOf(shape)) store(source);
+  const term = changeLayouts(termOf(source, shape), (layout) => viewLayout(layout, node));
+  return { shape: node.shape, term };
+}
+
+/** Limits of one nest, which bound its code and its frame. A lookup needs three more pointers. */
+const mostLoads = mostPointers - 3;
+const mostPrimitives = 100;
+const mostFolds = 4;
+
+function fitsOneNest(term: Term, rank: number): boolean {
+  const folds = foldsOf(term);
+  // Several folds share their tile, and so the axis along which the lanes lie.
+  const isPlainProduct = ({ reducer, operands }: (typeof folds)[number]): boolean =>
+    reducer.formula.cost === 1 &&
+    operands.every(
+      (each) => each.kind === 'load' && [0, 1].includes(each.layout.strides[rank - 1]!),
+    );
+  return (
+    layoutsOf(term).length <= mostLoads &&
+    costOf(term) <= mostPrimitives &&
+    (folds.length <= 1 || (folds.length <= mostFolds && folds.every(isPlainProduct)))
+  );
+}
+
+/** Computes the costliest of some values that are not in memory. */
+function storeOne(operands: readonly Value[], { store }: Values): void {
+  const weightOf = ({ term }: Value): number =>
+    term.operands.length === 0 ? -1 : costOf(term) + 10 * layoutsOf(term).length;
+  store(operands.reduce((most, each) => (weightOf(each) > weightOf(most) ? each : most)));
+}
+
+function lowerMap(node: NodeOf<'map'>, operands: readonly Value[], values: Values): Value {
+  const { shape, terms } = values.align(operands);
+  const term: Term = { kind: 'apply', formula: node.formula, operands: terms };
+  if (fitsOneNest(term, shape.length)) return { shape, term };
+  storeOne(operands, values);
+  return lowerMap(node, operands, values);
+}
+
+function lowerFold(
+  node: NodeOf<'fold'>,
+  operands: readonly Value[],
+  values: Values,
+  orient: ReturnType<typeof createOrienter>,
+): Value {
+  const { shape, reducer } = node;
+  const whole = node.operands[0]!.shape;
+  operands.filter(hasFold).forEach(values.store);
+  const terms = operands.map((operand) => values.termOf(operand, whole));
+  const term: Term = { kind: 'fold', reducer, depth: whole.slice(shape.length), operands: terms };
+  if (fitsOneNest(term, shape.length)) return { shape, term: orient(node, term) };
+  storeOne(operands, values);
+  return lowerFold(node, operands, values, orient);
+}

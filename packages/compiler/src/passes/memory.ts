@@ -1,0 +1,62 @@
+/** Gives each temporary buffer its place in one scratch memory. One that is read no more makes room. */
+import type { Buffer } from '../forms/layout.ts';
+import type { Step } from '../forms/nest.ts';
+
+export interface ScratchPlan {
+  /** In elements. */
+  readonly size: number;
+  readonly offsets: ReadonlyMap<Buffer, number>;
+}
+
+interface Gap {
+  start: number;
+  end: number;
+}
+
+/**
+ * Buffers begin at cache lines. Large ones get an odd number of lines to spare: if a load and an
+ * earlier store are whole pages apart, the processor waits ("4K aliasing").
+ */
+const roomFor = ({ size }: Buffer): number => 16 * (Math.ceil(size / 16) + (size >= 1024 ? 5 : 0));
+
+export function planScratch(steps: readonly Step[]): ScratchPlan {
+  const buffersOf = ({ places }: Step): Set<Buffer> =>
+    new Set(places.map(({ buffer }) => buffer).filter(({ kind }) => kind === 'scratch'));
+  const lastSteps = new Map<Buffer, Step>();
+  for (const step of steps) for (const buffer of buffersOf(step)) lastSteps.set(buffer, step);
+  const offsets = new Map<Buffer, number>();
+  /** The free memory, in ascending order. */
+  const gaps: Gap[] = [{ start: 0, end: Infinity }];
+  let size = 0;
+
+  /** Takes the smallest gap that is large enough. */
+  function take(room: number): number {
+    const lengthOf = ({ start, end }: Gap): number => end - start;
+    const gap = gaps.reduceRight((best, each) =>
+      lengthOf(each) >= room && lengthOf(each) <= lengthOf(best) ? each : best,
+    );
+    const { start } = gap;
+    gap.start += room;
+    size = Math.max(size, gap.start);
+    if (gap.start === gap.end) gaps.splice(gaps.indexOf(gap), 1);
+    return start;
+  }
+
+  function release(gap: Gap): void {
+    const next = gaps.findIndex(({ start }) => start >= gap.end);
+    if (gaps[next]!.start === gap.end) gaps[next]!.start = gap.start;
+    else gaps.splice(next, 0, gap);
+    if (gaps[next - 1]?.end === gap.start) gaps[next - 1]!.end = gaps.splice(next, 1)[0]!.end;
+  }
+
+  for (const step of steps) {
+    const buffers = buffersOf(step);
+    for (const buffer of buffers)
+      if (!offsets.has(buffer)) offsets.set(buffer, take(roomFor(buffer)));
+    for (const buffer of buffers) {
+      const start = offsets.get(buffer)!;
+      if (lastSteps.get(buffer) === step) release({ start, end: start + roomFor(buffer) });
+    }
+  }
+  return { size, offsets };
+}

@@ -1,0 +1,191 @@
+/**
+ * Chooses how a nest is cut: into *tiles*, whose elements are in registers together, and into blocks
+ * that fit the caches. The chain of each element keeps its order, so no choice changes a bit.
+ */
+import type { Machine } from '../forms/machine.ts';
+import type { Loop, Nest } from '../forms/nest.ts';
+import type { Level, Tiling } from '../forms/tiling.ts';
+import { range, sizeOf, sumOf } from '../graph/shape.ts';
+import {
+  accessCycles,
+  chooseLaneLoop,
+  depthOf,
+  type Fold,
+  foldsIn,
+  footprintOf,
+  workOf,
+} from './cycles.ts';
+
+/** What stays in the first cache of most processors, in elements. */
+const firstCacheSize = 6144;
+
+export function tile(nest: Nest, machine: Machine): Tiling {
+  const { loop: laneLoop, cycles } = chooseLaneLoop(nest, machine);
+  if (laneLoop === -1) return { laneLoop, cycles, levels: [] };
+  const [fold] = foldsIn(nest).toSorted((left, right) => depthOf(right) - depthOf(left));
+  const cuts = fold ? tileFold(nest, fold, laneLoop, machine) : tileMap(nest, laneLoop, machine);
+  return { laneLoop, cycles, ...cuts };
+}
+
+type Cuts = Pick<Tiling, 'levels' | 'depthBlock' | 'prefetched'>;
+
+const levelsOf = (order: readonly number[], sizes: readonly number[]): Level[] =>
+  order.map((loop) => ({ loop, size: sizes[loop]! }));
+
+/** Four vectors at a time keep the processor busy while each waits for its last result. */
+function tileMap({ loops }: Nest, laneLoop: number, { lanes }: Machine): Cuts {
+  const { count, steps } = loops[laneLoop]!;
+  const others = range(loops.length).filter((loop) => loop !== laneLoop);
+  const sizes = loops.map(() => 1).with(laneLoop, 4 * lanes);
+  // A transposition goes down a strip, so that it uses all of each cache line.
+  const scattered = steps.findIndex((step) => Math.abs(step) >= 16);
+  const down = others.find((loop) => loops[loop]!.steps[scattered] === 1);
+  if (down !== undefined) {
+    const order = [...others.filter((loop) => loop !== down), laneLoop, down];
+    return { levels: levelsOf(order, sizes.with(laneLoop, 16)) };
+  }
+  if (others.length > 0)
+    sizes[others.at(-1)!] = Math.max(1, Math.floor(4 / Math.ceil(count / lanes)));
+  return { levels: levelsOf([...others, laneLoop], sizes) };
+}
+
+function tileFold(nest: Nest, fold: Fold, laneLoop: number, machine: Machine): Cuts {
+  const { loops } = nest;
+  const sizes = chooseTile(nest, fold, laneLoop, machine);
+  const others = range(loops.length).filter((loop) => loop !== laneLoop);
+  const { pointers } = workOf(nest, fold.operands);
+  const isBlocked =
+    depthOf(fold) > machine.longestUnblockedDepth && nest.expressions.at(-1) === fold;
+  const tileCount = sizeOf(loops.map(({ count }, loop) => Math.ceil(count / sizes[loop]!)));
+  const depthBlock = isBlocked && tileCount > 1 ? chooseDepthBlock(fold, machine) : undefined;
+  const depth = fold.depth.map((loop, at) => {
+    if (depthBlock === undefined || at > depthBlock.loop) return loop;
+    return { ...loop, count: at === depthBlock.loop ? depthBlock.size : 1 };
+  });
+  const tiling = depthBlock && { depthBlock };
+
+  // In a product, the lanes go along the columns of one factor, which all rows read.
+  const columns = pointers.find((pointer) => loops[laneLoop]!.steps[pointer] !== 0);
+  const rows = others.filter((loop) => loops[loop]!.steps[columns ?? 0] === 0);
+  const batch = others.filter((loop) => !rows.includes(loop));
+  const rowByRow = { ...tiling, levels: levelsOf([...batch, ...rows, laneLoop], sizes) };
+  if (columns === undefined || rows.length === 0) return rowByRow;
+  if (footprintOf(columns, [loops[laneLoop]!, ...depth]) <= machine.cacheSize) return rowByRow;
+  // That factor is too large to be read for each row. So a strip of it serves a block of rows.
+  const outermost = rows[0]!;
+  const inner = rows.slice(1).map((loop) => loops[loop]!);
+  const rowSize = sumOf(pointers.map((pointer) => footprintOf(pointer, [...inner, ...depth])));
+  const most = Math.max(1, Math.floor((2 * machine.cacheSize) / rowSize / sizes[outermost]!));
+  const tiles = evenPiece(Math.ceil(loops[outermost]!.count / sizes[outermost]!), most);
+  const block = { loop: outermost, size: tiles * sizes[outermost]! };
+  return {
+    ...tiling,
+    prefetched: [columns],
+    levels: [...levelsOf(batch, sizes), block, ...levelsOf([laneLoop, ...rows], sizes)],
+  };
+}
+
+/** The size of equal pieces, as few as possible, that are no larger than `most`. */
+const evenPiece = (count: number, most: number): number =>
+  Math.ceil(count / Math.ceil(count / most));
+
+function chooseDepthBlock({ depth }: Fold, { cacheSize }: Machine): Level {
+  const wanted = Math.ceil(cacheSize / 128);
+  const sizeFrom = (loop: number): number => sizeOf(depth.slice(loop).map(({ count }) => count));
+  const loop = depth.findLastIndex((_, at) => sizeFrom(at) > wanted);
+  return { loop, size: evenPiece(depth[loop]!.count, Math.floor(wanted / sizeFrom(loop + 1))) };
+}
+
+/** Returns the size of the tile along each loop: some vectors, times some rows along one or two loops. */
+function chooseTile(nest: Nest, fold: Fold, laneLoop: number, machine: Machine): number[] {
+  const { loops } = nest;
+  const { lanes, registers } = machine;
+  const { pointers, primitives } = workOf(nest, fold.operands);
+  const operations = primitives + fold.reducer.formula.cost;
+  const { count: width, steps: alongLanes } = loops[laneLoop]!;
+  const rowLoops = range(loops.length).filter((loop) => loop !== laneLoop);
+  const moves = (loop: number, pointer: number): boolean => loops[loop]!.steps[pointer] !== 0;
+
+  const streamed = pointers.filter(
+    (pointer) => footprintOf(pointer, [loops[laneLoop]!, ...fold.depth]) > firstCacheSize,
+  );
+  const isStreamed = (pointer: number): boolean => streamed.includes(pointer);
+
+  /** The cycles of one step of the depth. A chain can take a step every four cycles. */
+  function stepCycles(vectors: number, rows: number, rowLoop: number | undefined): number {
+    let [loading, streaming] = [0, 0];
+    for (const pointer of pointers) {
+      const stride = alongLanes[pointer]!;
+      const count =
+        (stride ? vectors : 1) * (rowLoop !== undefined && moves(rowLoop, pointer) ? rows : 1);
+      loading += count * accessCycles(stride, lanes);
+      // Whole vectors tend to come from the second cache.
+      if (stride !== 0 && isStreamed(pointer)) streaming += (count * lanes) / 16;
+    }
+    return Math.max((rows * vectors * operations) / 2, loading, 4) + loading / 4 + streaming;
+  }
+
+  let best = { cycles: Infinity, sizes: loops.map(() => 1) };
+  function consider(sizes: number[], rowLoop?: number): void {
+    const tiles = pieces(width, sizes[laneLoop]!).flatMap(([columns, times]) =>
+      rowLoops
+        .map((loop) => pieces(loops[loop]!.count, sizes[loop]!))
+        .reduce(
+          (all, next) => all.flatMap(([a, m]) => next.map(([b, n]): Piece => [a * b, m * n])),
+          [[1, times]],
+        )
+        .map(([rows, count]) => count * stepCycles(Math.ceil(columns / lanes), rows, rowLoop)),
+    );
+    const cycles = sumOf(tiles) * (evictsItself(loops, sizes, laneLoop, pointers) ? 1.5 : 1);
+    // Of equal tiles, that whose rows are nearest to one another wins.
+    if (cycles <= best.cycles) best = { cycles, sizes };
+  }
+
+  for (const vectors of range(Math.min(8, Math.ceil(width / lanes))).map((count) => count + 1)) {
+    const sizes = loops.map(() => 1).with(laneLoop, vectors * lanes);
+    const totals = operations === 1 ? registers - vectors - 1 : Math.min(8, registers - 7);
+    const most = Math.floor(totals / vectors);
+    if (most > 0) consider(sizes);
+    for (const first of most > 1 ? rowLoops : []) {
+      const { count } = loops[first]!;
+      for (const size of new Set([Math.min(count, most), evenPiece(count, most)]))
+        consider(sizes.with(first, size), first);
+      if (2 * count > most) continue;
+      const isAlike = (loop: number): boolean =>
+        loop !== first &&
+        pointers.every((pointer) => moves(loop, pointer) === moves(first, pointer));
+      for (const second of rowLoops.filter(isAlike)) {
+        const size = evenPiece(loops[second]!.count, Math.floor(most / count));
+        consider(sizes.with(first, count).with(second, size), first);
+      }
+    }
+  }
+  return best.sizes;
+}
+
+type Piece = readonly [size: number, times: number];
+
+function pieces(count: number, size: number): Piece[] {
+  const all: Piece[] = [
+    [size, Math.floor(count / size)],
+    [count % size, 1],
+  ];
+  return all.filter(([length, times]) => length * times > 0);
+}
+
+/** Whether the rows of a tile lie whole pages apart, so that too many of them share a set of the cache. */
+function evictsItself(
+  loops: readonly Loop[],
+  sizes: readonly number[],
+  laneLoop: number,
+  pointers: readonly number[],
+): boolean {
+  const page = 1024;
+  return pointers.some((pointer) => {
+    const clashes = loops.map(({ steps }, loop) => {
+      const alignment = Math.min(page, steps[pointer]! & -steps[pointer]!);
+      return loop === laneLoop ? 1 : Math.max(1, (sizes[loop]! * alignment) / page);
+    });
+    return sizeOf(clashes) > 7;
+  });
+}

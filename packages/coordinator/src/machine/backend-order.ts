@@ -1,0 +1,92 @@
+/** Which backend `--backend auto` takes for a run on CPUs. */
+import {
+  type BackendName,
+  type BackendOn,
+  backendNames,
+  type MemoryNeed,
+  newestArithmetic,
+  type RecipeArguments,
+  resolveArithmetic,
+  runsOn,
+} from '@lockstep/shared';
+import type { Options } from '../options/option-table.ts';
+
+/** A worker takes the first of these backends that works on its machine. */
+export interface BackendOrder {
+  readonly backends: readonly BackendOn<'cpu'>[];
+  /** Why they have this order, as a phrase. */
+  readonly reason: string;
+}
+
+export type BackendFlags = Partial<
+  Pick<Options, 'execution' | 'precision' | 'arithmetic' | 'arithmeticWithout'>
+>;
+
+/** TensorFlow itself takes about as much more memory than `jit`. */
+const largestWideningBytes = 4e8;
+
+/**
+ * Whether a pretrained model needs clearly less memory on TensorFlow. That keeps its frozen weights in
+ * 16 bits, and `jit` has them in 32 bits, of which it holds 2 GiB.
+ */
+export function hasLargeBase(need: MemoryNeed, given: RecipeArguments): boolean {
+  const bytesWith = (isWidened: boolean): number =>
+    need.bytes(given, { rows: 1, frozenBytes: isWidened ? 4 : 2, isWidened, isOnGpu: false });
+  return bytesWith(true) - bytesWith(false) > largestWideningBytes;
+}
+
+/** The rule of `--backend auto`, for a new run. Pure. */
+export function orderBackends(flags: BackendFlags, isBaseLarge = false): BackendOrder {
+  const { execution = 'graph', precision, arithmetic = newestArithmetic } = flags;
+  const { version, without } = resolveArithmetic({ ...flags, arithmetic });
+  const withoutJit = (reason: string): BackendOrder => ({
+    backends: ['tensorflow', 'wasm'],
+    reason,
+  });
+  if (execution !== 'graph') return withoutJit(`jit has no --execution ${execution}`);
+  if (precision === 'bf16' || precision === 'half') return withoutJit('jit has only float32');
+  // Such a run is meant to repeat the weights of an earlier release.
+  if (version < newestArithmetic || without.length > 0)
+    return withoutJit('an earlier arithmetic keeps its backends');
+  return isBaseLarge
+    ? {
+        backends: ['tensorflow', 'jit', 'wasm'],
+        reason: 'a large pretrained model needs less memory on TensorFlow',
+      }
+    : {
+        backends: ['jit', 'tensorflow', 'wasm'],
+        reason: 'jit is the fastest, with the same weights on every processor',
+      };
+}
+
+/** Puts the backend first with which a run has been computed so far, if that is one for CPUs. */
+export function keepingBackend(order: BackendOrder, former: string | undefined): BackendOrder {
+  const kept = backendNames.find((name) => name === former);
+  if (kept === undefined || !runsOn(kept, 'cpu')) return order;
+  return {
+    backends: [kept, ...order.backends.filter((name) => name !== kept)],
+    reason: `the run began on ${kept}`,
+  };
+}
+
+/**
+ * The backend that workers without a GPU will have on this machine. Loads none. `warn` is told why
+ * that is not `jit`, if it should have been.
+ */
+export async function expectBackend(
+  choice: Options['backend'],
+  { backends }: BackendOrder,
+  warn?: (sentence: string) => void,
+): Promise<BackendName> {
+  if (choice !== 'auto') return choice;
+  const { isNativeInstalled, whyNoJit } = await import('@lockstep/tensorflow');
+  let obstacle: string | undefined;
+  const works = {
+    jit: () => (obstacle = whyNoJit()) === undefined,
+    tensorflow: isNativeInstalled,
+    wasm: () => true,
+  };
+  const expected = backends.find((name) => works[name]())!;
+  if (obstacle !== undefined) warn?.(`${obstacle} Workers use the backend ${expected} instead.`);
+  return expected;
+}

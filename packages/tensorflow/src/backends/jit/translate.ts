@@ -1,0 +1,107 @@
+/** Turns a recording into the compiler's nodes. Pure. */
+import {
+  broadcastTo,
+  constant,
+  external,
+  filled,
+  input,
+  type Node,
+  reshape,
+  withoutReshape,
+} from '@lockstep/compiler';
+import type { Operation, Recording, Use, Values } from '../recording/recording.ts';
+import type { TranslateKernel } from './kernels/index.ts';
+import type { Typed } from './kernels/rule.ts';
+import type { TracedCall } from './trace.ts';
+import type { Uncovered } from './uncovered.ts';
+
+export interface Translation {
+  readonly inputCount: number;
+  /** The results of the recorded calls, in their order. */
+  readonly program: readonly Node[];
+  /** An empty one must not become part of a graph. */
+  readonly outputs: readonly Typed[];
+  /** By the id of an external node. */
+  readonly uncovered: readonly Uncovered[];
+}
+
+/** Kernels whose result is zero if the gradient that they are given is. */
+const linear =
+  /^(Multiply|Neg|Sum|Transpose|Slice|Reverse|Cast|BatchMatMul|(Conv[23]D|DepthwiseConv2dNative)(Backprop\w+)?|(Avg|Max)Pool(3D)?Grad)$/;
+
+const constantOf = (values: Values, shape: readonly number[]): Node =>
+  constant(values instanceof Uint8Array ? Float32Array.from(values) : values, shape);
+
+export function translate(
+  recording: Recording<TracedCall>,
+  translateKernel: TranslateKernel,
+): Translation {
+  const nodes = new Map<number, Node>();
+  const uncovered: Uncovered[] = [];
+  /**
+   * The slots that stand for no gradient. Below a ReLU, a gradient penalty has none, and TF.js would
+   * take zeros through a whole backward pass.
+   */
+  const absent = new Set<number>();
+  /** A ReLU's result has the sign of its input, which the backward pass then need not keep. */
+  const activated = new Map<Node, Node>();
+
+  function typed({ slot, shape, dtype }: Use): Typed {
+    const isMade = slot >= recording.inputCount && !shape.includes(0);
+    return { node: isMade ? reshape(nodes.get(slot)!, shape) : input(slot, shape), dtype };
+  }
+
+  function resultsOf({
+    name,
+    call,
+    inputs: uses,
+    results,
+  }: Operation<TracedCall>): (Node | undefined)[] {
+    const inputs = uses.map((use) => typed(use!));
+    const [x] = inputs as [Typed];
+    const { shape } = call.results[0]!;
+    const missing = uses.findIndex((use) => absent.has(use!.slot));
+    if (!shape.includes(0) && (name === 'ZerosLike' || (missing !== -1 && linear.test(name)))) {
+      absent.add(results[0]!);
+      return [filled(0, shape)];
+    }
+    if (!shape.includes(0) && name === 'Add' && missing !== -1) {
+      if (uses.every((use) => absent.has(use!.slot))) absent.add(results[0]!);
+      return [broadcastTo(inputs[1 - missing]!.node, shape)];
+    }
+    const sign = name === 'Step' ? activated.get(withoutReshape(x.node)) : undefined;
+    const found = translateKernel(
+      name,
+      call,
+      sign ? [{ ...x, node: reshape(sign, shape) }] : inputs,
+    );
+    const keepsSign =
+      name === 'Relu' ||
+      (name === 'LeakyRelu' && (call.attributes as { alpha: number }).alpha >= 0);
+    if (found !== undefined && keepsSign) activated.set(withoutReshape(x.node), found[0]!.node);
+    if (found !== undefined) return found.map(({ node }) => node);
+    const operands = inputs.flatMap(({ node }) => (node.shape.includes(0) ? [] : node));
+    return call.results.map((result, index) => {
+      const id =
+        uncovered.push({
+          name,
+          call,
+          inputs: uses as readonly Use[],
+          result: { ...result, index },
+        }) - 1;
+      return result.shape.includes(0) ? undefined : external(id, operands, result.shape);
+    });
+  }
+
+  for (const step of recording.steps) {
+    if ('call' in step)
+      resultsOf(step).forEach((node, index) => node && nodes.set(step.results[index]!, node));
+    else if (step.values.length > 0) nodes.set(step.slot, constantOf(step.values, step.shape));
+  }
+  return {
+    inputCount: recording.inputCount,
+    program: [...nodes.values()],
+    outputs: recording.outputs.map(typed),
+    uncovered,
+  };
+}

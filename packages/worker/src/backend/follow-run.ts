@@ -1,0 +1,68 @@
+/** How a worker with `--backend auto` on a CPU comes to the backend that a run asks for. */
+import {
+  type BackendName,
+  backendNames,
+  LockstepError,
+  type Logger,
+  runsOn,
+} from '@lockstep/shared';
+import type { Compute } from '../compute/compute-interface.ts';
+import type { Run } from '../core/events.ts';
+
+/** The backends of a run whose coordinator names none: it is of a release before `jit`. */
+const formerBackends = ['tensorflow', 'wasm'];
+
+export interface Switchable {
+  /** The backend that is loaded now. */
+  readonly current: () => string;
+  /** Throws `backend-unavailable`, and then keeps the backend that it had. */
+  readonly load: (name: BackendName) => Promise<void>;
+  readonly createCompute: () => Promise<Compute>;
+  readonly hasTensorFlow: () => boolean;
+}
+
+/**
+ * Builds a run's networks on the first of its backends that loads, or else on the present one. If
+ * `jit` fails with them, TensorFlow gets its turn: it has more operations, and holds more weights.
+ */
+export async function followRun(
+  { backends = formerBackends, generatesOnly }: Pick<Run, 'backends' | 'generatesOnly'>,
+  { current, load, createCompute, hasTensorFlow }: Switchable,
+  log: Pick<Logger, 'debug' | 'warn'>,
+): Promise<Compute> {
+  async function loads(wanted: string): Promise<boolean> {
+    const name = backendNames.find((each) => each === wanted);
+    if (name === undefined || !runsOn(name, 'cpu')) return false;
+    try {
+      if (name !== current()) await load(name);
+      return true;
+    } catch (error) {
+      if (!(error instanceof LockstepError)) throw error;
+      log.debug(`Backend ${name} was skipped: ${error.message}`);
+      return false;
+    }
+  }
+
+  for (const name of backends) if (await loads(name)) break;
+  const mayYield =
+    current() === 'jit' &&
+    backends.indexOf('tensorflow') > backends.indexOf('jit') &&
+    hasTensorFlow();
+  if (!mayYield) return createCompute();
+  let compute: Compute | undefined;
+  try {
+    compute = await createCompute();
+    // This computes every function of the recipe. Its result is kept for READY.
+    if (generatesOnly !== true) await compute.fingerprint();
+    return compute;
+  } catch (error) {
+    if (error instanceof LockstepError && error.code === 'stopped') throw error;
+    compute?.dispose();
+    if (!(await loads('tensorflow'))) throw error;
+    const next = await createCompute();
+    if (generatesOnly !== true) await next.fingerprint();
+    const [reason] = (error instanceof Error ? error.message : String(error)).split('\n');
+    log.warn(`This model runs on TensorFlow, since jit failed with it: ${reason}`);
+    return next;
+  }
+}

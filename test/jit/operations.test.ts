@@ -1,0 +1,128 @@
+/**
+ * Every operation of TF.js, and its gradient, gives the same on `jit` as on `wasm`, within rounding.
+ * `test/numerics` checks those of `wasm` against TF.js's `cpu` backend.
+ */
+import assert from 'node:assert/strict';
+import { describe, it } from 'node:test';
+import { newestArithmetic, sequence, type Tensor, uniform } from '@lockstep/shared';
+import { loadBackend, useArithmetic } from '../../packages/tensorflow/src/index.ts';
+import {
+  type Input,
+  mapInputs,
+  operationsWith,
+  runOperation,
+  shownCall,
+} from '../numerics/operations.ts';
+import { rareCalls } from '../numerics/rare-calls.ts';
+import { isLong } from '../support/form.ts';
+import { seed } from '../support/seed.ts';
+
+const { backend } = await loadBackend('jit', undefined);
+const { tf } = backend;
+useArithmetic(tf, newestArithmetic);
+
+const callCount = Number(process.env['LOCKSTEP_OPERATION_CALLS'] ?? (isLong ? 200 : 6));
+const words = sequence(seed, 0, 0, 0);
+const operations = operationsWith(() => uniform(words));
+
+type Results = { shape: number[]; dtype: string; values: number[] }[];
+type Compute = (tensors: readonly Tensor[]) => readonly Tensor[];
+
+/** Undefined if the call is refused. */
+function resultsOf(compute: Compute, inputs: readonly Input[]): Results | undefined {
+  let found: Results | undefined;
+  try {
+    tf.tidy(() => {
+      const tensors = inputs.map(({ values, shape, dtype }) =>
+        tf.tensor([...values], [...shape], dtype),
+      );
+      found = compute(tensors).map((each) => ({
+        shape: each.shape,
+        dtype: each.dtype,
+        values: [...each.dataSync()],
+      }));
+    });
+  } catch (error) {
+    if ((error as Error).name === 'RuntimeError') throw error;
+  }
+  return found;
+}
+
+function compiled(compute: Compute, inputs: readonly Input[]) {
+  let calls = 0;
+  const { run, close } = backend.replay!(({ weights }) => ((calls += 1), compute(weights['all']!)));
+  const results = resultsOf((all) => run({ weights: { all }, inputs: {} }), inputs);
+  const callsBefore = calls;
+  resultsOf((all) => run({ weights: { all }, inputs: {} }), inputs);
+  close();
+  return { results, isCompiled: calls === callsBefore };
+}
+
+/** The operation, and its gradient by each input that has one. */
+function functionsOf(name: string, args: readonly unknown[]) {
+  const inputs: Input[] = [];
+  mapInputs(args, (input) => inputs.push(input));
+  const forward: Compute = (tensors) =>
+    runOperation(tf, name, args, (input) => tensors[inputs.indexOf(input)]!);
+  const gradientBy =
+    (index: number): Compute =>
+    (tensors) => {
+      const weighted = (x: Tensor) => {
+        const [y] = forward(tensors.with(index, x)) as [Tensor];
+        return tf.sum(tf.mul(y, tf.reshape(tf.cos(tf.range(0, y.size)), y.shape)));
+      };
+      return [tf.grad(weighted)(tensors[index]!)];
+    };
+  const gradients = inputs.flatMap(({ dtype, isConstant }, index) =>
+    dtype === 'float32' && !isConstant ? gradientBy(index) : [],
+  );
+  return { inputs, forward, gradients };
+}
+
+function findDifference(found: Results | undefined, wanted: Results): string | undefined {
+  if (found === undefined) return 'is refused';
+  for (const [index, { shape, dtype, values }] of wanted.entries()) {
+    const own = found[index]!;
+    if (`${own.dtype} [${own.shape.join()}]` !== `${dtype} [${shape.join()}]`)
+      return `is ${own.dtype} [${own.shape.join()}], not ${dtype} [${shape.join()}]`;
+    const largest = Math.max(1, ...values.filter(Number.isFinite).map(Math.abs));
+    const at = values.findIndex(
+      (value, at) =>
+        !Object.is(value, own.values[at]) && !(Math.abs(value - own.values[at]!) <= 2e-5 * largest),
+    );
+    if (at !== -1) return `gives ${own.values[at]} at ${at}, not ${values[at]}`;
+  }
+  return undefined;
+}
+
+/** These read the values of their inputs, or have results whose shapes depend on them. */
+const readingValues = /^(denseBincount|unique)$/;
+
+function problemsOf(name: string, args: readonly unknown[]): string[] {
+  const { inputs, forward, gradients } = functionsOf(name, args);
+  return [forward, ...gradients].flatMap((compute, index) => {
+    const wanted = resultsOf(compute, inputs);
+    if (wanted === undefined) return [];
+    const { results, isCompiled } = compiled(compute, inputs);
+    const problem =
+      isCompiled || readingValues.test(name) ? findDifference(results, wanted) : 'ran eagerly';
+    return problem === undefined
+      ? []
+      : `${shownCall(name, args)}${index === 0 ? '' : `, gradient ${index},`} ${problem}`;
+  });
+}
+
+describe('operations on jit', () => {
+  for (const [name, argsOf] of Object.entries(operations))
+    it(`${name} and its gradients are compiled, and agree with wasm`, () => {
+      const problems = Array.from({ length: callCount }, () => problemsOf(name, argsOf())).flat();
+      assert.deepEqual(problems.slice(0, 3), []);
+    });
+  for (const [kind, calls] of Object.entries(rareCalls))
+    it(`${kind} agree with wasm`, () => {
+      assert.deepEqual(
+        calls.flatMap(([name, ...args]) => problemsOf(name, args)),
+        [],
+      );
+    });
+});

@@ -1,0 +1,17 @@
+/** Compiled code gives the bits of the interpreter: in each instruction set, with other tiles, and with threads. */
+import assert from 'node:assert/strict';
+import { describe, it } from 'node:test';
+import { findProcessors } from '../../packages/tensorflow/src/machine-code/processor.ts';
+import { isLong } from '../support/form.ts';
+import { seed } from '../support/seed.ts';
+import { compareRandomGraphs } from './random-graphs.ts';
+
+const processors = findProcessors();
+
+describe(`random graphs in ${processors.map((each) => each.instructionSet).join(' and ')}`, () => {
+  const count = 50;
+  for (let part = 0; part < (isLong ? 60 : 2); part += 1)
+    it(`${part * count} to ${(part + 1) * count - 1} give the interpreter's bits`, () => {
+      assert.deepEqual(compareRandomGraphs(processors, seed, count, part * count), []);
+    });
+});

@@ -1,0 +1,357 @@
+/** Random graphs of the compiler's operators, on numbers of every kind, and their comparison with the interpreter. */
+import * as c from '@lockstep/compiler';
+import { elementCount, sequence } from '@lockstep/shared';
+import { formulas } from '../../packages/compiler/src/operators/elementwise.ts';
+import { loadPlan } from '../../packages/tensorflow/src/machine-code/executable.ts';
+import type { Processor } from '../../packages/tensorflow/src/machine-code/processor.ts';
+
+/** Zeros, denormals, and the ends of float32 and of the ranges that functions treat apart. */
+export const oddNumbers = [
+  0,
+  1e-45,
+  1e-39,
+  2 ** -126,
+  1.5 * 2 ** -126,
+  1 - 2 ** -24,
+  0.5,
+  1,
+  1.5,
+  2.5,
+  87.2,
+  88.8,
+  2 ** 31,
+  3e38,
+  Infinity,
+]
+  .flatMap((each) => [each, -each])
+  .concat(Number.NaN);
+
+export interface Case {
+  readonly graph: c.Graph;
+  readonly inputs: readonly Int32Array[];
+}
+
+function createRandom(seed: number, index: number) {
+  const next = sequence(seed, 0, index, 0);
+  const below = (count: number) => next() % count;
+  const pick = <T>(list: readonly T[]) => list[below(list.length)]!;
+  return {
+    below,
+    pick,
+    chance: (share: number) => next() / 2 ** 32 < share,
+    real: () => next() / 2 ** 31 - 1,
+  };
+}
+
+/** The most elements that a node may work on, since the interpreter is slow. */
+const mostWork = 60_000;
+
+export function randomCase(seed: number, index: number): Case {
+  const { below, pick, chance, real } = createRandom(seed, index);
+  // One odd number spoils a whole sum, so most graphs have none. Some have products near the denormals.
+  const [oddShare, scale] = pick([
+    [0, 1],
+    [0, 1],
+    [0, 3],
+    [0.002, 1],
+    [0.2, 1],
+    [0, 2 ** -62],
+  ] as const);
+  const inputs: Int32Array[] = [];
+  const pool: c.Node[] = [];
+  const size = () => pick([1, 1, 2, 3, 3, 4, 5, 7, 8, 9, 16, 17, 24, 33, 70]);
+  const number = () => (chance(oddShare) ? pick(oddNumbers) : scale * real());
+  const given = (words: Int32Array, shape: c.Shape) =>
+    chance(0.15) ? c.constant(words, shape) : c.input(inputs.push(words) - 1, shape);
+
+  function fresh(shape: c.Shape) {
+    if (elementCount(shape) > mostWork) throw new c.ShapeError();
+    return given(new Int32Array(new Float32Array(elementCount(shape)).map(number).buffer), shape);
+  }
+  function ofShape(shape: c.Shape): c.Node {
+    const fitting = pool.filter((node) => elementCount(node.shape) === elementCount(shape));
+    return fitting.length > 0 && chance(0.7) ? c.reshape(pick(fitting), shape) : fresh(shape);
+  }
+  const some = () =>
+    pool.length === 0 || chance(0.1)
+      ? fresh(Array.from({ length: below(5) }, size))
+      : pick(chance(0.7) ? pool.slice(-1) : pool);
+  /** The same elements under a random shape of this rank. */
+  function withRank(x: c.Node, rank: number) {
+    if (x.shape.length === rank && chance(0.8)) return x;
+    const shape = Array<number>(rank).fill(1);
+    for (let left = elementCount(x.shape), factor = 2; left > 1; factor += 1)
+      for (; left % factor === 0; left /= factor) shape[below(rank)]! *= factor;
+    return c.reshape(x, shape);
+  }
+  const indices = (count: number, least: number, height: number) =>
+    given(
+      new Int32Array(count).map(() => least + below(height - least)),
+      [1, count],
+    );
+  const slidesOver = (sides: c.Shape): c.Slide[] =>
+    sides.map((side) => {
+      const [taps, stride, dilation] = [1 + below(4), 1 + below(3), chance(0.2) ? 2 : 1];
+      const before = chance(0.5) ? 0 : below(taps);
+      const positions = Math.max(
+        1,
+        Math.floor((side + 2 * before - (taps - 1) * dilation - 1) / stride) + 1,
+      );
+      return { size: side, positions, taps, stride, dilation, before };
+    });
+  const positionsOf = (slides: c.Slide[]) => slides.map((each) => each.positions);
+  const borders = (x: c.Node, most: (side: number) => number) =>
+    x.shape.map((side) =>
+      chance(0.5) ? ([0, 0] as const) : ([below(most(side)), below(most(side))] as const),
+    );
+
+  function elementwise(x: c.Node) {
+    const name = pick(Object.keys(formulas)) as c.ElementwiseName;
+    // These read the bits of a NaN, which differ between processors.
+    if (['toInt', 'toFloat', 'whereEqualInts'].includes(name))
+      return c.apply('toFloat', c.apply('toInt', x));
+    const count = formulas[name].steps.filter((step) => 'parameter' in step).length;
+    const other = () =>
+      chance(0.2) ? number() : ofShape(x.shape.map((side) => (chance(0.3) ? 1 : side)));
+    return c.apply(name, ...Array.from({ length: count - 1 }, other).toSpliced(below(count), 0, x));
+  }
+  function product(x: c.Node) {
+    const a = withRank(x, pick([2, 2, 3, 4]));
+    const [transposesA, transposesB] = [chance(0.3), chance(0.3)];
+    const sides = [a.shape.at(transposesA ? -2 : -1)!, size()];
+    const batch = a.shape.slice(below(3), -2).map((side) => (chance(0.3) ? 1 : side));
+    const shape = [...batch, ...(transposesB ? sides.toReversed() : sides)];
+    const one = () => c.matMul(a, ofShape(shape), transposesA, transposesB);
+    return chance(0.25) ? c.apply('add', one(), c.apply('add', one(), one())) : one();
+  }
+  function convolution(given: c.Node) {
+    const image = withRank(given, pick([3, 4, 4, 5]));
+    const channels = image.shape.at(-1)!;
+    const [groups, ins, outs] = chance(0.3) ? [channels, 1, 1 + below(2)] : [1, channels, size()];
+    const x = c.reshape(image, [...image.shape.slice(0, -1), groups, ins]);
+    const slides = slidesOver(image.shape.slice(1, -1));
+    const filter = () => ofShape([...slides.map(({ taps }) => taps), groups, ins, outs]);
+    const dy = () => ofShape([x.shape[0]!, ...positionsOf(slides), groups, outs]);
+    return pick([
+      () => c.convolve(x, filter(), slides),
+      () => c.filterGradient(x, dy(), slides),
+      () => c.inputGradient(dy(), filter(), slides),
+    ])();
+  }
+  function pooling(given: c.Node) {
+    const x = withRank(given, 4);
+    const tiled = (side: number): c.Slide => {
+      const taps = side % 2 === 0 ? 2 : 1;
+      return { size: side, positions: side / taps, taps, stride: taps, dilation: 1, before: 0 };
+    };
+    const slides = chance(0.4) ? x.shape.slice(1, 3).map(tiled) : slidesOver(x.shape.slice(1, 3));
+    const y = c.maxPool(x, slides);
+    return pick([
+      () => y,
+      () => c.averagePool(x, slides),
+      () => c.maxPoolGradient(ofShape(y.shape), x, y, slides),
+      () => c.sumPoolGradient(ofShape(y.shape), slides),
+    ])();
+  }
+  function resizing(given: c.Node) {
+    const x = withRank(given, 4);
+    const [rows, columns] = [1, 2].map((axis) =>
+      Array.from({ length: 1 + below(9) }, () => below(1 + 4 * (x.shape[axis]! - 1)) / 4),
+    ) as [number[], number[]];
+    const y = c.resize(x, rows, columns);
+    return chance(0.5) ? y : c.resizeGradient(ofShape(y.shape), x, rows, columns);
+  }
+  const axesOf = (x: c.Node) => [...x.shape.keys()].filter(() => chance(0.5));
+  const operators: ((x: c.Node) => c.Node)[] = [
+    ...Array<typeof elementwise>(9).fill(elementwise),
+    product,
+    product,
+    convolution,
+    convolution,
+    pooling,
+    resizing,
+    (x) =>
+      c.reduce(
+        pick([c.reducers.sum, c.reducers.sum, c.reducers.max, c.reducers.min]),
+        x,
+        axesOf(x),
+      ),
+    (x) => c.mean(x, axesOf(x)),
+    (x) => c.softmax(withRank(x, 2)),
+    (x) => withRank(x, 1 + below(4)),
+    (x) =>
+      c.transpose(
+        x,
+        [...x.shape.keys()].reduce<number[]>(
+          (order, axis) => order.toSpliced(below(axis + 1), 0, axis),
+          [],
+        ),
+      ),
+    (x) => c.reverse(x, axesOf(x)),
+    (x) => {
+      const steps = x.shape.map(() => pick([1, 1, 2]));
+      const start = x.shape.map((side) => below(Math.ceil(side / 2)));
+      return c.slice(
+        x,
+        start,
+        x.shape.map((side, axis) => Math.ceil((side - start[axis]!) / steps[axis]!)),
+        steps,
+      );
+    },
+    (x) =>
+      c.tile(
+        x,
+        x.shape.map(() => pick([1, 1, 2, 3])),
+      ),
+    (x) =>
+      c.pad(
+        x,
+        borders(x, () => 3),
+        number(),
+      ),
+    (x) =>
+      c.mirrorPad(
+        x,
+        borders(x, (side) => Math.min(3, side)),
+        chance(0.5),
+      ),
+    (given) => {
+      const x = withRank(given, 1 + below(3));
+      const axis = below(x.shape.length);
+      return c.concat([ofShape(x.shape), x, ofShape(x.shape.with(axis, size()))], axis);
+    },
+    (given) => {
+      const tables = withRank(given, 3);
+      const count = size();
+      return c.gather(
+        tables,
+        c.broadcastTo(indices(count, 0, tables.shape[1]!), [tables.shape[0]!, count]),
+      );
+    },
+    (given) => {
+      const [rows, height] = [withRank(given, 3), size()];
+      return c.scatterAdd(
+        rows,
+        c.broadcastTo(indices(rows.shape[1]!, -1, height), rows.shape.slice(0, 2)),
+        height,
+      );
+    },
+    (x) => c.external(elementCount(x.shape), [x], x.shape),
+  ];
+
+  const known = new Set<c.Node>();
+  for (const length = 2 + below(14); pool.length < length;)
+    try {
+      const node = pick(operators)(some());
+      const added = c.createGraph([node]).nodes.filter((each) => !known.has(each));
+      if (added.some(({ shape }) => elementCount(shape) > mostWork)) continue;
+      for (const each of added) known.add(each);
+      pool.push(node);
+    } catch (error) {
+      if (!(error instanceof c.ShapeError)) throw error;
+    }
+  const outputs = [pool.at(-1)!, ...pool.filter(() => chance(0.2))];
+  return { graph: c.createGraph(outputs, pool), inputs };
+}
+
+/** What the external nodes of these graphs compute. Their id is their size. */
+const reversed = (words: Int32Array) => words.toReversed();
+
+/** Runs a plan with guards before and behind each output, and fails if one has changed. */
+export function runCompiled(
+  { graph, inputs }: Case,
+  { calls }: Processor,
+  options: c.CompileOptions,
+): Int32Array[] {
+  const [guard, guardSize] = [0x7f_ba_db_ad, 32];
+  const guarded = (size: number) =>
+    new Int32Array(size + 2 * guardSize).fill(guard).subarray(guardSize, -guardSize);
+  const bind = (words: Int32Array) => ({
+    address: () => calls.addressOf(words),
+    size: words.length,
+  });
+  const outputs = graph.outputs.map(({ shape }) => guarded(elementCount(shape)));
+  const executable = loadPlan(calls, c.compile(graph, options));
+  const run = executable.begin({
+    inputs: inputs.map(bind),
+    outputs: outputs.map(bind),
+    callExternal(size, [operand], result) {
+      const words = guarded(size);
+      calls.copy(calls.addressOf(words), operand!(), words.byteLength);
+      words.set(reversed(words));
+      calls.copy(result(), calls.addressOf(words), words.byteLength);
+    },
+  });
+  try {
+    run.compute();
+  } finally {
+    run.close();
+    executable.close();
+  }
+  for (const { buffer } of outputs) {
+    const all = new Int32Array(buffer);
+    if (
+      ![...all.subarray(0, guardSize), ...all.subarray(-guardSize)].every((word) => word === guard)
+    )
+      throw new Error('a kernel wrote beyond its output');
+  }
+  return outputs;
+}
+
+export const interpreted = ({ graph, inputs }: Case) =>
+  c.interpret(graph, inputs, (_, [words]) => reversed(words!));
+
+/** Describes the first element whose bits differ. All NaNs count as one. */
+export function findDifference(
+  found: readonly Int32Array[],
+  wanted: readonly Int32Array[],
+): string | undefined {
+  for (const [output, words] of wanted.entries()) {
+    const at = words.findIndex(
+      (word, index) => !Object.is(c.floatOf(word), c.floatOf(found[output]![index]!)),
+    );
+    if (at !== -1)
+      return `element ${at} of output ${output} is ${c.floatOf(found[output]![at]!)}, not ${c.floatOf(words[at]!)}`;
+  }
+  return undefined;
+}
+
+/** Ways to compile that must change no bit. Other tunings give other tiles, blocks and packed factors. */
+export function variantsOf({ target }: Processor): c.CompileOptions[] {
+  const packsFrom = { depth: 2, step: 2, uses: 2 };
+  const small = { registers: 9, cacheSize: 300, longestUnblockedDepth: 4, packsFrom };
+  return [
+    { target },
+    { target: { ...target, ...small }, threads: 3, leastCycles: 0.01 },
+    {
+      target: { ...target, registers: 13, cacheSize: 32, packsFrom },
+      threads: 2,
+      leastCycles: 1,
+      pausesAfter: [0, 1],
+    },
+  ];
+}
+
+/** Returns a line for each graph that some processor or variant computes differently from the interpreter. */
+export function compareRandomGraphs(
+  processors: readonly Processor[],
+  seed: number,
+  count: number,
+  first = 0,
+): string[] {
+  return Array.from({ length: count }, (_, index) => first + index).flatMap((index) => {
+    const given = randomCase(seed, index);
+    const wanted = interpreted(given);
+    return processors.flatMap((processor) =>
+      variantsOf(processor).flatMap((options, variant) => {
+        const where = `seed ${seed}, graph ${index}, ${processor.instructionSet}, variant ${variant}`;
+        try {
+          const difference = findDifference(runCompiled(given, processor, options), wanted);
+          return difference === undefined ? [] : `${where}: ${difference}`;
+        } catch (error) {
+          return `${where}: ${(error as Error).stack}`;
+        }
+      }),
+    );
+  });
+}
