@@ -107,7 +107,7 @@ describe('bench command', () => {
         ['--recipe', 'vae'],
         /--recipe takes conv-gan, gan-seed, dcgan, pictures-32, captions-32, pictures-64, stylegan, llama, which the PyTorch peer has too, not 'vae'/,
       ],
-      [['--backends', 'cuda'], /--backends takes wasm, tensorflow, tensorflow-eager/],
+      [['--backends', 'cuda'], /--backends takes jit, wasm, tensorflow, tensorflow-eager/],
       [['--carriers', 'pigeon'], /--carriers takes shm, inline-ipc, inline-tcp/],
       [['--processor-time'], /--processor-time needs the name main-job/],
       [['--fast'], /--fast/],

@@ -82,7 +82,7 @@ ${Object.entries(benchmarks)
   --recipe NAME      what training trains: conv-gan, gan-seed, dcgan, pictures-32, captions-32,
                      pictures-64, stylegan or llama [conv-gan]
   --backends NAMES   Lockstep's backends to measure; tensorflow-eager is tensorflow with --execution eager,
-                     tensorflow-star and tensorflow-mesh with that --topology [wasm,tensorflow]
+                     tensorflow-star and tensorflow-mesh with that --topology [jit]
   --carriers NAMES   ways for tensors to travel [shm,inline-ipc,inline-tcp]
   --python PATH      an interpreter that has PyTorch [python3]
   --no-torch-compile leave out PyTorch's own compiler

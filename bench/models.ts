@@ -28,7 +28,7 @@ export async function models(options: Options, logLine: (line: string) => void):
   const about = {
     name: 'models',
     title:
-      'One worker on `tensorflow` with the default shards, and eager PyTorch in one process. Each has one thread.',
+      'One worker on `jit` with the default shards, and eager PyTorch in one process. Each has one thread.',
   };
   const pyTorch = await findPyTorch(options.python);
   const skipped = (fault: string): Report => ({
@@ -38,7 +38,7 @@ export async function models(options: Options, logLine: (line: string) => void):
     results: [],
   });
   if (typeof pyTorch === 'string') return skipped(pyTorch);
-  const fault = await backendFault('tensorflow');
+  const fault = await backendFault('jit');
   if (fault !== undefined) return skipped(fault);
 
   const results = names.map((name) => ({ name, samples: [] as Rates[] }));
@@ -83,7 +83,7 @@ async function measure(spec: ModelSpec, { python, processorTime }: Options): Pro
       '--spawn',
       ...writeModel(spec, directory.path),
       ...flagsOf({
-        backend: 'tensorflow',
+        backend: 'jit',
         workers: 1,
         'worker-threads': 1,
         steps: processorTime ? 1e6 : warmUpSteps + steps,

@@ -51,6 +51,7 @@ export interface Options {
 
 /** Coordinator flags for each name that `--backends` takes. */
 export const backendArgs = {
+  jit: ['--backend', 'jit'],
   wasm: ['--backend', 'wasm'],
   tensorflow: ['--backend', 'tensorflow'],
   'tensorflow-eager': ['--backend', 'tensorflow', '--execution', 'eager'],
@@ -103,7 +104,7 @@ export function parseOptions(args: readonly string[], known: readonly string[]):
       .map((each) => whole('--speeds', each, maximum.speed)),
     rows: values.rows?.split(','),
     recipe: recipe(values.recipe ?? 'conv-gan'),
-    backends: (values.backends ?? 'wasm,tensorflow').split(',').map(backend),
+    backends: (values.backends ?? 'jit').split(',').map(backend),
     carriers: values.carriers?.split(',').map(carrier) ?? carriers,
     python: values.python ?? 'python3',
     torchCompile: values['no-torch-compile'] !== true,

@@ -1,3 +1,4 @@
+import { setFlagsFromString } from 'node:v8';
 import { commandFor } from './command-for.ts';
 import { type ErrorCode, LockstepError } from './errors.ts';
 import { withManualPages } from './manual.ts';
@@ -13,6 +14,14 @@ const doctor = (): string => `'${commandFor('coordinator')} doctor'`;
 const examined: readonly ErrorCode[] = ['backend-unavailable', 'gpu-unavailable'];
 
 /**
+ * Has Node 20 wait longer before it optimizes a function, as later releases do by themselves. Most
+ * functions run once in a round, and optimizing them takes the workers' cores for minutes.
+ */
+function optimizeLater(): void {
+  if (process.versions.node.startsWith('20.')) setFlagsFromString('--interrupt-budget=1000000');
+}
+
+/**
  * Runs a program and returns its exit code. Prints one sentence for a LockstepError, and a stack
  * for a bug; `record` gets the same text.
  */
@@ -21,6 +30,7 @@ export async function runProgram(
   main: () => Promise<number>,
   record: (text: string) => void = () => {},
 ): Promise<number> {
+  optimizeLater();
   outliveOutput();
   const logLine = (text: string): void => {
     process.stderr.write(text);

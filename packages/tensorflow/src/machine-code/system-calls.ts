@@ -60,6 +60,7 @@ function posixCalls(koffi: Koffi): OwnCalls {
     ? undefined
     : library.func('void sys_icache_invalidate(uintptr_t, size_t)');
   const thread = new BigUint64Array(1);
+  const attributesNow = system.isLinux ? onOtherCores(library) : () => null;
   return {
     allocate(bytes) {
       const address = Number(
@@ -78,11 +79,39 @@ function posixCalls(koffi: Koffi): OwnCalls {
     },
     copy: library.func('void memcpy(uintptr_t, uintptr_t, size_t)'),
     startThread(entry, argument) {
-      if (create(thread, null, entry, argument) !== 0) return undefined;
+      if (create(thread, attributesNow(), entry, argument) !== 0) return undefined;
       const [started] = thread;
       return () => void join(started, null);
     },
     yieldAddress: Number(library.symbol('sched_yield')),
+  };
+}
+
+/**
+ * Returns the function that gives the attributes of a thread that may run on any core of this process
+ * but the present one. Linux often starts a thread on its creator's core, and moves it only after the
+ * few milliseconds for which it lives.
+ */
+function onOtherCores(library: ReturnType<Koffi['load']>): () => ArrayBufferView | null {
+  const presentCore = library.func('int sched_getcpu()');
+  const readCores = library.func('int sched_getaffinity(int, size_t, void *)');
+  const initialize = library.func('int pthread_attr_init(void *)');
+  let setCores: (...given: unknown[]) => number;
+  try {
+    setCores = library.func('int pthread_attr_setaffinity_np(void *, size_t, void *)');
+  } catch {
+    // musl has no such attribute.
+    return () => null;
+  }
+  const [attributes, cores] = [new Uint8Array(256), new Uint8Array(128)];
+  initialize(attributes);
+  return () => {
+    const core = presentCore() as number;
+    if (core < 0 || readCores(0, cores.length, cores) !== 0) return null;
+    cores[core >> 3]! &= ~(1 << (core & 7));
+    return cores.some(Boolean) && setCores(attributes, cores.length, cores) === 0
+      ? attributes
+      : null;
   };
 }
 

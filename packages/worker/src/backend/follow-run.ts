@@ -2,9 +2,12 @@
 import {
   type BackendName,
   backendNames,
+  fromReason,
   LockstepError,
   type Logger,
+  msg,
   runsOn,
+  toReason,
 } from '@lockstep/shared';
 import type { Compute } from '../compute/compute-interface.ts';
 import type { Run } from '../core/events.ts';
@@ -62,7 +65,23 @@ export async function followRun(
     const next = await createCompute();
     if (generatesOnly !== true) await next.fingerprint();
     const [reason] = (error instanceof Error ? error.message : String(error)).split('\n');
-    log.warn(`This model runs on TensorFlow, since jit failed with it: ${reason}`);
-    return next;
+    const sentence = `This model runs on TensorFlow, since jit failed with it: ${reason}`;
+    log.warn(sentence);
+    return withRemark(next, sentence);
   }
+}
+
+/** Has the coordinator show a sentence, before what the checks of the recipe have to say. */
+function withRemark(compute: Compute, sentence: string): Compute {
+  return {
+    ...compute,
+    async fingerprint(warn) {
+      let remark = toReason(sentence);
+      const hash = await compute.fingerprint(
+        (own) => (remark = toReason(msg`${sentence} ${fromReason(own)}`)),
+      );
+      warn?.(remark);
+      return hash;
+    },
+  };
 }

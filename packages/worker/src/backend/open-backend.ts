@@ -24,6 +24,7 @@ import { ascending } from '../compute/round/read-job.ts';
 import { supplyingSamples } from '../compute/inputs/supply-samples.ts';
 import type { Run } from '../core/events.ts';
 import type { Options } from '../options/option-table.ts';
+import { takeBatchPolicy } from './batch-policy.ts';
 import { chooseThreads } from './choose-threads.ts';
 import { findDevices, processesFor } from '../team/devices.ts';
 import { openTeam } from '../team/team.ts';
@@ -101,7 +102,9 @@ export async function openBackend(workerOptions: Options, log: Logger): Promise<
   );
   const times = processes === 1 ? '' : `${processes} x `;
   const identify = (): Identity => ({ backend: loaded.backend, device: times + loaded.device });
-  const follows = workerOptions.backend === 'auto' && runsOn(loaded.backend as BackendName, 'cpu');
+  const isOnCpu = runsOn(loaded.backend as BackendName, 'cpu');
+  if (isOnCpu) takeBatchPolicy();
+  const follows = workerOptions.backend === 'auto' && isOnCpu;
   return {
     identify,
     card: loaded.card && `${times}${loaded.card}`,

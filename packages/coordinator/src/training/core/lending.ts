@@ -7,6 +7,7 @@ import {
   maximumMembers,
   msg,
   option,
+  printed,
   toReason,
   type UserMessage,
 } from '@lockstep/shared';
@@ -49,14 +50,16 @@ export function mayLend(state: State): boolean {
   if (state.idleAtStep === cursor.step + 1) return false;
   const choice = choose(state, plan.lending);
   if (choice === undefined) return false;
-  const { way, reason, ...parts } = choice;
-  if (reason !== state.choice?.reason)
+  const { way, message } = choice;
+  if (printed(message) !== state.choice?.reason) {
+    const { reason, ...parts } = toReason(message);
     effects.push({
       do: 'record',
       entry: { event: 'topology', way, reason, round: cursor.round },
       ...parts,
     });
-  state.choice = choice;
+    state.choice = { way, reason, ...parts };
+  }
   return (
     way === 'replicas' &&
     cursor.round >= starUntil.round &&
@@ -65,19 +68,19 @@ export function mayLend(state: State): boolean {
   );
 }
 
+type Chosen = Pick<Choice, 'way'> & { readonly message: UserMessage };
+
 /** Chooses star or replicas. Returns undefined if a round in a star must be timed first. */
-function choose(state: State, { topology, prefersStar }: Lending): Choice | undefined {
+function choose(state: State, { topology, prefersStar }: Lending): Chosen | undefined {
   const { run, auditRate } = state.plan;
   const workers = readyWorkers(state).slice(0, run.shardCount);
-  const star = (why: UserMessage | string): Choice => ({
+  const star = (why: UserMessage | string): Chosen => ({
     way: 'star',
-    ...toReason(
-      msg`The coordinator averages the gradients (a star): ${why}. ${describeHandingOut(state, workers)}`,
-    ),
+    message: msg`The coordinator averages the gradients (a star): ${why}. ${describeHandingOut(state, workers)}`,
   });
-  const replicas = (why: UserMessage | string): Choice => ({
+  const replicas = (why: UserMessage | string): Chosen => ({
     way: 'replicas',
-    ...toReason(msg`Each worker updates a replica of the model: ${why}.`),
+    message: msg`Each worker updates a replica of the model: ${why}.`,
   });
   if (topology === 'star') return star(msg`${option({ topology })} asks for it`);
   if (run.privacy !== undefined) return star('it adds the noise of differential privacy');

@@ -143,20 +143,25 @@ function sumBlock(tree: Tree, start: number, length: number, depth: number): Flo
 const addendsOf = (tree: Tree): Addend[] =>
   'read' in tree ? [tree] : [...addendsOf(tree.left), ...addendsOf(tree.right)];
 
-/** Writes the sum of sparse addends as a whole table. They are added in tables of the used rows. */
+/** Writes the sum of sparse addends as a whole table. If they use few rows, they are added in tables of those. */
 function writeRows(table: Float32Array, tree: Tree, width: number): void {
   const addends = addendsOf(tree);
-  const { used, places } = findUsedRows(addends, table.length / width);
+  const height = table.length / width;
+  const places = markUsedRows(addends, height);
+  const isDense = addends.reduce((count, { rows }) => count + rows!.length, 0) >= height;
+  const used = isDense ? undefined : numberUsedRows(places);
   // A tree needs a table for each binary digit of its number of leaves.
-  const sums = openRowSums(32 - Math.clz32(addends.length), used.length, width);
+  const sums = openRowSums(32 - Math.clz32(addends.length), used?.length ?? height, width);
   function sum(node: Tree, depth: number): void {
-    if ('read' in node) return sums.scatter(depth, lookUp(places, node.rows!), node.read);
+    if ('read' in node)
+      return sums.scatter(depth, isDense ? node.rows! : lookUp(places, node.rows!), node.read);
     sum(node.left, depth);
     sum(node.right, depth + 1);
     sums.add(depth, depth + 1);
   }
   sum(tree, 0);
   const values = sums.valuesOf(0);
+  if (used === undefined) return table.set(values);
   // Filling bytes is faster than filling floats.
   new Uint8Array(table.buffer, table.byteOffset, table.byteLength).fill(0);
   // Neighbouring rows are copied together.
@@ -167,11 +172,8 @@ function writeRows(table: Float32Array, tree: Tree, width: number): void {
   }
 }
 
-/** Returns the used rows in ascending order, and for each of them its place in that list. */
-function findUsedRows(
-  addends: readonly Addend[],
-  height: number,
-): { used: number[]; places: Int32Array } {
+/** Returns 1 for each row that is used. Throws for an index outside the table. */
+function markUsedRows(addends: readonly Addend[], height: number): Int32Array {
   const places = new Int32Array(height);
   for (const { rows } of addends)
     for (let index = 0; index < rows!.length; index += 1) {
@@ -179,9 +181,15 @@ function findUsedRows(
       if (row >= height) throw new Error(`the index ${row} is outside a table of ${height} rows`);
       if (row >= 0) places[row] = 1;
     }
+  return places;
+}
+
+/** Returns the marked rows in ascending order, and replaces each mark by its place in that list. */
+function numberUsedRows(places: Int32Array): number[] {
   const used: number[] = [];
-  for (let row = 0; row < height; row += 1) if (places[row] === 1) places[row] = used.push(row) - 1;
-  return { used, places };
+  for (let row = 0; row < places.length; row += 1)
+    if (places[row] === 1) places[row] = used.push(row) - 1;
+  return used;
 }
 
 function lookUp(places: Int32Array, rows: Int32Array): Int32Array {

@@ -140,15 +140,17 @@ function joinShards(
   const { mostShards } = runner.compiledFor(phase, count, weights, () => readRows(shards[0]!).rows);
   if (shards.length > mostShards() || shards.some((shard) => sizes[shard] !== count))
     return undefined;
-  const given = shards.map((shard) => ({
-    ...readRows(shard),
-    drawNoise: random.noiseOf(round.round, shard),
-  }));
-  const { flat, metricNames, scalars } = stages.compilingOnce(
-    `${phase} ${count} ${shards.length}`,
-    () => runner.sumShards(phase, count, weights, given, offered),
-  );
-  for (const { drawn } of given) drawn.forEach(free);
+  const sum = stages.onceUsual(`${phase} ${count} ${shards.length}`, () => {
+    const given = shards.map((shard) => ({
+      ...readRows(shard),
+      drawNoise: random.noiseOf(round.round, shard),
+    }));
+    const found = runner.sumShards(phase, count, weights, given, offered);
+    for (const { drawn } of given) drawn.forEach(free);
+    return found;
+  });
+  if (sum === undefined) return undefined;
+  const { flat, metricNames, scalars } = sum;
   const outcomes = shards.map((shard, index) => readOutcome(shard, metricNames, scalars[index]!));
   // A shard whose samples are all masked out has to be left out of the sum.
   return outcomes.every(hasCounted) ? { flat, outcomes } : undefined;

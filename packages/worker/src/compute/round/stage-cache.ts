@@ -41,11 +41,13 @@ const purposes: Readonly<Record<Cut, string>> = {
   buckets: 'in buckets',
 };
 
+const usualRequests = 4;
+
 export function createStageCache({ backend, recipe, warn }: ComputeContext) {
   const { tf } = backend;
   const cache = new Map<string, CheckedStages>();
   const refused = recipe.phases.map(() => new Set<Cut>());
-  const called = new Set<string>();
+  const requests = new Map<string, number>();
   let compileMs = 0;
 
   const allows = ({ phase, isRegular }: Round, cut: Cut): boolean =>
@@ -98,10 +100,14 @@ export function createStageCache({ backend, recipe, warn }: ComputeContext) {
       }
       return cache.get(key);
     },
-    /** Counts the first call with each key as time spent on compiling. */
-    compilingOnce<T>(key: string, run: () => T): T {
-      if (called.has(key)) return run();
-      called.add(key);
+    /**
+     * Runs a function whose first call compiles it. Returns undefined for the first few requests: a
+     * worker that helps out for a round or two would lose more time than it gains.
+     */
+    onceUsual<T>(key: string, run: () => T): T | undefined {
+      const count = (requests.get(key) ?? 0) + 1;
+      requests.set(key, count);
+      if (count !== usualRequests) return count > usualRequests ? run() : undefined;
       const startMs = systemClock.nowMs();
       const result = run();
       compileMs += systemClock.nowMs() - startMs;
