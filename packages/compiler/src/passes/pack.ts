@@ -36,10 +36,13 @@ function isWorthPacking(
   const countOf = (loops: readonly Loop[]): number => sizeOf(loops.map(({ count }) => count));
   const moving = [...nest.loops, ...depth].filter(moves);
   const tiled = nest.loops.filter((loop, at) => moves(loop) && tileSizeOf(tiling, at) > 1);
+  const step = Math.abs(depth.at(-1)?.steps[pointer] ?? 0);
+  // Rows that lie whole pages apart share a few sets of the second cache too.
+  const uses = countOf(nest.loops.filter((loop) => !moves(loop))) * (step % 1024 === 0 ? 3 : 1);
   return (
-    Math.abs(depth.at(-1)?.steps[pointer] ?? 0) >= least.step &&
+    step >= least.step &&
     countOf(depth) >= least.depth &&
-    countOf(nest.loops.filter((loop) => !moves(loop))) >= least.uses &&
+    uses >= least.uses &&
     tiled.length === 1 &&
     // The windows of a convolution overlap, and would be copied many times.
     countOf(moving) <= footprintOf(pointer, moving)

@@ -44,9 +44,16 @@ function tileMap({ loops }: Nest, laneLoop: number, { lanes }: Machine): Cuts {
     const order = [...others.filter((loop) => loop !== down), laneLoop, down];
     return { levels: levelsOf(order, sizes.with(laneLoop, 16)) };
   }
-  if (others.length > 0)
-    sizes[others.at(-1)!] = Math.max(1, Math.floor(4 / Math.ceil(count / lanes)));
-  return { levels: levelsOf([...others, laneLoop], sizes) };
+  const rows = others.at(-1);
+  if (rows !== undefined) sizes[rows] = Math.max(1, Math.floor(4 / Math.ceil(count / lanes)));
+  const levels = levelsOf([...others, laneLoop], sizes);
+  // Strips that lie side by side are read together, a few rows at a time, which the processor prefetches.
+  const isStrip = (step: number, pointer: number): boolean =>
+    step === count && Math.abs(loops[rows!]!.steps[pointer]!) >= 256;
+  const strips = others.slice(0, -1).findIndex((loop) => loops[loop]!.steps.some(isStrip));
+  return {
+    levels: strips === -1 ? levels : levels.toSpliced(strips, 0, { loop: rows!, size: 16 }),
+  };
 }
 
 function tileFold(nest: Nest, fold: Fold, laneLoop: number, machine: Machine): Cuts {

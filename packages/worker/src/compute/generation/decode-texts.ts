@@ -41,11 +41,14 @@ export function createDecode(context: ComputeContext): Compute['generate'] {
     held.run('generate', job.averages, async (weights) => {
       const eager = stepOf(context);
       const compiled = (backend.accelerator?.compile ?? backend.replay)?.(eager);
+      const token = compiled?.run ?? eager;
+      // Prompts are read once. Only a long piece is worth recording, where that makes it faster.
+      const prompt: Step = (given) => {
+        const isLong = given.inputs['tokens']!.shape[1] === promptTokensAtOnce;
+        return (isLong && backend.compilingChangesBits === true ? token : eager)(given);
+      };
       const generate = (used: WeightsByNetwork, count: number): Promise<Float32Array> =>
-        decodeAll(context, { ...job, count }, used, {
-          prompt: eager,
-          token: compiled?.run ?? eager,
-        });
+        decodeAll(context, { ...job, count }, used, { prompt, token });
       const zeros: Record<string, Tensor[]> = {};
       try {
         if (job.writing!.withBase !== true) return await generate(weights, job.count);
@@ -89,7 +92,6 @@ function stepOf(context: ComputeContext): Step {
 }
 
 interface Steps {
-  /** For the prompts, which are read once: recording would take longer than it saves. */
   readonly prompt: Step;
   readonly token: Step;
 }

@@ -1,7 +1,7 @@
 /**
  * Runs the functions of a recipe that train nothing: evaluations and sampling. On a GPU each is one
- * graph. On wasm, the recordings of its networks are replayed from the second call on. TensorFlow
- * on a CPU runs evaluations as graphs.
+ * graph. On wasm, the recordings of its networks are replayed from the second call on, and jit compiles
+ * them from the first. It and TensorFlow on a CPU also run whole evaluations as graphs.
  */
 import type { Apply, Tensor } from '@lockstep/shared';
 import type { Accelerator, Backend, PhaseInputs, Replayed } from '@lockstep/tensorflow';
@@ -15,9 +15,10 @@ type Call = (networks: Record<string, Apply>, inputs: Tensors) => Tensors;
 
 export function createInference(backend: Backend, networks: Networks) {
   const { tf, accelerator } = backend;
-  // The operations of a frozen base are large: recording them would cost more than it saves.
   const hasBase = Object.values(networks).some(({ frozen }) => frozen !== undefined);
-  const compileEvaluation = hasBase ? undefined : backend.compileEvaluation;
+  // The operations of a frozen base are large. Recording them only pays if that makes them faster.
+  const compiles = (isRepeated: boolean): boolean =>
+    hasBase ? backend.compilingChangesBits === true : isRepeated;
   const all = Object.entries(networks).map(
     ([name, network]) => [name, inferenceOf(backend, network)] as const,
   );
@@ -55,7 +56,8 @@ export function createInference(backend: Backend, networks: Networks) {
       call: Call,
       isRepeated = false,
     ): Promise<Record<string, Float32Array>> {
-      const compile = accelerator?.compile ?? (isRepeated ? compileEvaluation : undefined);
+      const compile =
+        accelerator?.compile ?? (compiles(isRepeated) ? backend.compileEvaluation : undefined);
       const results = tf.tidy(() => {
         const inputs = inputsOf();
         const found =
