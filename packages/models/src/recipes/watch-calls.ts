@@ -73,6 +73,7 @@ export function watchCalls<Result>(
   };
   const watch = (kind: StatefulCall['kind'], name: string, owner: object, key: string) =>
     intercept(owner, key, (callee) => note(kind, name, callee));
+  let savedCount = 0;
   const restorers = [
     intercept(Math, 'random', (callee) => {
       const operation = runningOperation(tf);
@@ -87,9 +88,12 @@ export function watchCalls<Result>(
     intercept(globalThis, 'Date', (callee, args) => {
       if (args.length === 0) note('clock', 'new Date', callee);
     }),
+    intercept(tf.engine(), 'saveTensorsForBackwardMode', (_, [tensors]) => {
+      savedCount = (tensors as Tensor[]).length;
+    }),
     intercept(tf.engine(), 'keep', (callee, [tensor]) => {
-      // Operations keep tensors for the backward pass.
-      if (runningOperation(tf) !== undefined) return;
+      // Operations and custom gradients keep tensors for the backward pass.
+      if (savedCount-- > 0 || runningOperation(tf) !== undefined) return;
       const frames = captureFrames(callee);
       // The first frame is `tf.keep` itself.
       calls.push({

@@ -141,6 +141,7 @@ export function record<Call>(
  * if only constants do (randomness or state of its own).
  */
 export function requireEqual<Call>(first: Recording<Call>, second: Recording<Call>): void {
+  if (isDeepStrictEqual([first.steps, first.outputs], [second.steps, second.outputs])) return;
   const [left, right] = [first, second].map(({ steps }) =>
     steps.filter((step): step is Operation<Call> => 'call' in step),
   );
@@ -149,7 +150,6 @@ export function requireEqual<Call>(first: Recording<Call>, second: Recording<Cal
       throw changingOperations(left![index]?.name, right![index]?.name);
   if (!isDeepStrictEqual(first.outputs, second.outputs))
     throw changingOperations('one result', 'another');
-  if (isDeepStrictEqual(first.steps, second.steps)) return;
   throw new RecordingsDiffer(
     'numerics-mismatch',
     "A loss uses a number that changes from call to call without being an input: the loss draws random numbers itself (tf.random*, Math.random) or keeps state. Declare random numbers in the recipe's inputs.",
