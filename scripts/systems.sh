@@ -4,6 +4,7 @@
 #
 #   windows      windows/node runs Node for Windows under Wine (1.6 GB)
 #   arm64        arm64/node runs Node for Linux on arm64 under qemu (0.2 GB)
+#   x64          x64/qemu runs a program on an older processor (0.1 GB)
 #   prometheus   prometheus/usr/bin has Prometheus 3 and its promtool. Only if it is named
 set -euo pipefail
 systems=$(realpath -m "${LOCKSTEP_SYSTEMS:-$(dirname "$0")/../.native/systems}")
@@ -18,7 +19,7 @@ unpack() {
   apt+=(-o Dir::State::status=/dev/null -o "Dir::Cache=$lists" -o Acquire::Languages=none -o Acquire::Retries=3 -o "APT::Sandbox::User=$(id -un)")
   "${apt[@]}" update
   "${apt[@]}" download "${@:2}"
-  for each in *.deb; do dpkg-deb --fsys-tarfile "$each" | tar -x --wildcards --exclude='qemu-[b-z]*' --exclude=i386-windows; done
+  for each in *.deb; do dpkg-deb --fsys-tarfile "$each" | tar -x --wildcards --exclude='qemu-[b-w]*' --exclude=i386-windows; done
   rm -r ./*.deb "$lists" "$lists.list"
 }
 
@@ -83,17 +84,22 @@ END
   chmod +x node
 }
 
+x64() {
+  unpack bookworm qemu-user-static
+  ln -s usr/bin/qemu-x86_64-static qemu
+}
+
 prometheus() {
   unpack sid prometheus promtool
   usr/bin/prometheus --version
   usr/bin/promtool --version
 }
 
-[ $# -gt 0 ] || set -- windows arm64
+[ $# -gt 0 ] || set -- windows arm64 x64
 for part in "$@"; do
-  case $part in windows | arm64 | prometheus) ;; *) echo "No such part: $part. There are windows, arm64 and prometheus." >&2 && exit 2 ;; esac
+  case $part in windows | arm64 | x64 | prometheus) ;; *) echo "No such part: $part. There are windows, arm64, x64 and prometheus." >&2 && exit 2 ;; esac
   # A system without this version of koffi is renewed.
-  [ "$part" = prometheus ] || grep -qs "\"$koffi\"" "$systems/$part"/modules/@koromix/*/package.json || rm -f "$systems/$part/ready"
+  [ ! -d "$systems/$part/package" ] || grep -qs "\"$koffi\"" "$systems/$part"/modules/@koromix/*/package.json || rm -f "$systems/$part/ready"
   [ ! -e "$systems/$part/ready" ] || continue
   rm -rf "${systems:?}/$part"
   mkdir -p "$systems/$part"

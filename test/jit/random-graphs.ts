@@ -355,3 +355,31 @@ export function compareRandomGraphs(
     );
   });
 }
+
+/** Returns a line for each lookup of a bad index that does not end as in the interpreter. */
+export function findMissedIndices(processors: readonly Processor[]): string[] {
+  const [rows, indices] = [c.input(0, [1, 3, 20]), c.input(1, [1, 3])];
+  const outcomeOf = (compute: () => Int32Array[]) => {
+    try {
+      return compute().join();
+    } catch (error) {
+      if (error instanceof c.IndexOutOfRange) return error.message;
+      throw error;
+    }
+  };
+  const cases = [c.gather(rows, indices), c.scatterAdd(rows, indices, 3)].flatMap((node) =>
+    [3, -1, 2 ** 31 - 1, -(2 ** 31), 2 ** 30].map((index) => ({
+      graph: c.createGraph([node]),
+      inputs: [new Int32Array(60).fill(0x3f_80_00_00), Int32Array.of(2, index, 0)],
+    })),
+  );
+  return cases.flatMap((given) =>
+    processors.flatMap((processor) =>
+      variantsOf(processor).flatMap((options) => {
+        const wanted = outcomeOf(() => interpreted(given));
+        const found = outcomeOf(() => runCompiled(given, processor, options));
+        return found === wanted ? [] : `${processor.instructionSet}: ${found}, not ${wanted}`;
+      }),
+    ),
+  );
+}

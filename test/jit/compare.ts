@@ -1,0 +1,12 @@
+/** A program for another system: `node compare.mjs SEED COUNT` prints its instruction sets, and what they compute wrongly. */
+import { findProcessors } from '../../packages/tensorflow/src/machine-code/processor.ts';
+import { compareRandomGraphs, findMissedIndices } from './random-graphs.ts';
+
+const [seed, count] = process.argv.slice(2).map(Number);
+const processors = findProcessors();
+console.log(
+  JSON.stringify({
+    instructionSets: processors.map((each) => each.instructionSet),
+    problems: [...compareRandomGraphs(processors, seed!, count!), ...findMissedIndices(processors)],
+  }),
+);
