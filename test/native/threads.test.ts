@@ -7,25 +7,8 @@ import assert from 'node:assert/strict';
 import { readdirSync } from 'node:fs';
 import { describe, test, type TestContext } from 'node:test';
 import { recipeNames } from '@lockstep/models';
-import {
-  dataInputsOf,
-  initialFlat,
-  inputRows,
-  newestArithmetic,
-  sampleBlocks,
-  sampleBytes,
-  sha256,
-  silentLogger,
-  system,
-  type Tensor,
-  type Tf,
-} from '@lockstep/shared';
+import { inputRows, newestArithmetic, system, type Tensor, type Tf } from '@lockstep/shared';
 import { backendFor, useArithmetic } from '@lockstep/tensorflow';
-import { parseCommandLine } from '../../packages/coordinator/src/options/command-line.ts';
-import { resolveOptions } from '../../packages/coordinator/src/options/resolve-options.ts';
-import { resolveInitFrom } from '../../packages/coordinator/src/planning/initial-weights/source.ts';
-import { planRun } from '../../packages/coordinator/src/planning/plan-run.ts';
-import type { PreparedRun } from '../../packages/coordinator/src/planning/plan.ts';
 import { decodeRunGraph } from '../../packages/tensorflow/src/backends/compile/graph-def.ts';
 import { openSession } from '../../packages/tensorflow/src/backends/compile/session.ts';
 import { nodeBackendOf } from '../../packages/tensorflow/src/backends/compile/tfjs-node.ts';
@@ -34,12 +17,9 @@ import { trace } from '../../packages/tensorflow/src/backends/compile/trace.ts';
 import { withPaddedProducts } from '../../packages/tensorflow/src/backends/padded-products.ts';
 import { loadTensorflow } from '../../packages/tensorflow/src/backends/tensorflow.ts';
 import { bindingOf } from '../../packages/tensorflow/src/binding/binding.ts';
-import { createCompute } from '../../packages/worker/src/compute/compute.ts';
-import { fixedSamples } from '../../packages/worker/src/compute/inputs/fixed-rows.ts';
+import { openStep, planBuiltIn } from '../support/built-in-step.ts';
 import { isLong, longOnly, scaleRuns } from '../support/form.ts';
 import { start, startRun } from '../support/harness.ts';
-import { busyWeights } from '../support/numerics.ts';
-import { writeRecipeData } from '../support/recipe-data.ts';
 import { gpt2s } from '../support/recipe-files.ts';
 import { loadNative, requireBuild } from '../support/tensorflow.ts';
 
@@ -66,49 +46,6 @@ function forbidBufferReuse(t: TestContext, tf: Tf): { callCount(): number } {
     return results;
   };
   return t.mock.method(binding, 'runSavedModel', fetchingAll).mock;
-}
-
-async function planBuiltIn(t: TestContext, name: string): Promise<PreparedRun> {
-  const { argsFor } = await writeRecipeData(t);
-  const args = ['--recipe', name, ...argsFor(name), '--batch-size', '4', '--shards', '1'];
-  const options = resolveOptions(await parseCommandLine(args), undefined);
-  const source = await resolveInitFrom(options, undefined, silentLogger);
-  const prepared = await planRun(options, { devices: 'cpu', source, log: silentLogger });
-  await prepared.close();
-  return prepared;
-}
-
-/** Returns a function that computes the losses and the hashed gradients of all phases. */
-async function openStep(
-  t: TestContext,
-  { recipe, plan: { run } }: PreparedRun,
-  threads: number,
-): Promise<() => Promise<unknown>> {
-  const backend = backendFor({ ...run, threads }, await loadTensorflow());
-  const compute = await createCompute({ backend, recipe, run });
-  t.after(() => compute.dispose());
-  Object.entries(compute.manifests).forEach(([network, manifest], index) => {
-    const state = manifest.state && initialFlat(manifest.state, run.seed, index);
-    compute.setWeights(network, 0, busyWeights(manifest, index), state);
-  });
-  return async () => {
-    const results = [];
-    for (const [phase, spec] of recipe.phases.entries()) {
-      const blocks = sampleBlocks(dataInputsOf(recipe, spec), run.batchSize);
-      const samples = new Uint8Array(sampleBytes(blocks));
-      for (const block of blocks)
-        samples.set(fixedSamples(block.input, run.batchSize), block.start);
-      const { flats, outcomes } = await compute.gradient({
-        phase,
-        round: phase,
-        shards: [0],
-        samples,
-      });
-      assert.ok(flats[0]!.some(Boolean), 'zeros and NaN would hide a difference');
-      results.push(outcomes, sha256(new Uint8Array(flats[0]!.slice().buffer)));
-    }
-    return results;
-  };
 }
 
 describe('TensorFlow threads', () => {
@@ -196,8 +133,14 @@ describe('TensorFlow threads', () => {
       const tf = await loadNative(t);
       if (tf === undefined) return;
       const prepared = await planBuiltIn(t, name);
-      const wanted = await (await openStep(t, prepared, 1))();
-      const step = await openStep(t, prepared, 8);
+      const open = async (threads: number) =>
+        openStep(
+          t,
+          prepared,
+          backendFor({ ...prepared.plan.run, threads }, await loadTensorflow()),
+        );
+      const wanted = await (await open(1))();
+      const step = await open(8);
       for (let repeat = 0; repeat < scaleRuns(12); repeat += 1)
         assert.deepEqual(await step(), wanted);
       const forbidden = forbidBufferReuse(t, tf);

@@ -103,21 +103,21 @@ export function createPhases(
 
   /**
    * Computes shards of `count` samples in one pass, and adds their gradients. Only for as many as
-   * `mostShards` of the compiled phase allows.
+   * `mostShards` of the compiled phase allows. A shard's rows need only last until the next are read.
    */
   function sumShards(
     phase: number,
     count: number,
     weights: WeightsByNetwork,
-    shards: readonly { readonly rows: Rows; readonly drawNoise: DrawNoise }[],
+    shards: readonly { readonly readRows: () => Rows; readonly drawNoise: DrawNoise }[],
     offered: Offer,
   ): Omit<ShardSum, 'tables'> {
-    const compiled = compiledFor(phase, count, weights, () => shards[0]!.rows);
+    const compiled = compiledFor(phase, count, weights, shards[0]!.readRows);
     let sum!: ShardSum;
     tf.tidy(() => {
-      const given = shards.map(({ rows, drawNoise }) => {
+      const given = shards.map(({ readRows, drawNoise }) => {
         const drawn = compiled.noise.map(({ spec }, index) => drawNoise(spec, index));
-        const inputs = { ...tensors(rows, count), ...noiseInputs(tf, compiled.noise, drawn) };
+        const inputs = { ...tensors(readRows(), count), ...noiseInputs(tf, compiled.noise, drawn) };
         // The one backend that computes shards together has copied them.
         drawn.forEach(free);
         return { weights, inputs };

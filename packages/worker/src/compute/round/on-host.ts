@@ -141,12 +141,17 @@ function joinShards(
   if (shards.length > mostShards() || shards.some((shard) => sizes[shard] !== count))
     return undefined;
   const sum = stages.onceUsual(`${phase} ${count} ${shards.length}`, () => {
+    const drawn: Float32Array[] = [];
     const given = shards.map((shard) => ({
-      ...readRows(shard),
+      readRows() {
+        const read = readRows(shard);
+        drawn.push(...read.drawn);
+        return read.rows;
+      },
       drawNoise: random.noiseOf(round.round, shard),
     }));
     const found = runner.sumShards(phase, count, weights, given, offered);
-    for (const { drawn } of given) drawn.forEach(free);
+    drawn.forEach(free);
     return found;
   });
   if (sum === undefined) return undefined;

@@ -1,0 +1,141 @@
+/**
+ * Whole phases on `jit`: compiled, they have the gradients of `wasm` within rounding, and the same bits
+ * in every instruction set, with threads, with shards in one pass, and in buckets.
+ *
+ * The hashes of the built-in recipes are stored. Only a change of the numbers may write them anew, with UPDATE_GOLDEN=1.
+ */
+import assert from 'node:assert/strict';
+import { readFileSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { describe, test, type TestContext } from 'node:test';
+import { builtInRecipe, recipeNames } from '@lockstep/models';
+import { newestArithmetic, type Recipe, sha256, systemClock } from '@lockstep/shared';
+import { type Backend, backendFor } from '@lockstep/tensorflow';
+import fc from 'fast-check';
+import { recipeOf as tutorialRecipeOf } from '../../bench/tutorial-models.ts';
+import { loadJit } from '../../packages/tensorflow/src/backends/jit/backend.ts';
+import { findProcessors } from '../../packages/tensorflow/src/machine-code/processor.ts';
+import { createCompute } from '../../packages/worker/src/compute/compute.ts';
+import { createHostReplica } from '../../packages/worker/src/compute/replica/host-replica.ts';
+import { replicaOf } from '../gpu/replica.ts';
+import { assertEqualInBuckets, cases, run as bucketRun } from '../native/buckets.ts';
+import { randomModels, recipeOf as randomRecipeOf } from '../native/random-models.ts';
+import { layerCases } from '../numerics/layers/cases.ts';
+import { recipeOf as layerRecipeOf } from '../numerics/layers/recipe.ts';
+import { openStep, planBuiltIn } from '../support/built-in-step.ts';
+import { isLong, scaleRuns } from '../support/form.ts';
+import { root } from '../support/harness.ts';
+import { relativeDistance } from '../support/numerics.ts';
+import { gpt2s } from '../support/recipe-files.ts';
+
+const processors = findProcessors();
+const [widest, narrowest] = [await loadJit(processors[0]), await loadJit(processors.at(-1))];
+const eager = backendFor({ execution: 'eager' }, widest);
+
+/** Fails if a phase has run eagerly after all, and counts the passes with several shards. */
+function watch(backend: Backend, onJoin = () => {}): Backend {
+  return {
+    ...backend,
+    compile(given) {
+      const phase = backend.compile(given);
+      const { sumShards } = phase;
+      const watched: typeof phase = (inputs) => {
+        const outputs = phase(inputs);
+        assert.equal(phase.obstacle!(), undefined);
+        return outputs;
+      };
+      return Object.assign(watched, phase, {
+        sumShards: (...[shards, memoryFor]) => (onJoin(), sumShards!(shards, memoryFor)),
+      } satisfies Pick<typeof phase, 'sumShards'>);
+    },
+  };
+}
+
+/** Returns the hash of the step's gradients. */
+async function checkStep(t: TestContext, prepared: Parameters<typeof openStep>[1]) {
+  const wanted = await (await openStep(t, prepared, eager))();
+  const step = await openStep(t, prepared, watch(widest));
+  const found = await step();
+  for (const [phase, { gradient }] of found.entries()) {
+    const distance = relativeDistance(gradient, wanted[phase]!.gradient);
+    assert.ok(distance < 1e-3, `the gradient of phase ${phase} is off by ${distance}`);
+  }
+  // After a few steps, shards are computed in one pass where that is faster.
+  for (let repeat = 0; repeat < 4; repeat += 1) assert.deepEqual(await step(), found);
+  assert.deepEqual(await (await openStep(t, prepared, narrowest.withThreads!(3)))(), found);
+  return sha256(Buffer.concat(found.map(({ gradient }) => Buffer.from(gradient.buffer))));
+}
+
+const planOf = (recipe: Recipe, batchSize: number, shardCount: number) => ({
+  recipe,
+  plan: { run: { seed: 3, batchSize, shardCount, arithmetic: newestArithmetic } },
+});
+
+describe('phases on jit', () => {
+  const file = join(root, 'test/fixtures/jit-hashes.json');
+  const stored = JSON.parse(readFileSync(file, 'utf8'));
+  for (const name of recipeNames.filter((each) => !gpt2s.includes(each)))
+    test(`${name} has its stored hash`, async (t) => {
+      const hash = await checkStep(t, await planBuiltIn(t, name, 2));
+      if (process.env['UPDATE_GOLDEN'] === '1')
+        writeFileSync(
+          file,
+          `${JSON.stringify(Object.assign(stored, { [name]: hash }), null, 2)}\n`,
+        );
+      assert.equal(hash, stored[name]);
+    });
+
+  for (const [name, layer] of Object.entries(layerCases))
+    if (layer.limitation === undefined)
+      test(`the layer ${name}`, async (t) =>
+        void (await checkStep(t, planOf(layerRecipeOf(layer), 4, 2))));
+
+  test('random convolutional models', (t) =>
+    fc.assert(
+      fc.asyncProperty(randomModels, async (model) => {
+        await checkStep(t, planOf(randomRecipeOf(model), 2 * model.batchSize, 2));
+      }),
+      { numRuns: scaleRuns(24) },
+    ));
+
+  const embedding = { kind: 'embedding', inputDim: 5000, outputDim: 24 };
+  const layers = [embedding, { kind: 'flatten' }, { kind: 'dense', units: 10 }];
+  const ofWords: Recipe = {
+    ...tutorialRecipeOf({ batchSize: 17, shape: [5], layers }),
+    data: { x: { shape: [5], dtype: 'int32', classes: 5000 } },
+  };
+  for (const [name, recipe] of [
+    ['dense networks', builtInRecipe('gan')],
+    ['an embedding', ofWords],
+    cases[0],
+  ] as const)
+    test(`unequal shards keep their bits when they are computed in one pass, with ${name}`, async (t) => {
+      let joins = 0;
+      const step = await openStep(
+        t,
+        planOf(recipe, 18, 7),
+        watch(widest, () => (joins += 1)),
+      );
+      const wanted = await step();
+      assert.equal(joins, 0, 'shards are joined only once their number has proved usual');
+      for (let repeat = 0; repeat < 5; repeat += 1) assert.deepEqual(await step(), wanted);
+      assert.ok(joins > 0);
+    });
+
+  for (const [name, recipe, way] of cases.slice(0, isLong ? 4 : 2))
+    test(`buckets have the bits of the whole gradient, with ${name}`, async () => {
+      const run = { ...bucketRun, arithmetic: newestArithmetic, ...way };
+      const backend = widest.withThreads!(2);
+      const compute = await createCompute({ backend, recipe, run, warn: assert.fail });
+      const replica = await replicaOf(compute, recipe, (lent) =>
+        createHostReplica(compute, run, lent, systemClock),
+      );
+      const counts = await assertEqualInBuckets(
+        replica,
+        recipe,
+        () => backend.tf.memory().numTensors,
+      );
+      compute.dispose();
+      assert.ok(counts.includes(8));
+    });
+});
