@@ -1,5 +1,5 @@
-// A script that trains one model on made-up samples, for the benchmark `fit`. Both ways have the
-// same TensorFlow and all cores. Arguments: the model, `fit` or `model.fit`, and batches per epoch.
+// A script that trains one model on made-up samples, for the benchmark `fit`. `model.fit` has native
+// TensorFlow and all cores. Arguments: the model, `fit` or `model.fit`, and batches per epoch.
 import { fit, loadTensorFlow } from '@lockstep/coordinator';
 
 const [name, way, batches] = process.argv.slice(2);
@@ -34,7 +34,7 @@ const y = tf.cast(tf.oneHot(tf.randomUniformInt([samples], 0, 10, 2), 10), 'floa
 const train = (args) => {
   const all = { batchSize, verbose: 0, ...args };
   return way === 'fit'
-    ? fit(model, x, y, { ...all, lockstep: { backend: 'tensorflow' } })
+    ? fit(model, x, y, { ...all, lockstep: { backend: 'jit' } })
     : model.fit(x, y, all);
 };
 

@@ -78,7 +78,7 @@ export async function fit(
   const about = {
     name: 'fit',
     title:
-      "A script with Lockstep's `fit` and its default workers, and with `model.fit` on the same TensorFlow and all cores.",
+      "A script with Lockstep's `fit` and its default workers on `jit`, and with `model.fit` on native TensorFlow and all cores.",
   };
   const fault = await backendFault('tensorflow');
   if (fault !== undefined)
@@ -86,7 +86,7 @@ export async function fit(
   // The table of loops alone has a place of its own in the document.
   if (rows?.join() === 'loops') {
     const title =
-      'Loops of `trainOnBatch`, with Lockstep and with plain TF.js on the same TensorFlow.';
+      'Loops of `trainOnBatch`, with Lockstep and with plain TF.js on native TensorFlow.';
     const tables = [await measureLoops(repeats, quick)];
     return { name: 'fit-loops', title, tables, notes: [], results: [] };
   }

@@ -132,7 +132,7 @@ export const slowFiles: Readonly<Record<string, number>> = {
   'test/systems/same-bits.test.ts': 170,
   'test/gpu/stand-in/rounds.test.ts': 160,
   'test/network/keys.test.ts': 150,
-  'test/native/main-job.test.ts': 140,
+  'test/jit/main-job.test.ts': 100,
   'test/systems/life.test.ts': 140,
   'test/lifecycle/resume.test.ts': 140,
   'test/lifecycle/faults.test.ts': 140,

@@ -20,6 +20,7 @@ import { lockedVersions } from './locked-versions.ts';
 import { allDigits } from '../support/few-digits.ts';
 
 const names = [
+  'compiler',
   'shared',
   'data',
   'models',

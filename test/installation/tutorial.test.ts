@@ -55,19 +55,15 @@ async function openTutorial(t: TestContext) {
 }
 
 describe('tutorial', () => {
-  test(
-    'the first run on wasm prints the documented evaluation and hash',
-    { skip: longOnly },
-    async (t) => {
-      const { page, commands, run } = await openTutorial(t);
-      const [data = '', , calm = ''] = commands;
-      await run(data);
-      const output = (await run(`${calm} --backend wasm ${ports}`, wholeRunMs)).output();
-      const shown = page.match(/(?<=^ {4})(Evaluation test|Weights \(SHA-256\)).*/gm) ?? [];
-      assert.equal(shown.length, 2);
-      for (const line of shown) assert.ok(output.includes(line), `${line} is not in\n${output}`);
-    },
-  );
+  test('the first run prints the documented evaluation and hash', { skip: longOnly }, async (t) => {
+    const { page, commands, run } = await openTutorial(t);
+    const [data = '', , calm = ''] = commands;
+    await run(data);
+    const output = (await run(`${calm} ${ports}`, wholeRunMs)).output();
+    const shown = page.match(/(?<=^ {4})(Evaluation test|Weights \(SHA-256\)).*/gm) ?? [];
+    assert.equal(shown.length, 2);
+    for (const line of shown) assert.ok(output.includes(line), `${line} is not in\n${output}`);
+  });
 
   test('gives the same weights twice, and a usable model', { skip: needsSignals }, async (t) => {
     const { commands, directory, start, run } = await openTutorial(t);

@@ -1,5 +1,5 @@
 /**
- * Do the other recipes for MNIST learn? test/native/main-job.test.ts shows it for the default one.
+ * Do the other recipes for MNIST learn? test/jit/main-job.test.ts shows it for the default one.
  *
  * In the short form the hashes of the reference runs and of the built-in recipes stand for it: who
  * changes what is learnt changes them.

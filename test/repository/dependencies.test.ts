@@ -14,9 +14,16 @@ const read = (folder: string): Manifest =>
 
 test('the root package has the dependencies and the version of its workspaces', () => {
   const whole = read('.');
-  const parts = ['shared', 'data', 'models', 'tensorflow', 'outputs', 'coordinator', 'worker'].map(
-    (name) => read(`packages/${name}`),
-  );
+  const parts = [
+    'compiler',
+    'shared',
+    'data',
+    'models',
+    'tensorflow',
+    'outputs',
+    'coordinator',
+    'worker',
+  ].map((name) => read(`packages/${name}`));
   for (const kind of [
     'dependencies',
     'optionalDependencies',

@@ -3,29 +3,13 @@
  * hand, and a client that scrapes the metrics as Prometheus does.
  */
 import assert from 'node:assert/strict';
-import { createHash } from 'node:crypto';
-import { readFile } from 'node:fs/promises';
 import { Agent, get } from 'node:http';
-import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { describe, test } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { type Run, start, startRun } from '../support/harness.ts';
+import { batchSize, flags, hashesOf, steps, stored } from '../support/main-job.ts';
 import { eventsNamed } from '../support/scenarios.ts';
-
-const steps = 4;
-/** The four shards have 3, 3, 2 and 2 samples. */
-const batchSize = 10;
-const flags = `--recipe conv-gan --set width=2 --workers 4 --shards 4 --batch-size ${batchSize} --steps ${steps}`;
-
-/** The hashes of this run on wasm with one worker. Only a change of the numbers may change them. */
-const stored = {
-  weightsSha256: {
-    generator: '71e1a148e2125697e6a4766a2c745eaf91bed07ca582b783e57e228707d6cd80',
-    discriminator: '840adf0337c345c659cc131f1bb9bf7d1f85846a9f384cf00208f8d943ead667',
-  },
-  lossesSha256: 'e86442006f98d18ca215960af3a63aed9fc557c816d5b8f8ff217bb520b8ce47',
-};
 
 /** Returns a function that scrapes a run over one connection, by which the run knows a Prometheus. */
 async function connectScraper(run: Run): Promise<() => Promise<string>> {
@@ -59,17 +43,16 @@ function readMetric(metrics: string, name: string, label = ''): number {
 }
 
 describe('the default GAN on four workers', () => {
-  test('trains to the stored weight hashes, and its metrics match its files', async (t) => {
-    const run = await startRun(t, { args: flags.split(' '), timeoutMs: 240_000 });
+  test('trains on jit to the stored weight hashes, and its metrics match its files', async (t) => {
+    const run = await startRun(t, { args: [...flags, '--workers', '4'], timeoutMs: 240_000 });
     const scrape = await connectScraper(run);
     await scrape();
-    const workerFlags = ['--connect', await run.endpoint(), '--backend', 'wasm'];
+    const workerFlags = ['--connect', await run.endpoint()];
     for (let worker = 0; worker < 4; worker += 1) start(t, 'worker', workerFlags);
     const [summary, metrics] = await Promise.all([run.completed(), scrapeToEnd(run, scrape)]);
 
-    const lossesFile = await readFile(join(run.directory, 'losses.jsonl'));
-    const lossesSha256 = createHash('sha256').update(lossesFile).digest('hex');
-    assert.deepEqual({ weightsSha256: summary.weightsSha256, lossesSha256 }, stored);
+    assert.deepEqual(await hashesOf(run), stored);
+    for (const { backend } of await eventsNamed(run, 'worker-joined')) assert.equal(backend, 'jit');
     const [ended] = await eventsNamed(run, 'coordinator-ended');
     const shardsCommitted = Object.values(ended!['shardsCommitted'] as Record<string, number>);
     assert.equal(shardsCommitted.filter((count) => count > 0).length, 4);

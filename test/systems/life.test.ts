@@ -150,7 +150,7 @@ describe('other operating systems', () => {
         // Without a GPU in software, on which doctor would train for half a minute.
         const variables = { LOCKSTEP_NATIVE_DIR: cwd, VK_DRIVER_FILES: cwd };
         const output = await outputOf(await coordinator(['doctor'], variables));
-        assert.match(output, /^This machine can train with wasm/m);
+        assert.match(output, /^This machine can train with jit, wasm/m);
         assert.doesNotMatch(output, /lockstep-native --cuda|apt-get/);
       },
     );

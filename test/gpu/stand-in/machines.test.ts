@@ -212,7 +212,7 @@ describe('GPU machines on the stand-in', { skip: withoutCuda }, () => {
     );
     assert.match(
       worker.output(),
-      /WARN Backend cuda was skipped: .*libcusolver\.so\.11.*lockstep-native --cuda[^]*Backend wasm on/,
+      /WARN Backend cuda was skipped: .*libcusolver\.so\.11.*lockstep-native --cuda[^]*Backend jit on/,
     );
   });
 

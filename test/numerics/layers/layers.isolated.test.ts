@@ -114,7 +114,7 @@ const introduction = `# Layers
 
 <!-- Made by test/numerics/layers/layers.isolated.test.ts. Do not edit: run it with UPDATE_GOLDEN=1. -->
 
-These layers of TensorFlow.js, and Lockstep's own [\`causalAttention\`](recipes.md#attention), train on \`wasm\` and \`tensorflow\`, and should
+These layers of TensorFlow.js, and Lockstep's own [\`causalAttention\`](recipes.md#attention), train on \`jit\`, \`wasm\` and \`tensorflow\`, and should
 on \`cuda\`, also under a gradient penalty ("first": as the first layer of a network):
 
 `;
@@ -125,7 +125,7 @@ const refused = `
 
 A network with one of these layers fails before training begins.
 
-| layer | \`wasm\` | \`tensorflow\` | \`cuda\` | why, and what to use |
+| layer | \`jit\`, \`wasm\` | \`tensorflow\` | \`cuda\` | why, and what to use |
 |---|---|---|---|---|
 `;
 
@@ -134,7 +134,7 @@ const method = `
 
 Each layer is trained in a small network ([test/numerics/layers/cases.ts](../../test/numerics/layers/cases.ts)); loss, gradient and output are compared with TensorFlow.js's plain
 \`cpu\` backend. Each layer that a gradient passes through is also put under a gradient penalty, whose gradient is compared with finite differences.
-For \`cuda\`, the operations of the same phases are compared with those that TensorFlow's library for CUDA
+\`jit\` is [compared with \`wasm\`](../../test/jit/recipes.test.ts). For \`cuda\`, the operations of the same phases are compared with those that TensorFlow's library for CUDA
 [refuses on a GPU](../../packages/tensorflow/src/backends/refused-on-gpu.ts), since their bits would not repeat there.
 `;
 

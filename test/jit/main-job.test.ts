@@ -19,7 +19,6 @@ import {
 import { eventsNamed } from '../support/scenarios.ts';
 import { skipWithoutPrometheus, startPrometheus } from '../support/prometheus.ts';
 import { isLong } from '../support/form.ts';
-import { requireBuild } from '../support/tensorflow.ts';
 
 const timeoutMs = 1_200_000;
 /** The losses are compared with one worker's until so many steps after the replacement has joined. */
@@ -33,7 +32,6 @@ test(
   'the default GAN learns digits and survives a killed worker bit-identically',
   { skip: skipWithoutPrometheus },
   async (t) => {
-    if (!requireBuild(t)) return;
     const sooner = isLong ? [] : ['--evaluate-every', '70'];
     const run = await startRun(t, { args: [...recipe, '--workers', '4', ...sooner], timeoutMs });
     const prometheus = await startPrometheus(t, new URL('/sd', await run.metricsUrl()).href);
@@ -54,7 +52,7 @@ test(
       async () => (await prometheus.instant('lockstep_loss > 0')).length === 2,
     );
     const { backend } = (await eventsNamed(run, 'worker-joined'))[0]!;
-    assert.equal(backend, 'tensorflow');
+    assert.equal(backend, 'jit');
     assert.equal((await eventsNamed(run, 'topology'))[0]!['way'], 'star');
 
     // Its learning rates decay as those of the whole run do.
@@ -95,8 +93,7 @@ test(
     );
     const shown = JSON.stringify(scores);
     t.diagnostic(shown);
-    // The last bits, and so the digits, depend on the processor. The bounds leave room for what
-    // seeds differ by.
+    // The bounds leave room for what seeds differ by.
     assert.ok(Math.min(...scores.sureShares) >= 0.02, shown);
     assert.ok(scores.sureShares.reduce((sum, share) => sum + share) >= 0.5, shown);
     assert.ok(scores.speckles < 0.2, shown);

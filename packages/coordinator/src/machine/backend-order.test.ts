@@ -1,0 +1,37 @@
+import assert from 'node:assert/strict';
+import { describe, test } from 'node:test';
+import { newestArithmetic } from '@lockstep/shared';
+import { hasLargeBase, keepingBackend, orderBackends } from './backend-order.ts';
+
+describe('--backend auto on CPUs', () => {
+  test('prefers jit, but TensorFlow for a large pretrained model', () => {
+    assert.deepEqual(orderBackends({}).backends, ['jit', 'tensorflow', 'wasm']);
+    assert.deepEqual(orderBackends({}, true).backends, ['tensorflow', 'jit', 'wasm']);
+  });
+
+  test('counts a model as large by the memory that widening its frozen weights takes', () => {
+    const isLarge = (weights: number) =>
+      hasLargeBase({ bytes: (_, { frozenBytes }) => weights * frozenBytes } as never, {} as never);
+    assert.deepEqual([isLarge(135e6), isLarge(360e6)], [false, true]);
+  });
+
+  test('leaves out jit for settings that it lacks, and for the numbers of an earlier release', () => {
+    for (const flags of [
+      { execution: 'eager' },
+      { execution: 'xla' },
+      { precision: 'bf16' },
+      { arithmetic: newestArithmetic - 1 },
+      { arithmeticWithout: 'rewritesCpuGraphs' },
+    ] as const)
+      assert.deepEqual(orderBackends(flags).backends, ['tensorflow', 'wasm']);
+  });
+
+  test('keeps the backend with which a run began, if that is one for CPUs', () => {
+    const order = orderBackends({});
+    assert.deepEqual(keepingBackend(order, 'wasm'), {
+      backends: ['wasm', 'jit', 'tensorflow'],
+      reason: 'the run began on wasm',
+    });
+    for (const former of ['cuda', undefined]) assert.equal(keepingBackend(order, former), order);
+  });
+});

@@ -1,0 +1,31 @@
+/** The README's main job in small: a narrow `conv-gan` on MNIST, and what it gives on `jit`. */
+import { readFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import { sha256 } from '@lockstep/shared';
+import type { Finished } from './harness.ts';
+
+export const steps = 6;
+/** The four shards have 3, 3, 2 and 2 samples. */
+export const batchSize = 10;
+export const flags =
+  `--recipe conv-gan --set width=2 --shards 4 --batch-size ${batchSize} --steps ${steps}`.split(
+    ' ',
+  );
+
+/** The hashes of this run with one worker. Only a change of the numbers may change them. */
+export const stored = {
+  weightsSha256: {
+    generator: '8cf856f51092691fd7cafbeb96bb76f431c9272342de4049bf46bc3440529557',
+    discriminator: '556531dd66ccbd19153fce81d9d057f547874525598d3096a168b56a9adee886',
+  },
+  lossesSha256: '23cd89656a97b36b7aa98f7113ef3850ec7b90a745925dda8c3c2a798e0c234b',
+};
+
+/** Waits for the end of a run. */
+export async function hashesOf(run: Finished) {
+  const { weightsSha256 } = await run.completed();
+  return {
+    weightsSha256,
+    lossesSha256: sha256(await readFile(join(run.directory, 'losses.jsonl'))),
+  };
+}

@@ -1,0 +1,86 @@
+/** Runs on `jit` across systems and processors, and what `--backend auto` does where it cannot run. */
+import assert from 'node:assert/strict';
+import { writeFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import { test, type TestContext } from 'node:test';
+import { longOnly } from '../support/form.ts';
+import { bins, type Run, startRun, temporaryDirectory, tinyRecipe } from '../support/harness.ts';
+import { flags, hashesOf, stored } from '../support/main-job.ts';
+import { eventsNamed, quick, waitForLate } from '../support/scenarios.ts';
+import {
+  arm64,
+  haswell,
+  macos,
+  type PlayedSystem,
+  sandyBridge,
+  startOn,
+  timeoutMs,
+  windows,
+} from './systems.ts';
+
+const patient = ['--worker-timeout', '--join-timeout'].flatMap((flag) => [
+  flag,
+  `${timeoutMs / 1000}`,
+]);
+
+/** Starts a worker that has no TensorFlow. */
+async function startWorker(t: TestContext, system: PlayedSystem, run: Run, args: string[]) {
+  return startOn(t, system, [bins.worker, ...args, '--connect', await run.endpoint()], {
+    variables: { LOCKSTEP_NATIVE_DIR: run.directory },
+  });
+}
+
+const systems = { arm64, haswell, macos, windows };
+
+test(
+  'workers on arm64, Haswell, macOS and Windows share a run, which has the hashes of one worker on x64',
+  { skip: Object.values(systems).find(({ skip }) => skip)?.skip },
+  async (t) => {
+    const args = [...flags, '--workers', '4', '--grid-every', '0', ...patient, ...waitForLate];
+    const run = await startRun(t, { args, timeoutMs });
+    for (const [name, system] of Object.entries(systems))
+      await startWorker(t, system, run, ['--name', name]);
+    assert.deepEqual(await hashesOf(run), stored);
+
+    const joined = await eventsNamed(run, 'worker-joined');
+    const devices = Object.fromEntries(joined.map(({ worker, device }) => [worker, device]));
+    assert.deepEqual([devices['arm64'], devices['haswell']], ['CPU (NEON)', 'CPU (AVX2)']);
+    const fingerprints = new Set(joined.map(({ fingerprint }) => fingerprint));
+    assert.equal(fingerprints.size, 1, 'all would be admitted without --allow-mixed-numerics');
+    const [ended] = await eventsNamed(run, 'coordinator-ended');
+    const committed = ended!['shardsCommitted'] as Record<string, number>;
+    for (const name of Object.keys(systems))
+      assert.ok(committed[name]! > 0, `${name} committed nothing`);
+  },
+);
+
+async function assertTakesWasm(t: TestContext, system: PlayedSystem, reason: RegExp) {
+  const args = [...quick, '--workers', '1', '--steps', '1', ...patient];
+  const run = await startRun(t, { args, timeoutMs });
+  const worker = await startWorker(t, system, run, ['--recipe', tinyRecipe]);
+  await run.completed();
+  const [joined] = await eventsNamed(run, 'worker-joined');
+  assert.equal(joined!['backend'], 'wasm');
+  assert.match(worker.output(), reason);
+}
+
+test(
+  'a worker without AVX2 takes wasm, and says why',
+  { skip: sandyBridge.skip || longOnly },
+  (t) => assertTakesWasm(t, sandyBridge, /this processor lacks AVX2 or FMA/),
+);
+
+test(
+  'a worker on a macOS that kills generated code takes wasm, and says why',
+  { skip: macos.skip },
+  async (t) => {
+    const killed = join(await temporaryDirectory(t), 'killed');
+    await writeFile(killed, '#!/bin/sh\nkill -KILL $$\n', { mode: 0o755 });
+    const preload = `data:text/javascript,process.execPath = ${JSON.stringify(killed)}`;
+    await assertTakesWasm(
+      t,
+      { ...macos, first: ['--import', preload] },
+      /a trial of generated code failed on macOS \(SIGKILL\)/,
+    );
+  },
+);
