@@ -27,7 +27,7 @@ import { root, temporaryDirectory } from '../support/harness.ts';
 const short = '--steps 4 --grid-every 2 --metrics-port 0 --batch-size 16';
 const anyPort = '--bind tcp://127.0.0.1:0';
 /** Flags of training commands that spawn their workers. */
-const spawned = `--backend wasm ${short} ${anyPort}`;
+const spawned = `${short} ${anyPort}`;
 const smallDiffusion = `--set width=8 drawingSteps=1 --picture-size 16 --workers 1 ${spawned} --grid-every 0`;
 
 interface Outcome {
@@ -141,7 +141,7 @@ const commands: Record<string, (checkout: Checkout, t: TestContext) => Promise<v
       const line =
         'coordinator --recipe examples/cars.mjs --data examples/cars.csv --hold-out 0.2 --evaluate-every 100 --spawn';
       const { code, output } = await checkout.run(
-        `${line} --backend wasm --workers 1 --metrics-port 0 ${anyPort}`,
+        `${line} --workers 1 --metrics-port 0 ${anyPort}`,
       );
       assert.equal(code, 0, output);
       const error = Number(/Evaluation test after step 600: error (\d+\.\d+)/.exec(output)?.[1]);
@@ -155,7 +155,7 @@ const commands: Record<string, (checkout: Checkout, t: TestContext) => Promise<v
   'coordinator doctor': async (checkout) => {
     const { code, output } = await checkout.run('coordinator doctor');
     assert.equal(code, 0, output);
-    assert.match(output, /This machine can train with .*wasm/);
+    assert.match(output, /This machine can train with jit/);
   },
   'node examples/data.mjs': async (checkout) => {
     const { code, output } = await checkout.run(
@@ -260,7 +260,7 @@ const commands: Record<string, (checkout: Checkout, t: TestContext) => Promise<v
   // A tiny ResNet stands for the published one.
   'coordinator --spawn --recipe stylegan --data data/emoji/smileys': async (checkout) => {
     await writeTinyResNet(join(checkout.directory, 'resnet'));
-    const flags = `--init-from resnet --set width=4 --backend wasm --workers 1 --steps 1 --grid-every 0 --batch-size 4 --metrics-port 0 ${anyPort}`;
+    const flags = `--init-from resnet --set width=4 --workers 1 --steps 1 --grid-every 0 --batch-size 4 --metrics-port 0 ${anyPort}`;
     const { code, output } = await checkout.run(
       `coordinator --spawn --recipe stylegan --data data/emoji/smileys ${flags}`,
     );
@@ -275,7 +275,7 @@ const commands: Record<string, (checkout: Checkout, t: TestContext) => Promise<v
   'coordinator --spawn --init-from hf:HuggingFaceTB/SmolLM2-135M-Instruct --data examples/chats.jsonl':
     async (checkout) => {
       await writeTinyLlama(join(checkout.directory, 'tiny'));
-      const flags = `--backend wasm --workers 1 --steps 1 --metrics-port 0 ${anyPort}`;
+      const flags = `--workers 1 --steps 1 --metrics-port 0 ${anyPort}`;
       const { code, output } = await checkout.run(
         `coordinator --spawn --init-from tiny --data examples/chats.jsonl ${flags}`,
       );

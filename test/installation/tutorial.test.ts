@@ -27,7 +27,7 @@ const programs: Readonly<Record<string, readonly string[]>> = {
   worker: [bins.worker],
 };
 const ports = '--bind tcp://127.0.0.1:0 --metrics-port 0';
-/** The tutorial's 300 steps take 40 s on two idle cores, and other tests run beside them. */
+/** Other tests run beside the tutorial's 300 steps. */
 const wholeRunMs = 600_000;
 const weightsOf = (program: Program): string | undefined =>
   /Weights \(SHA-256\): .*/.exec(program.output())?.[0];

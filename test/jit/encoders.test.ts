@@ -223,7 +223,7 @@ function writeVector({ vector }: X64Encoder, code: Code, name: VectorName): () =
   return () => {
     const last = broadcasts ? textOf().replace('PTR', 'BCST') : textOf();
     const parts: Record<string, string> = {
-      ...Object.fromEntries([...'CMVX'].map((letter) => [letter, last])),
+      ...Object.fromEntries(['C', 'M', 'V', 'X'].map((letter) => [letter, last])),
       ...(isEvex && namesInAvx512),
       A: isToMask ? `k${first}` : vectorName(first, name === 'vmovssStore' ? 128 : bits),
       B: vectorName(second, bits),
@@ -312,7 +312,7 @@ const immediateForms: Record<ImmediateName, [string, number]> = {
 function arm64Writes(encoder: Arm64Encoder, code: Code): Write[] {
   const register = () => below(30);
   const ofRegisters = Object.entries(registerForms).map(([name, form]) => () => {
-    const numbers = [...'ABC'].map((letter) => (form.includes(letter) ? register() : 0));
+    const numbers = ['A', 'B', 'C'].map((letter) => (form.includes(letter) ? register() : 0));
     encoder.registers(name as RegisterName, ...numbers);
     return form.replaceAll(/[ABC]/g, (letter) => String(numbers['ABC'.indexOf(letter)]));
   });

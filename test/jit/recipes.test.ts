@@ -9,7 +9,7 @@ import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, test, type TestContext } from 'node:test';
 import { builtInRecipe, recipeNames } from '@lockstep/models';
-import { newestArithmetic, type Recipe, sha256, systemClock } from '@lockstep/shared';
+import { memoryBytes, newestArithmetic, type Recipe, sha256, systemClock } from '@lockstep/shared';
 import { type Backend, backendFor } from '@lockstep/tensorflow';
 import fc from 'fast-check';
 import { recipeOf as tutorialRecipeOf } from '../../bench/tutorial-models.ts';
@@ -138,4 +138,34 @@ describe('phases on jit', () => {
       compute.dispose();
       assert.ok(counts.includes(8));
     });
+});
+
+describe('a shard beyond the memory of jit', () => {
+  /** The sum of a chain of outer products, each of which the next one reads. */
+  function sumChain(size: number, length: number) {
+    const { tf, replay } = widest;
+    const { run, close } = replay!(({ inputs: { x } }) => {
+      const chain = [tf.matMul(x!, x!, false, true)];
+      while (chain.length < length) chain.push(tf.matMul(chain.at(-1)!, chain.at(-1)!));
+      return [tf.sum(chain.reduceRight((a, b) => tf.matMul(a, b)))];
+    });
+    try {
+      tf.tidy(() => void run({ weights: {}, inputs: { x: tf.ones([size, 2]) } }));
+    } finally {
+      close();
+    }
+  }
+
+  test('is refused for good, with advice, if a tensor has 2 GiB', () =>
+    assert.throws(() => sumChain(24_000, 2), {
+      code: 'backend-unavailable',
+      message: /has a tensor of 2\.3 GB, .* Use more --shards, .* --backend tensorflow/,
+    }));
+
+  test('is refused for good if its activations exceed the machine', () =>
+    assert.throws(() => sumChain(20_000, Math.ceil(memoryBytes() / 1.6e9) + 1), {
+      code: 'backend-unavailable',
+      message:
+        /needs [\d.]+ [GT]B of memory, which this machine cannot allocate\. Use more --shards/,
+    }));
 });

@@ -33,7 +33,7 @@ describe('--backend auto with an NVIDIA driver', { concurrency: 2 }, () => {
     );
     assert.deepEqual([others, linesOf(run, 'INFO')], [[], []]);
     const backends = (await eventsNamed(run, 'worker-joined')).map((event) => event['backend']);
-    assert.deepEqual(new Set(backends), new Set(['wasm']));
+    assert.deepEqual(new Set(backends), new Set(['jit']));
   });
 
   test('workers without the CUDA addon use the CPU and print the install command', async (t) => {
@@ -127,7 +127,7 @@ describe('machines with GPUs', () => {
     };
     assert.equal(canTrain, true);
     // Where `npm run native` never ran.
-    assert.deepEqual(backends.slice(0, 2), ['cuda', 'wasm']);
+    assert.deepEqual(backends.slice(0, 3), ['cuda', 'jit', 'wasm']);
     const found = (subject: string) => findings.find((each) => each.subject === subject);
     assert.match(found('backend cuda')!.found, /^Trains on 2 of 2 GPUs/);
     assert.equal(found('equal bits')!.found, 'All 2 GPUs compute the same.');

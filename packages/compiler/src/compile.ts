@@ -47,15 +47,18 @@ export function compile(graph: Graph, options: CompileOptions): Plan {
 
   function callOf({ nest, places, tiling }: TiledStep): Call {
     const description = `${describeNest(nest)} ${JSON.stringify(tiling)}`;
-    if (!kernels.has(description)) {
+    const known = kernels.get(description);
+    if (known !== undefined) verifyCall(known.reach, places);
+    else {
       const kernel = allocateRegisters(unroll(nest, tiling, target, places.length), target);
+      const reach = findReach(kernel);
+      verifyCall(reach, places);
       code.align(lineBytes);
-      kernels.set(description, { position: code.position(), reach: findReach(kernel) });
+      kernels.set(description, { position: code.position(), reach });
       emit(kernel, places.length, assembler);
       code.placeConstants();
     }
-    const { position, reach } = kernels.get(description)!;
-    verifyCall(reach, places);
+    const { position } = kernels.get(description)!;
     return [{ region: 'code', bytes: position }, ...places.map(memory.addressOf)];
   }
 

@@ -39,6 +39,7 @@ export { averagePool, maxPool, maxPoolGradient, sumPoolGradient } from './operat
 export { mean, reduce, reducers, softmax } from './operators/reductions.ts';
 export { resize, resizeGradient } from './operators/resize.ts';
 export type { Slide } from './operators/windows.ts';
+export { TensorTooLarge } from './passes/verify.ts';
 export type { Target } from './targets/assembler.ts';
 export { type InstructionSet, targets } from './targets/index.ts';
 export { readFeatures, writeFeatureProbe } from './targets/x64.ts';

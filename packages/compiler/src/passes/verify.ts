@@ -72,6 +72,15 @@ export function findReach(kernel: Kernel): Reach {
 /** The most elements of a buffer: an instruction holds distances of 2 GiB. */
 const largestBuffer = 2 ** 29 - 1;
 
+/** A graph has a tensor of 2 GiB or more that has to be stored. */
+export class TensorTooLarge extends Error {
+  readonly bytes: number;
+  constructor(size: number) {
+    super(`a tensor has ${size} elements, and a buffer at most ${largestBuffer}`);
+    this.bytes = 4 * size;
+  }
+}
+
 const frame: Place = { buffer: { kind: 'scratch', size: frameSize }, offset: 0 };
 
 /** Throws unless a kernel that is given these places stays within their buffers, and writes to no input. */
@@ -80,7 +89,8 @@ export function verifyCall(reach: Reach, places: readonly Place[]): void {
     const place = pointer === framePointer ? frame : places[pointer];
     if (place === undefined) throw new Error(`a kernel has no place for its pointer ${pointer}`);
     const { buffer, offset } = place;
-    if (!(offset + low >= 0 && offset + high < Math.min(buffer.size, largestBuffer)))
+    if (buffer.size > largestBuffer) throw new TensorTooLarge(buffer.size);
+    if (!(offset + low >= 0 && offset + high < buffer.size))
       throw new Error(
         `a kernel would reach the elements ${offset + low} to ${offset + high} of a buffer of ${buffer.size}`,
       );

@@ -11,7 +11,7 @@ describe('--backend auto on CPUs', () => {
 
   test('counts a model as large by the memory that widening its frozen weights takes', () => {
     const isLarge = (weights: number) =>
-      hasLargeBase({ bytes: (_, { frozenBytes }) => weights * frozenBytes } as never, {} as never);
+      hasLargeBase({ bytes: (_, { frozenBytes }) => weights * frozenBytes }, {} as never);
     assert.deepEqual([isLarge(135e6), isLarge(360e6)], [false, true]);
   });
 

@@ -1,5 +1,12 @@
 /** The memory of generated code: for the code itself, and for what it computes. */
-import { LockstepError, memoryBytes, msg, option, sizeText } from '@lockstep/shared';
+import {
+  LockstepError,
+  memoryBytes,
+  msg,
+  option,
+  sizeText,
+  type UserMessage,
+} from '@lockstep/shared';
 import type { SystemCalls } from './system-calls.ts';
 
 export interface Mapping {
@@ -8,13 +15,18 @@ export interface Mapping {
   readonly release: () => void;
 }
 
+/** The advice for a shard that is too large. */
+export const smallerShards = (): UserMessage =>
+  msg`Use more ${option('shards')}, a lower ${option('batchSize')} or smaller networks`;
+
 function allocate(calls: SystemCalls, bytes: number): Mapping {
   // Linux would promise more than it has, and kill the process when it is used.
-  const address = bytes > memoryBytes() ? undefined : calls.allocate(bytes);
+  const canFit = bytes <= memoryBytes();
+  const address = canFit ? calls.allocate(bytes) : undefined;
   if (address === undefined)
     throw new LockstepError(
-      'compute-failed',
-      msg`A shard (micro-batch) needs ${sizeText(bytes)} of memory, which this machine cannot allocate. Use more ${option('shards')}, a lower ${option('batchSize')} or smaller networks.`,
+      canFit ? 'compute-failed' : 'backend-unavailable',
+      msg`A shard (micro-batch) needs ${sizeText(bytes)} of memory, which this machine cannot allocate. ${smallerShards()}.`,
     );
   return { address, bytes, release: () => calls.release(address, bytes) };
 }

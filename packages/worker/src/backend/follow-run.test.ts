@@ -22,7 +22,7 @@ async function follow(backends: string[] | undefined, installed: string[], faili
         return { fingerprint, dispose() {} } as never;
       },
     },
-    { debug() {}, warn: (sentence) => void warnings.push(String(sentence)) },
+    { debug() {}, warn: (sentence) => void warnings.push(sentence as string) },
   );
   return [await compute.fingerprint(), ...warnings];
 }

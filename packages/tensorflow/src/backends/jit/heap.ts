@@ -11,6 +11,7 @@ import {
 import type { TensorInfo } from '@tensorflow/tfjs';
 import type { BackendWasm } from '@tensorflow/tfjs-backend-wasm';
 import type { Bound } from '../../machine-code/executable.ts';
+import { smallerShards } from '../../machine-code/memory.ts';
 import type { SystemCalls } from '../../machine-code/system-calls.ts';
 import { openBorrowing } from './borrow.ts';
 
@@ -79,6 +80,13 @@ export function openHeap(tf: Tf, calls: SystemCalls) {
   };
 }
 
+/** The error for a model that `jit` cannot hold. A worker that is started again would not hold it either. */
+export const beyondLimit = (sentence: string): LockstepError =>
+  new LockstepError(
+    'backend-unavailable',
+    msg`${sentence} ${smallerShards()}; or ${option({ backend: 'tensorflow' })}, which '${commandFor('lockstep-native')}' installs.`,
+  );
+
 const aligned = new WeakSet<object>();
 
 /**
@@ -99,9 +107,8 @@ function alignTensors(wasm: Emscripten): void {
       bytes >= 2 ** 32 - lineBytes ? 0 : allocate(isLarge ? bytes + lineBytes : bytes) >>> 0;
     // TF.js would write at the address 0.
     if (start === 0)
-      throw new LockstepError(
-        'compute-failed',
-        msg`The model needs more than the 4 GiB that the backend jit has for weights, inputs and gradients. Use smaller networks, or ${option({ backend: 'tensorflow' })}, which '${commandFor('lockstep-native')}' installs.`,
+      throw beyondLimit(
+        'The model needs more than the 4 GiB that the backend jit has for weights, inputs and gradients.',
       );
     if (!isLarge) return start;
     const offset = Math.ceil(start / lineBytes) * lineBytes;

@@ -1,10 +1,16 @@
 /** Compiles some nodes of a translated function, and runs them on tensors of `wasm`. */
-import { compile, createGraph, IndexOutOfRange, type Target } from '@lockstep/compiler';
-import type { Tensor, Tf } from '@lockstep/shared';
+import {
+  compile,
+  createGraph,
+  IndexOutOfRange,
+  type Target,
+  TensorTooLarge,
+} from '@lockstep/compiler';
+import { sizeText, type Tensor, type Tf } from '@lockstep/shared';
 import type { TensorInfo } from '@tensorflow/tfjs';
 import { loadPlan, type Run } from '../../machine-code/executable.ts';
 import { canonical } from './gradient.ts';
-import type { Heap } from './heap.ts';
+import { beyondLimit, type Heap } from './heap.ts';
 import type { Typed } from './kernels/rule.ts';
 import type { Translation } from './translate.ts';
 import { computeUncovered } from './uncovered.ts';
@@ -45,7 +51,7 @@ export function openProgram(
     computed.map(({ node }) => node),
     program,
   );
-  const plan = compile(graph, {
+  const plan = compileOrRefuse(graph, {
     target,
     threads,
     pausesAfter: isStaged ? [...computed.keys()] : [],
@@ -115,6 +121,17 @@ export function openProgram(
     },
     close: executable.close,
   };
+}
+
+function compileOrRefuse(...given: Parameters<typeof compile>): ReturnType<typeof compile> {
+  try {
+    return compile(...given);
+  } catch (error) {
+    if (!(error instanceof TensorTooLarge)) throw error;
+    throw beyondLimit(
+      `A shard (micro-batch) has a tensor of ${sizeText(error.bytes)}, and those of the backend jit must be below 2 GiB.`,
+    );
+  }
 }
 
 /** Reports an index that is out of range as the kernels of `wasm` do. */
