@@ -127,7 +127,7 @@ const cases: Readonly<
     ),
     'worker: an unknown backend': worker(
       '--backend magic',
-      /--backend takes one of auto, cuda, tensorflow, wasm.*not 'magic'/,
+      /--backend takes one of auto, cuda, jit, tensorflow, wasm.*not 'magic'/,
     ),
     'worker: a UUID for WebGPU': worker(
       '--gpu GPU-1f --backend webgpu',
@@ -431,20 +431,20 @@ const cases: Readonly<
       program: 'worker',
       args: ['--backend', 'cuda', '--reconnect-timeout', '1'],
       environment: { PATH: await fakeNvidiaSmi(scratch), LOCKSTEP_NATIVE_DIR: scratch },
-      says: /Backend cuda: @tensorflow\/tfjs-node-gpu .*or choose --backend wasm\./,
+      says: /Backend cuda: @tensorflow\/tfjs-node-gpu .*or choose --backend jit\./,
     }),
     'worker: tensorflow without its addon': async (_, scratch) => ({
       program: 'worker',
       args: ['--backend', 'tensorflow', '--reconnect-timeout', '1'],
       environment: { LOCKSTEP_NATIVE_DIR: scratch },
-      says: /Backend tensorflow: @tensorflow\/tfjs-node .*or choose --backend wasm\./,
+      says: /Backend tensorflow: @tensorflow\/tfjs-node .*or choose --backend jit\./,
     }),
   },
   'gpu-unavailable': {
     'worker: a GPU on a machine without GPUs': async (_, scratch) => ({
       ...worker(
         '--gpu 0',
-        /No NVIDIA GPU can be used: nvidia-smi is not on the PATH\. .*--backend wasm/,
+        /No NVIDIA GPU can be used: nvidia-smi is not on the PATH\. .*--backend jit/,
       ),
       environment: { PATH: scratch },
     }),
