@@ -68,7 +68,8 @@ test('a slow worker and a slow link are reported within ten steps, with their ca
     return isRight && status;
   });
   const late = named.workers.each.find(({ name }) => name === 'far-away')!.lateSeconds!;
-  assert.ok(late > 0.00075 * delayMs && late < 0.005 * delayMs, `${late} s late`);
+  // It is late compared with the others, which a busy machine delays too.
+  assert.ok(late > 0.0005 * delayMs && late < 0.005 * delayMs, `${late} s late`);
 
   // It stays so, in quarantine too, where whoever is slowest comes first: on a busy machine the
   // other one may never be beaten.

@@ -58,33 +58,30 @@ describe('figures in the docs', () => {
     const readRow = (name: string): string[] =>
       rates!.rows.find(([first]) => first === name)!.flatMap((cell) => cell.match(/[\d,]+/g) ?? []);
     const cells = ' # (#-#) |'.repeat(3);
-    checkQuote('README.md', `\`tensorflow\` |${cells}`, readRow('Lockstep tensorflow'));
+    checkQuote('README.md', `\`jit\` |${cells}`, readRow('Lockstep jit'));
     checkQuote('README.md', `over Gloo |${cells}`, readRow('PyTorch DDP'));
   });
 
   test('the ratios to PyTorch match the benchmarks', () => {
-    const lockstep = /^Lockstep tensorflow$/;
-    const readRatios = (benchmark: string): string[] =>
-      ['1 worker', '2 workers'].flatMap((column) =>
-        readFigures(readResults(benchmark)[1], lockstep, column),
+    const readRatios = (benchmark: string): number[] =>
+      ['1 worker', '2 workers'].map((column) =>
+        readNumber(readResults(benchmark)[1], /^Lockstep jit$/, column),
       );
-    const [gan, privacy, otherGans, diffusion] = [
-      readRatios('main-job'),
-      readFigures(readResults('privacy')[0], lockstep, "times the faster Opacus's"),
-      ['training-dcgan', 'training-stylegan'].flatMap(readRatios),
-      readRatios('training-pictures-32'),
-    ].map((ratios) => Math.min(...ratios.map(Number)));
-    checkConclusion('README.md', 'the default GAN trains faster', gan! > 1);
-    checkConclusion(benchmarks, 'about as fast as Opacus', privacy! >= 0.9);
-    checkConclusion('README.md', 'So do [DCGAN and StyleGAN]', otherGans! > 1);
-    const isLevel = (ratio: number): boolean => Math.abs(ratio - 1) < 0.15;
-    checkConclusion('README.md', 'the diffusion model is about as fast', isLevel(diffusion!));
-    const onAllCores = (...names: string[]): number[] =>
-      names.map((name) => readNumber(readResults(name)[1], /all cores$/, '1 worker'));
-    const areLevel = onAllCores('training-dcgan', 'training-pictures-32').every(isLevel);
-    checkConclusion('README.md', 'the other two are about level', areLevel);
-    const lead = Math.min(...onAllCores('main-job', 'training-stylegan'));
-    checkConclusion('README.md', 'the default GAN and StyleGAN still lead', lead >= 1.15);
+    const isTwice = Math.min(...readRatios('main-job')) > 2;
+    const areLevel = ['training-dcgan', 'training-pictures-32']
+      .flatMap(readRatios)
+      .every((ratio) => Math.abs(ratio - 1) < 0.15);
+    for (const page of ['README.md', benchmarks]) {
+      checkConclusion(page, 'more than twice as fast', isTwice);
+      checkConclusion(page, 'are about as fast', areLevel);
+    }
+    const models = readResults('models')[0]!.rows.slice(0, -1);
+    const slower = models.flatMap((row) => (Number(row.at(-1)) < 1 ? row[0]! : []));
+    checkConclusion(
+      'README.md',
+      'a dense network, a bag of words and one of two LSTMs are slower',
+      slower.join() === 'mlp,text-lstm,bag-of-words',
+    );
   });
 
   test('the GPU predictions match the benchmarks', () => {
