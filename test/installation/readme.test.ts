@@ -356,7 +356,6 @@ const ownLayers = {
  * of the gate that covers it.
  */
 const coveredElsewhere: Record<string, TestReference> = {
-  'lockstep-native': { file: '.ci/run', name: 'bin/lockstep-native.js\n' },
   'lockstep-native --cuda': { file: '.ci/run', name: 'bin/lockstep-native.js --cuda' },
   'coordinator --workers 4': onFourGpus,
   'worker --gpu 0': onFourGpus,
