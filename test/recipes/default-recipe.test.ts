@@ -55,7 +55,6 @@ const train = (t: TestContext, ...args: string[]): Promise<Finished> =>
   trainHere(t, {
     args: [...args, '--steps', '1', '--batch-size', '8', '--shards', '2'],
     inherits: true,
-    skipsFingerprint: true,
   });
 
 describe('default recipe', () => {
