@@ -4,6 +4,7 @@
  */
 import assert from 'node:assert/strict';
 import { describe, test, type TestContext } from 'node:test';
+import { longOnly } from '../support/form.ts';
 import { gpus, library, machine } from '../support/gpu-machine.ts';
 import { eventually, type Run, start, startRun, tinyRecipe, within } from '../support/harness.ts';
 import { eventsNamed, quick } from '../support/scenarios.ts';
@@ -46,6 +47,20 @@ describe('--backend auto with an NVIDIA driver', { concurrency: 2 }, () => {
     );
     assert.deepEqual(others, []);
   });
+
+  test(
+    'workers on arm64 use the CPU, and advise no installation',
+    { skip: longOnly },
+    async (t) => {
+      const played = new URL('../systems/played.mjs', import.meta.url).href;
+      const source = `import { play } from '${played}'; play('linux', 'arm64');`;
+      const NODE_OPTIONS = `--import=data:text/javascript,${encodeURIComponent(source)}`;
+      const run = await spawnAuto(t, { ...(await machine(t, gpus(2))), NODE_OPTIONS });
+      await run.completed();
+      assert.match(linesOf(run, 'WARN').join(), /needs Linux on x64, and this is Linux on arm64/);
+      assert.doesNotMatch(run.output(), /--cuda/);
+    },
+  );
 
   test('a worker started by hand says that it waits for a slow driver', async (t) => {
     const worker = start(

@@ -1,6 +1,6 @@
 /**
  * Makes Lockstep take the ways that it takes on another system. Node and other packages still see
- * the one that they have binaries for.
+ * the one that they have binaries for, and `jit` the processor that has to run its code.
  */
 export function play(platform, arch = process.arch) {
   for (const [name, played] of Object.entries({ platform, arch })) {
@@ -8,6 +8,7 @@ export function play(platform, arch = process.arch) {
     Object.defineProperty(process, name, {
       get() {
         const caller = new Error().stack.split('\n')[2] ?? '';
+        if (caller.includes(' findInstructionSets ')) return real;
         return /node:|\/node_modules\/(?!\.cache\/|@lockstep\/)/.test(caller) ? real : played;
       },
     });

@@ -17,6 +17,8 @@ export interface System {
    * installs.
    */
   readonly hasNativeBackends: boolean;
+  /** Whether it has one for NVIDIA's GPUs as well. */
+  readonly hasCudaBackend: boolean;
   /**
    * Whether a process can be sent SIGTERM or SIGSTOP, and has a process group. Windows can only
    * kill it.
@@ -66,6 +68,7 @@ const systems = {
     name: 'Linux',
     isLinux: true,
     hasNativeBackends: ['x64', 'arm64'].includes(process.arch),
+    hasCudaBackend: process.arch === 'x64',
     lock: 'abstract-socket',
     ignoresCase: false,
     runsGeneratedCode: true,
@@ -77,6 +80,7 @@ const systems = {
     name: 'macOS',
     isLinux: false,
     hasNativeBackends: process.arch === 'arm64',
+    hasCudaBackend: false,
     lock: 'flock',
     ignoresCase: true,
     runsGeneratedCode: false,
@@ -86,6 +90,7 @@ const systems = {
     name: 'Windows',
     isLinux: false,
     hasNativeBackends: process.arch === 'x64',
+    hasCudaBackend: false,
     hasSignals: false,
     shell: 'powershell',
     api: 'win32',

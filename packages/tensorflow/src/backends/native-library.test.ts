@@ -3,7 +3,7 @@ import { existsSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { describe, it } from 'node:test';
-import { LockstepError, type Tf } from '@lockstep/shared';
+import { LockstepError, system, type Tf } from '@lockstep/shared';
 import { gpuProblem } from './cuda.ts';
 import { loadNativePackage, restoreUtilFunctions, whyNotLoaded } from './native-library.ts';
 
@@ -17,6 +17,15 @@ describe('loadNativePackage', () => {
         /^Backend tensorflow: @lockstep\/absent is not installed\. Run 'npx --no -- lockstep-native', or choose --backend jit\.$/,
       );
       return true;
+    });
+  });
+
+  it('does not advise installing CUDA where there is no build for it', async (t) => {
+    const { hasCudaBackend } = system;
+    Object.assign(system, { hasCudaBackend: false });
+    t.after(() => Object.assign(system, { hasCudaBackend }));
+    await assert.rejects(loadNativePackage('cuda', '@lockstep/absent'), {
+      message: /^Backend cuda needs Linux on x64, and this is \w+ on \w+; choose --backend jit, or/,
     });
   });
 

@@ -114,8 +114,8 @@ export async function loadNativePackage(
 
 function sentenceOn(backend: NativeKind, packageName: string, error: unknown): UserMessage {
   const others = msg`choose ${option({ backend: 'jit' })}, or ${option({ backend: 'webgpu' })} for the GPU`;
-  if (backend === 'cuda' && !system.isLinux)
-    return msg`Backend cuda needs Linux. On ${system.name}, ${others}.`;
+  if (backend === 'cuda' && !system.hasCudaBackend)
+    return msg`Backend cuda needs Linux on x64, and this is ${system.name} on ${process.arch}; ${others}.`;
   if (!system.hasNativeBackends)
     return msg`Backend ${backend}: TensorFlow has no library for ${system.name} on ${process.arch}; ${others}.`;
   return msg`Backend ${backend}: ${packageName} ${whyNotLoaded(packageName, error)}. Run '${nativeCommand(backend)}', or choose ${option({ backend: 'jit' })}.`;

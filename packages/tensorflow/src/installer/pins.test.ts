@@ -20,5 +20,6 @@ describe('installer pins', () => {
 
   test('recommends lockstep-native only on platforms that it supports', () => {
     assert.equal(system.hasNativeBackends, systemTarget in pins.tensorflow);
+    assert.equal(system.hasCudaBackend, systemTarget in pins.cuda);
   });
 });

@@ -83,7 +83,8 @@ async function tryOnGpus(
 ): Promise<Finding[]> {
   const subject = `backend ${name}`;
   const { visible, installed } = gpus;
-  if (!system.isLinux) return [{ subject, state: 'optional', found: 'Needs Linux.' }];
+  if (!system.hasCudaBackend && builds.cuda === undefined)
+    return [{ subject, state: 'optional', found: 'Needs Linux on x64.' }];
   if (visible.length === 0)
     return [{ subject, state: 'optional', found: 'Needs an NVIDIA GPU that is visible.' }];
   const compiles = visible.some((gpu) => compilesFirst(gpu, installed));
