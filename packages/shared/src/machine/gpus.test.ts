@@ -5,7 +5,7 @@ import path from 'node:path';
 import { after, describe, it } from 'node:test';
 import { LockstepError } from '../program/errors.ts';
 import { DriverError, hasLibcuda } from './ask-driver.ts';
-import { chooseGpu, gpuEnvironment, visibleGpus } from './gpus.ts';
+import { chooseGpu, gpuEnvironment, listGpus, visibleGpus } from './gpus.ts';
 
 const answer = (...lines: string[]) =>
   `printf '%s\\n' ${lines.map((line) => `'${line}'`).join(' ')}`;
@@ -105,7 +105,7 @@ describe(
     }
 
     const cut: Record<string, readonly string[]> = {
-      'MIG-2222bbbb-0000,MIG-1111aaaa-0000': ['0 2222bbbb', '1 1111aaaa'],
+      'MIG-2222bbbb-0000,MIG-1111aaaa-0000': ['1 1111aaaa', '0 2222bbbb'],
       'MIG-2222': ['0 2222bbbb'],
       'MIG-2222bbbb-0000,MIG-2222': ['0 2222bbbb'],
       'MIG-': [],
@@ -130,6 +130,32 @@ describe(
         uuid: 'MIG-2222bbbb-0000',
         name: 'NVIDIA H100 80GB HBM3 MIG 1g.10gb+me',
       });
+    });
+
+    it('leaves out a GPU in MIG mode without instances, and says how to mend it', async () => {
+      const modes = answer(
+        'GPU-aaaa0000-0000, H100, 575.57, 81559, Enabled, 9.0',
+        'GPU-bbbb1111-0000, H100, 575.57, 81559, Enabled, 9.0',
+      );
+      const script = `if [ "$1" = -L ]; then ${mig}; else ${modes}; fi`;
+      const advice = /^GPU 0 is in MIG mode without an instance.*nvidia-smi -i 0 -mig 0/;
+      for (const [visible, indices, problem] of [
+        [undefined, [1, 2], advice],
+        ['0,1', [1, 2], advice],
+        ['1,GPU-aaaa', [0, 1], advice],
+        ['0', [], advice],
+        ['1', [0, 1], /^$/],
+      ] as const) {
+        const warnings: string[] = [];
+        const log = { warn: (sentence: string): void => void warnings.push(sentence) };
+        const listing = await listGpus(await machine(script, visible), { log });
+        assert.deepEqual(
+          listing.gpus.map(({ index }) => index),
+          indices,
+        );
+        assert.match(warnings.join(), problem);
+        assert.equal(listing.problem, warnings[0]);
+      }
     });
 
     it("understands an older driver's names of MIG instances", async () => {

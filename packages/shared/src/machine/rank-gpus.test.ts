@@ -7,7 +7,12 @@ const models = {
   RTX3090: [24_576, '8.6'],
   RTX4090: [24_564, '8.9'],
   K80: [11_441, '3.7'],
-  MIG: [undefined, undefined],
+  A100: [81_920, '8.0'],
+  Unknown: [undefined, undefined],
+  'A100 MIG 1g.10gb': [undefined, undefined],
+  'A100 MIG 1g.10gb+me': [undefined, undefined],
+  'A100 MIG 3g.40gb': [undefined, undefined],
+  'A100 MIG 1c.3g.40gb': [undefined, undefined],
 } as const;
 
 describe('GPU ranking', () => {
@@ -33,8 +38,28 @@ describe('GPU ranking', () => {
       [2, 0, 1],
     ],
     [
-      ['T400', 'MIG', 'MIG'],
+      ['T400', 'Unknown', 'Unknown'],
       [1, 2, 0],
+    ],
+    [
+      ['A100 MIG 1g.10gb', 'A100 MIG 1g.10gb', 'A100'],
+      [2, 0, 1],
+    ],
+    [
+      ['A100 MIG 3g.40gb', 'A100 MIG 3g.40gb', 'A100'],
+      [2, 0, 1],
+    ],
+    [
+      ['A100 MIG 1g.10gb', 'A100 MIG 1g.10gb', 'A100 MIG 3g.40gb'],
+      [2, 0, 1],
+    ],
+    [
+      ['A100 MIG 1c.3g.40gb', 'A100 MIG 1c.3g.40gb', 'A100 MIG 3g.40gb'],
+      [2, 0, 1],
+    ],
+    [
+      ['T400', 'T400', 'A100 MIG 1g.10gb+me'],
+      [2, 0, 1],
     ],
   ] as const)
     test(`prefers the ${names[order[0]]} among ${names.join(', ')}`, () => {

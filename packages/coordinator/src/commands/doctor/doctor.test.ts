@@ -94,8 +94,8 @@ describe("doctor's GPU checks", { skip: process.platform !== 'linux' && 'needs L
       'fine   GPU 0                NVIDIA H100 MIG 1g.10gb, compute capability 9.0, a MIG instance.',
     );
     assert.match(
-      (await linesOf(await machine([{ ...h100, instances: 0 }])))[0]!,
-      /^TO DO .* has no instance: make one/,
+      (await linesOf(await machine([{ ...h100, instances: 0 }]))).at(-1)!,
+      /^TO DO .* GPU 0 is in MIG mode without an instance.*: make one/,
     );
   });
 

@@ -9,10 +9,10 @@ import {
   type Gpu,
   type GpuDetails,
   installedGpus,
+  listGpus,
   newerDriverNeeded,
   sizeText,
   tensorflowFit,
-  visibleGpus,
 } from '@lockstep/shared';
 import { type Finding, findingOf } from './finding.ts';
 import type { NativeBuild } from './native-builds.ts';
@@ -33,7 +33,7 @@ export async function examineGpus(
     const warnings = new Set<string>();
     const log = { warn: (warning: string): void => void warnings.add(warning) };
     const installed = await installedGpus(environment, { log });
-    const visible = await visibleGpus(environment, { log });
+    const { gpus: visible, problem } = await listGpus(environment, { log });
     const none =
       installed.length === 0
         ? findingOf(subject, 'None.')
@@ -47,7 +47,8 @@ export async function examineGpus(
       ...driverFinding(installed, cuda),
       ...[...warnings].map((found): Finding => ({ subject, state: 'problem', found })),
     ];
-    return { visible, installed, findings: visible.length === 0 ? [none] : findings };
+    const hasNone = visible.length === 0 && problem === undefined;
+    return { visible, installed, findings: hasNone ? [none] : findings };
   } catch (error) {
     if (!(error instanceof DriverError)) throw error;
     const finding: Finding =
@@ -86,10 +87,7 @@ function gpuFinding(
     `compute capability ${computeCapability ?? 'unknown'}`,
     ...(isInstance ? ['a MIG instance'] : []),
   ];
-  const isEmptyCut = whole?.isCut === true && !isInstance;
-  const advice = isEmptyCut
-    ? 'It is in MIG mode and has no instance: make one (nvidia-smi mig -cgi), or end that mode (nvidia-smi -mig 0).'
-    : codeAdvice(computeCapability, cuda);
+  const advice = codeAdvice(computeCapability, cuda);
   return findingOf(`GPU ${gpu.index}`, `${gpu.name}, ${facts.join(', ')}.`, advice);
 }
 
