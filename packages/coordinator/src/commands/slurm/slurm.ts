@@ -2,15 +2,15 @@
  * `coordinator slurm` runs in every task of a Slurm step: the first becomes the coordinator, and
  * each a worker.
  */
-import { execFile, spawn } from 'node:child_process';
+import { spawn } from 'node:child_process';
 import { pathToFileURL } from 'node:url';
-import { promisify } from 'node:util';
-import { backendTable, LockstepError, visibleGpus } from '@lockstep/shared';
+import { backendTable, visibleGpus } from '@lockstep/shared';
 import { workerFile } from '../../machine/local-workers/worker-package.ts';
 import { type CommandLine, parseCommandLine } from '../../options/command-line.ts';
 import { type Options, optionTable } from '../../options/option-table.ts';
 import { resolveOptions } from '../../options/resolve-options.ts';
 import { findOrigin } from '../../planning/origin.ts';
+import { coordinatorAddress } from './coordinator-address.ts';
 import {
   coordinatorDefaults,
   gpusOf,
@@ -21,7 +21,6 @@ import {
 } from './task.ts';
 
 const workerProgram = workerFile('bin', 'worker.js');
-const scontrolTimeoutMs = 60_000;
 
 /**
  * Runs this task of a Slurm job as coordinator, worker or both. `argv`: [coordinator|worker] and
@@ -62,7 +61,7 @@ async function argumentsOf(
 ): Promise<string[]> {
   const options = { ...resolveOptions(commandLine, (await findOrigin(commandLine)).base), backend };
   return workerArguments(task, options, {
-    host: await hostOf(task.nodes),
+    connect: await coordinatorAddress(options.bind, task.nodes),
     gpus: await takeGpus(task, options),
   });
 }
@@ -83,32 +82,8 @@ async function takeGpus(task: SlurmTask, { backend }: Pick<Options, 'backend'>):
   // Without a driver, `--backend auto` chooses one that needs no GPU.
   const visible = await visibleGpus(process.env).catch(() => []);
   const own = gpusOf(task, visible);
-  if (own.length < visible.length)
+  // The worker is given `--gpu 0`, which must not be a GPU that cannot be used.
+  if (own.length < visible.length || (own.length === 1 && own[0]!.index > 0))
     process.env['CUDA_VISIBLE_DEVICES'] = own.map(({ uuid }) => uuid).join(',');
   return own.length;
-}
-
-/** The address by which Slurm reaches the first node, whose name may not resolve. */
-async function hostOf(nodes: string): Promise<string> {
-  const first = (await scontrol('show', 'hostnames', nodes)).split('\n')[0]!;
-  const address = /\bNodeAddr=(\S+)/.exec(await scontrol('show', 'node', first))?.[1];
-  if (address === undefined)
-    throw new LockstepError(
-      'address-invalid',
-      `scontrol show node ${first} prints no NodeAddr, so workers cannot find the coordinator.`,
-    );
-  return address;
-}
-
-async function scontrol(...args: readonly string[]): Promise<string> {
-  try {
-    return (await promisify(execFile)('scontrol', [...args], { timeout: scontrolTimeoutMs }))
-      .stdout;
-  } catch (error) {
-    throw new LockstepError(
-      'address-invalid',
-      `scontrol ${args.join(' ')} failed: ${(error as Error).message.trim()}.`,
-      { cause: error },
-    );
-  }
 }

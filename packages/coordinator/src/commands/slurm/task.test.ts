@@ -16,7 +16,6 @@ const variables = {
 };
 const first = { ...variables, SLURM_PROCID: '0' };
 const options = {
-  bind: 'tcp://0.0.0.0:24567',
   keys: undefined,
   backend: 'auto',
   recipe: 'gan',
@@ -77,7 +76,23 @@ test("a Slurm task uses its visible GPUs, or its share of the node's", () => {
   assert.deepEqual(gpusFor('8(x2)', '5'), [5]);
   assert.deepEqual(gpusFor('8(x2)', '5', {}, [0]), [0]);
   assert.deepEqual(gpusFor('1,2', '1'), [4, 5, 6, 7]);
-  assert.deepEqual(gpusFor('2(x2)', '1', { SLURM_GPUS_PER_TASK: '8' }), eight);
+  for (const bound of [
+    { SLURM_GPUS_PER_TASK: '8' },
+    { SLURM_TRES_PER_TASK: 'gres/gpu=8' },
+    { SLURM_TRES_PER_TASK: 'cpu=2,gres/gpu:a100=8' },
+    { SLURM_TRES_PER_TASK: 'gres:gpu:8', SLURM_TRES_BIND: 'gres/nic:closest' },
+    { SLURM_TRES_BIND: 'gres/gpu:verbose,per_task:8' },
+    { SLURMD_TRES_BIND: 'gpu:mask_gpu:0xff,0xff00' },
+    { SLURMD_TRES_BIND: 'gpu:closest', SLURM_GPUS_ON_NODE: '16' },
+  ])
+    assert.deepEqual(gpusFor('2(x2)', '1', bound), eight, JSON.stringify(bound));
+  for (const shared of [
+    { SLURM_TRES_PER_TASK: 'cpu=4,gres/gpumem=8' },
+    { SLURM_TRES_PER_TASK: 'gres/gpu=4', SLURM_TRES_BIND: 'gres/gpu:none+gres/nic:single:1' },
+    { SLURM_GPUS_PER_TASK: '4', SLURMD_TRES_BIND: 'gpu:none' },
+    { SLURM_TRES_BIND: 'gres/gpu:closest', SLURM_GPUS_ON_NODE: '8' },
+  ])
+    assert.deepEqual(gpusFor('2(x2)', '1', shared), [4, 5, 6, 7], JSON.stringify(shared));
   assert.deepEqual(
     ['0', '1', '2'].map((index) => gpusFor('3(x2)', index).length),
     [2, 3, 3],
@@ -90,24 +105,11 @@ test("a Slurm task uses its visible GPUs, or its share of the node's", () => {
 
 describe('arguments of a Slurm worker', () => {
   const task = taskOf(variables, undefined);
-  const place = { host: '10.0.0.2', gpus: 0 };
+  const place = { connect: 'tcp://10.0.0.2:24567', gpus: 0 };
   const common = ['--connect', 'tcp://10.0.0.2:24567', '--name', 'task-5', '--log-level', 'info'];
 
   test('connect to the first node, under a stable name', () => {
     assert.deepEqual(workerArguments(task, options, place), [...common, '--backend', 'auto']);
-    assert.equal(
-      workerArguments(task, options, { ...place, host: 'fe80::1' })[1],
-      'tcp://[fe80::1]:24567',
-    );
-    assert.equal(
-      workerArguments(task, { ...options, bind: 'tcp://ib0:6000' }, place)[1],
-      'tcp://ib0:6000',
-    );
-    for (const bind of ['tcp://0.0.0.0:0', 'tcp://0.0.0.0:*', 'ipc:///tmp/x'])
-      assert.throws(
-        () => workerArguments(task, { ...options, bind }, place),
-        isUsage(/workers take the port from this flag/),
-      );
   });
 
   test('pass --worker-threads on', () => {

@@ -40,8 +40,9 @@ export function taskOf(environment: NodeJS.ProcessEnv, role: Role | undefined) {
     /** Number of the task among those of its job step on this node, from 0. */
     localIndex: Number(read('SLURM_LOCALID')),
     localTasks: tasksOnNode(Number(read('SLURM_NODEID')), read('SLURM_STEP_TASKS_PER_NODE')),
-    /** Whether Slurm shows each task only its own GPUs. */
-    hasOwnGpus: environment['SLURM_GPUS_PER_TASK'] !== undefined,
+    hasOwnGpus: bindsGpus(environment),
+    /** The GPUs of all tasks of the step on this node; 0 if Slurm does not say. */
+    localGpus: Number(environment['SLURM_GPUS_ON_NODE'] ?? 0),
     tasks: Number(read('SLURM_STEP_NUM_TASKS')),
     jobId: Number(read('SLURM_JOB_ID')),
     /**
@@ -53,14 +54,30 @@ export function taskOf(environment: NodeJS.ProcessEnv, role: Role | undefined) {
 }
 
 /**
+ * Whether Slurm shows each task only its own GPUs: by `--gpu-bind`, or else by `--gpus-per-task`.
+ * Which of these variables says so depends on its version, and on whether sbatch or srun was asked.
+ */
+function bindsGpus(environment: NodeJS.ProcessEnv): boolean {
+  const bindings = environment['SLURM_TRES_BIND'] ?? environment['SLURMD_TRES_BIND'] ?? '';
+  const binding = /\bgpu:([^+]*)/.exec(bindings)?.[1];
+  if (binding !== undefined) return /per_task|single|map_gpu|mask_gpu/.test(binding);
+  return (
+    environment['SLURM_GPUS_PER_TASK'] !== undefined ||
+    /\bgres[/:]gpu\b/.test(environment['SLURM_TRES_PER_TASK'] ?? '')
+  );
+}
+
+/**
  * The GPUs that a Slurm task uses: all that it sees, or its part if the tasks of its node see the
  * same ones.
  */
 export function gpusOf<T>(
-  { localIndex, localTasks, hasOwnGpus }: SlurmTask,
+  { localIndex, localTasks, localGpus, hasOwnGpus }: SlurmTask,
   visible: readonly T[],
 ): readonly T[] {
-  if (hasOwnGpus || visible.length <= 1) return visible;
+  // `--gpu-bind=closest` may show a task anything from its share to all GPUs of the node.
+  const seesOnlyShare = visible.length * localTasks <= localGpus;
+  if (hasOwnGpus || seesOnlyShare || visible.length <= 1) return visible;
   if (visible.length < localTasks)
     throw new LockstepError(
       'gpu-unavailable',
@@ -87,30 +104,21 @@ export function coordinatorDefaults({ hasRole, tasks, jobId }: SlurmTask): strin
 
 type SharedOptions = Pick<
   Options,
-  'bind' | 'keys' | 'backend' | 'recipe' | 'logLevel' | 'metricsHost' | 'metricsToken'
+  'keys' | 'backend' | 'recipe' | 'logLevel' | 'metricsHost' | 'metricsToken'
 > &
   Partial<Pick<Options, 'meshPort' | 'stopTimeout' | 'workerThreads'>>;
 
-/**
- * The worker's command line in a Slurm job. Throws `usage` for an endpoint that workers on other
- * nodes cannot know.
- */
+/** The worker's command line in a Slurm job. */
 export function workerArguments(
   { index }: SlurmTask,
   options: SharedOptions,
-  { host, gpus }: { readonly host: string; readonly gpus: number },
+  { connect, gpus }: { readonly connect: string; readonly gpus: number },
 ): string[] {
-  const { bind, keys, backend, recipe, logLevel, metricsHost, metricsToken } = options;
-  if (!/^tcp:\/\/.*:[1-9]\d*$/.test(bind))
-    throw new LockstepError(
-      'usage',
-      `--bind ${bind}: with Slurm the address must be tcp://HOST:PORT with a fixed port, since workers take the port from this flag.`,
-    );
-  const address = host.includes(':') ? `[${host}]` : host;
+  const { keys, backend, recipe, logLevel, metricsHost, metricsToken } = options;
   const isBuiltIn = recipe === undefined || recipeNames.includes(recipe.toLowerCase());
   const servesMetrics = /^(0\.0\.0\.0|::)$/.test(metricsHost);
   const flags = {
-    connect: bind.replace(/^tcp:\/\/(\*|0\.0\.0\.0|\[::\])(?=:)/, `tcp://${address}`),
+    connect,
     // A restarted task keeps its name.
     name: `task-${index}`,
     'log-level': logLevel,
