@@ -21,7 +21,13 @@ defaults=(--resume --stop-timeout 90)
 # Slurm says the number of tasks only where it was asked for one; else each node has one.
 tasks=${SLURM_NTASKS:-$((SLURM_JOB_NUM_NODES * ${SLURM_NTASKS_PER_NODE:-1}))}
 
-srun --job-name=coordinator --overlap --nodes=1 --ntasks=1 "$lockstep" slurm coordinator "${defaults[@]}" --workers "$tasks" "$@" &
+# The coordinator's step runs on the first node, where workers look for it. It reserves nothing, so either step may start first: --mem=0
+# shares the job's memory. srun would read the job's requests for GPUs from these variables, and try to meet them on this one node.
+(
+  unset "${!SLURM_GPU@}" "${!SLURM_TRES_@}" SLURM_{CPUS,MEM,NTASKS}_PER_GPU
+  exec srun --job-name=coordinator --overlap --relative=0 --nodes=1 --ntasks=1 --mem=0 --gres=none \
+    "$lockstep" slurm coordinator "${defaults[@]}" --workers "$tasks" "$@"
+) &
 coordinator=$!
 # srun passes it on. Not SIGTERM, which may come from Slurm as well: the second one would end the coordinator at once.
 signal=none
@@ -31,6 +37,7 @@ trap 'signal=TERM; kill -USR2 "$coordinator" 2> /dev/null' TERM
 # A worker that dies is done without; when all of them have, they are started again for as long as there is a coordinator.
 while kill -0 "$coordinator" 2> /dev/null; do
   # srun does not take over how many processors a task of the job has. Workers end with 0 once the run is over: new ones would wait in vain.
+  # No --overlap here: in a job with --gpus, Slurm would give such a step only some of them.
   srun --job-name=workers --kill-on-bad-exit=0 ${SLURM_CPUS_PER_TASK:+--cpus-per-task="$SLURM_CPUS_PER_TASK"} "$lockstep" slurm worker "${defaults[@]}" "$@" && break
   sleep 1
 done &

@@ -11,19 +11,17 @@ import {
   eventually,
   filesOf,
   launch,
-  type Line,
   pauseVariable,
   type Program,
   root,
-  start,
   startRun,
   type Summary,
-  temporaryDirectory,
   tinyRecipe,
   within,
 } from '../support/harness.ts';
 import { gpus, library, machine } from '../support/gpu-machine.ts';
 import { skipWithoutSlurm, type Slurm, startSlurm } from './slurm.ts';
+import { followed, keys, type RunFiles, runFiles } from './slurm-runs.ts';
 import { longOnly } from '../support/form.ts';
 import { fewDigits } from '../support/few-digits.ts';
 
@@ -41,45 +39,6 @@ const options = [
   '100',
 ];
 const settings = [...options, '--backend', 'wasm', '--checkpoint-every', '20'];
-
-interface RunFiles {
-  readonly directory: string;
-  summary(): Promise<Summary>;
-  named(event: string): Promise<Line[]>;
-}
-
-async function runFiles(t: TestContext): Promise<RunFiles> {
-  const directory = join(await temporaryDirectory(t), 'run');
-  return {
-    directory,
-    summary: async () =>
-      JSON.parse(await readFile(join(directory, 'summary.json'), 'utf8')) as Summary,
-    async named(event) {
-      const text = await readFile(join(directory, 'events.jsonl'), 'utf8').catch(() => '');
-      const lines = text.split('\n').slice(0, -1);
-      return lines
-        .map((line) => JSON.parse(line) as Line)
-        .filter((line) => line['event'] === event);
-    },
-  };
-}
-
-/** Makes a directory of new keys. */
-async function keys(t: TestContext): Promise<string> {
-  const directory = join(await temporaryDirectory(t), 'keys');
-  const made = start(t, 'coordinator', ['keys', '--keys', directory]);
-  assert.deepEqual(
-    await within(made, 'the keys', made.exited),
-    { code: 0, signal: null },
-    made.output(),
-  );
-  return directory;
-}
-
-/** Follows a job's log, which is shown where a test fails. */
-function followed(t: TestContext, path: string): Program {
-  return launch(t, ['tail', '--retry', '--quiet', '--follow=name', path]);
-}
 
 /** Submits lockstep.sbatch with losses that take `pauseMs` longer, and waits for its first step. */
 async function submitted(t: TestContext, run: Slurm['run'], pauseMs: number, ...more: string[]) {
@@ -136,58 +95,62 @@ describe('Slurm', { skip: skipWithoutSlurm, concurrency: false }, () => {
     assert.deepEqual((await files.summary()).weightsSha256, await undisturbed(t));
   });
 
-  // The next test has such tasks too.
-  test('a task with several GPUs becomes one worker', async (t) => {
-    const { environment } = await startSlurm(t);
-    const { PATH, ...others } = await machine(t, gpus(2));
-    const files = await runFiles(t);
-    const settings = [
-      '--recipe',
-      tinyRecipe,
-      '--shards',
-      '4',
-      '--execution',
-      'eager',
-      '--steps',
-      '2',
-      '--grid-every',
-      '0',
-    ];
-    const own = ['--keys', await keys(t), '--run-dir', files.directory];
-    const step = launch(
-      t,
-      [
-        'srun',
-        '--nodes=2',
-        '--ntasks-per-node=1',
-        'npx',
-        '--no',
-        '--',
-        'coordinator',
-        'slurm',
-        ...settings,
-        ...own,
-      ],
-      {
-        ...environment,
-        ...others,
-        ...library,
-        PATH: `${PATH!.split(':')[0]}:${environment.PATH}`,
-      },
-    );
-    assert.deepEqual(
-      await within(step, 'its end', step.exited),
-      { code: 0, signal: null },
-      step.output(),
-    );
-    const joined = await files.named('worker-joined');
-    assert.deepEqual(
-      joined
-        .map(({ worker, device }) => `${String(worker)}: ${String(device).slice(0, 12)}`)
-        .toSorted(),
-      ['task-0: 2 x Fake GPU', 'task-1: 2 x Fake GPU'],
-    );
-  });
+  test(
+    'a task that npx starts with several GPUs becomes one worker',
+    { skip: longOnly },
+    async (t) => {
+      const { environment } = await startSlurm(t);
+      const { PATH, ...others } = await machine(t, gpus(2));
+      const files = await runFiles(t);
+      const settings = [
+        '--recipe',
+        tinyRecipe,
+        '--shards',
+        '4',
+        '--execution',
+        'eager',
+        '--steps',
+        '2',
+        '--grid-every',
+        '0',
+      ];
+      const own = ['--keys', await keys(t), '--run-dir', files.directory];
+      const step = launch(
+        t,
+        [
+          'srun',
+          '--nodes=2',
+          '--ntasks-per-node=1',
+          '--gpus-per-task=2',
+          'npx',
+          '--no',
+          '--',
+          'coordinator',
+          'slurm',
+          ...settings,
+          ...own,
+        ],
+        {
+          ...environment,
+          ...others,
+          ...library,
+          PATH: `${PATH!.split(':')[0]}:${environment.PATH}`,
+        },
+      );
+      assert.deepEqual(
+        await within(step, 'its end', step.exited),
+        { code: 0, signal: null },
+        step.output(),
+      );
+      const joined = await files.named('worker-joined');
+      assert.deepEqual(
+        joined
+          .map(({ worker, device }) => `${String(worker)}: ${String(device).slice(0, 12)}`)
+          .toSorted(),
+        ['task-0: 2 x Fake GPU', 'task-1: 2 x Fake GPU'],
+      );
+    },
+  );
 
   test('keeps finished steps when a job is cancelled while replicas train', async (t) => {
     const { environment, run } = await startSlurm(t);
@@ -222,6 +185,7 @@ describe('Slurm', { skip: skipWithoutSlurm, concurrency: false }, () => {
           'srun',
           `--nodes=${nodes}`,
           '--ntasks-per-node=1',
+          '--gpus-per-node=2',
           coordinator,
           'slurm',
           ...common,

@@ -3,12 +3,15 @@
  * slurmctld, slurmd, slurm-client, slurm-wlm-basic-plugins and munge, installed, or unpacked
  * (`dpkg-deb --extract`) with their libraries where LOCKSTEP_SLURM says.
  *
+ * It counts memory by the CPU, as many clusters do, and hands out four GPUs a node. These are empty
+ * device files, and no control group enforces anything.
+ *
  * Everything is its own: directory, ports, key and configuration. Nothing runs as another user.
  */
 import { execFile } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
 import { existsSync } from 'node:fs';
-import { mkdir, writeFile } from 'node:fs/promises';
+import { mkdir, symlink, writeFile } from 'node:fs/promises';
 import { hostname, userInfo } from 'node:os';
 import { join } from 'node:path';
 import type { TestContext } from 'node:test';
@@ -37,6 +40,8 @@ export const skipWithoutSlurm =
     ? false
     : 'needs Slurm (test/clusters/slurm.ts)';
 
+export const gpusPerNode = 4;
+
 export interface Slurm {
   /** Environment for programs that use this Slurm: PATH, SLURM_CONF. */
   readonly environment: NodeJS.ProcessEnv;
@@ -52,7 +57,8 @@ export async function startSlurm(t: TestContext): Promise<Slurm> {
     PATH: `${join(root, 'usr/bin')}:${process.env['PATH']}`,
     ...(root === '/' ? {} : { LD_LIBRARY_PATH: `${libraries}:${plugins}` }),
   };
-  for (const name of ['state', 'n1', 'n2', 'munge']) await mkdir(at(name), { mode: 0o700 });
+  for (const name of ['state', 'n1', 'n2', 'munge', 'cgroup'])
+    await mkdir(at(name), { mode: 0o700 });
   await writeFile(at('munge/key'), randomBytes(1024), { mode: 0o400 });
   const ports = [await freePort(), await freePort(), await freePort()] as const;
   await writeFile(at('slurm.conf'), configuration(directory, ports));
@@ -60,16 +66,23 @@ export async function startSlurm(t: TestContext): Promise<Slurm> {
     const options = { cwd: project, env: { ...process.env, ...environment } };
     return (await promisify(execFile)(command, [...args], options)).stdout.trim();
   };
-  const start = (name: string, ...args: readonly string[]): Program =>
-    launch(t, [daemon(name), ...args], environment);
+  for (let gpu = 0; gpu < gpusPerNode; gpu += 1) await symlink('/dev/null', at(`gpu${gpu}`));
+  await writeFile(at('gres.conf'), `Name=gpu Type=fake File=${at('gpu')}[0-${gpusPerNode - 1}]\n`);
+  // Either setting keeps slurmd away from the machine's control groups.
+  const year = Number(/\d+/.exec(await run('sinfo', '--version'))![0]);
+  const cgroups = year >= 24 ? 'disabled' : `cgroup/v1\nCgroupMountpoint=${at('cgroup')}`;
+  await writeFile(at('cgroup.conf'), `CgroupPlugin=${cgroups}\n`);
+  // The daemons read gres.conf only if they run under their usual names.
+  for (const name of ['slurmctld', 'slurmd']) await symlink(daemon(`${name}-wlm`), at(name));
+  const start = (...command: [string, ...string[]]): Program => launch(t, command, environment);
   const own = ['socket', 'key', 'pid', 'seed', 'log'].map(
     (name) => `--${fileOption(name)}=${at(`munge/${name}`)}`,
   );
-  const munged = start('munged', '--foreground', '--force', ...own);
+  const munged = start(daemon('munged'), '--foreground', '--force', ...own);
   await eventually(munged, 'its socket', () => existsSync(at('munge/socket')));
-  const controller = start('slurmctld-wlm', '-D', '-c');
+  const controller = start(at('slurmctld'), '-D', '-c');
   for (const node of ['n1', 'n2'])
-    start('slurmd-wlm', '-D', '-N', node, '-d', daemon('slurmstepd-wlm'));
+    start(at('slurmd'), '-D', '-N', node, '-d', daemon('slurmstepd-wlm'));
   // Before the daemons are ended: they leave the processes of jobs alone, and without them this
   // would wait for a minute.
   afterwards(
@@ -98,7 +111,7 @@ function configuration(
   const { username } = userInfo();
   const nodes = nodePorts.map(
     (port, index) =>
-      `NodeName=n${index + 1} NodeHostname=${hostname()} NodeAddr=127.0.0.1 Port=${port} CPUs=2 State=UNKNOWN`,
+      `NodeName=n${index + 1} NodeHostname=${hostname()} NodeAddr=127.0.0.1 Port=${port} Sockets=2 CoresPerSocket=4 RealMemory=8000 Gres=gpu:fake:${gpusPerNode} State=UNKNOWN`,
   );
   return [
     'ClusterName=lockstep',
@@ -120,7 +133,10 @@ function configuration(
     'ProctrackType=proctrack/pgid',
     'TaskPlugin=task/none',
     'SelectType=select/cons_tres',
-    'SelectTypeParameters=CR_Core',
+    'SelectTypeParameters=CR_Core_Memory',
+    'DefMemPerCPU=500',
+    'GresTypes=gpu',
+    'SchedulerParameters=batch_sched_delay=0,sched_interval=1',
     'JobAcctGatherType=jobacct_gather/none',
     'AccountingStorageType=accounting_storage/none',
     'SlurmdParameters=config_overrides',
