@@ -38,8 +38,13 @@ test(
   async (t) => {
     const args = [...flags, '--workers', '4', '--grid-every', '0', ...patient, ...waitForLate];
     const run = await startRun(t, { args, timeoutMs });
-    for (const [name, system] of Object.entries(systems))
-      await startWorker(t, system, run, ['--name', name]);
+    for (const [name, system] of Object.entries(systems)) {
+      // `auto` would start nvidia-smi, and qemu for x64 crashes when Node 24 starts a program.
+      const backend = system === haswell ? ['--backend', 'jit'] : [];
+      const worker = await startWorker(t, system, run, ['--name', name, ...backend]);
+      // The run would wait for a worker that has crashed.
+      void worker.exited.then(({ code }) => code === 0 || run.child.kill());
+    }
     assert.deepEqual(await hashesOf(run), stored);
 
     const joined = await eventsNamed(run, 'worker-joined');
