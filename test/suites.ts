@@ -147,6 +147,7 @@ export const slowFiles: Readonly<Record<string, number>> = {
   'test/network/mesh.test.ts': 100,
   'test/lifecycle/gpus.test.ts': 110,
   'test/clusters/wide-area.test.ts': 100,
+  'test/clusters/second-machine.test.ts': 90,
   'test/gpu/stand-in/recipes.test.ts': 100,
   'test/onnx/programs.test.ts': 90,
   'test/gpu/stand-in/llama.test.ts': 90,

@@ -5,6 +5,7 @@
 import assert from 'node:assert/strict';
 import { maximumRoundsAhead } from '@lockstep/shared';
 import { mayCompute } from '../../packages/coordinator/src/training/core/audit.ts';
+import { awaitsProbes } from '../../packages/coordinator/src/training/core/lending.ts';
 import { roundsAhead } from '../../packages/coordinator/src/training/core/loan.ts';
 import { nextDeadlineMs } from '../../packages/coordinator/src/training/core/step.ts';
 import {
@@ -126,8 +127,9 @@ function checkTraining(state: State): void {
     ready.length >= state.plan.minWorkers,
     () => `training goes on with ${ready.length} workers`,
   );
+  if (state.task === undefined) return must(awaitsProbes(state), () => 'training has no task');
   let waits = false;
-  for (const [index, shard] of state.task!.shards.entries()) {
+  for (const [index, shard] of state.task.shards.entries()) {
     waits ||= shard === 'waiting';
     const isOwed = [...state.workers.values()].some((worker) => shardsOwed(worker).includes(index));
     must(
@@ -135,10 +137,10 @@ function checkTraining(state: State): void {
       () => `shard ${index} is ${shard}, and ${isOwed ? 'somebody' : 'nobody'} owes it`,
     );
   }
-  for (const { shards } of state.task!.audits) {
+  for (const { shards } of state.task.audits) {
     const isAnyIdle = ready.some((worker) => isIdle(worker) && mayCompute(state, shards, worker));
     must(
-      !isAnyIdle || state.task!.shards[shards[0]!] === 'assigned',
+      !isAnyIdle || state.task.shards[shards[0]!] === 'assigned',
       () => `nobody checks shards ${shards.join()} although a worker is idle`,
     );
   }

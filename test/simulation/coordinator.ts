@@ -44,6 +44,7 @@ import {
   phases,
   recipe,
   recipeOf,
+  usualBackend,
 } from './training.ts';
 
 /** Settings of a simulated run, as a real one gets them from its options. */
@@ -287,6 +288,7 @@ function planOf(
       segmentBytes: 64,
       modelSegmentBytes: 256,
     },
+    backends: ['faster', usualBackend, 'slower'],
     workerCommand: 'worker',
   };
 }

@@ -120,6 +120,11 @@ function lie(world: World, place: Place): void {
 /** Begins the world's faults. Returns the function to call after each event. */
 export function beginFaults(world: World): () => void {
   if (world.plight === 'bad memory') return corruptReplicas(world);
+  if (world.plight === 'mixed machines') {
+    // The machine that is refused.
+    world.faults += 1;
+    return () => {};
+  }
   if (world.plight === 'any') {
     scheduleFaults(world);
     const aims = [aimAtLoans(world), aimAtRoundsAhead(world)];

@@ -210,6 +210,9 @@ export function createSimulatedNetwork(random: Random, trace: Trace): SimulatedN
         server: { ...server, serve: (events) => server.serve(heard(events)) },
         admit() {},
         addressOf: (contact) => contact.address,
+        hasMoved: async () => false,
+        knock: (contact, events) =>
+          network.connect(contact.address, `${process.name} knocks`, events, clock),
         connect(contact, events) {
           const inner = network.connect(contact.address, process.name, events, clock);
           const send = repeating(process, inner.send);

@@ -61,7 +61,7 @@ async function live(world: World): Promise<Lived> {
   startHead(world);
   for (const place of world.places) {
     // Some workers start so late that nobody waits for them any more.
-    const comesMs = random.below(random.chance(5) ? 1_200_000 : 3000);
+    const comesMs = random.below(random.chance(5) && !place.backends ? 1_200_000 : 3000);
     clock.after(
       comesMs,
       () => void (place.process === undefined && !world.isOver && startPlace(world, place)),

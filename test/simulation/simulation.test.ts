@@ -10,7 +10,7 @@ import { fileURLToPath } from 'node:url';
 import { scaleRuns } from '../support/form.ts';
 import { plantedBugs } from './planted-bugs.ts';
 import { simulate, WorldFailure } from './simulate.ts';
-import { drawsLazyPhases } from './world.ts';
+import { drawsLazyPhases, drawsMixedMachines } from './world.ts';
 
 const root = dirname(dirname(dirname(fileURLToPath(import.meta.url))));
 const worlds = scaleRuns(40);
@@ -24,6 +24,11 @@ describe('deterministic simulation', () => {
     // World 37 is a pool whose first step leaves out the first phase.
     const seeds = [37, ...Array.from({ length: 2 * worlds }, (_, index) => worlds + 1 + index)];
     for (const seed of seeds.filter(drawsLazyPhases)) await simulate(seed);
+  });
+
+  test('runs on mixed machines take the majority, in whatever order they come', async () => {
+    const seeds = Array.from({ length: 5 * worlds }, (_, index) => worlds + 1 + index);
+    for (const seed of seeds.filter(drawsMixedMachines)) await simulate(seed);
   });
 
   test('a run replays exactly from its seed, and differs for another seed', async () => {

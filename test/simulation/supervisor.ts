@@ -8,7 +8,7 @@ import { checkWeights } from './checks.ts';
 import { createProcess, type Process } from './clock.ts';
 import { type End, joinTimeoutMs, runCoordinator } from './coordinator.ts';
 import { mount, newestRound } from './disk.ts';
-import { ailmentOf } from './training.ts';
+import { ailmentOf, usualBackend } from './training.ts';
 import { startWorker } from './worker.ts';
 import { examine, type Lie, type Place, type World } from './world.ts';
 
@@ -39,6 +39,8 @@ export function startPlace(world: World, place: Place): void {
   const slowness = (): number => place.slowness;
   startWorker({
     name: workerName,
+    backends: place.backends,
+    host: world.isSpread ? place.name : undefined,
     process,
     // No two processes begin at the same moment.
     startedMs: world.clock.nowMs() + world.born / 1e6,
@@ -86,8 +88,14 @@ function workerEnded(
   // Too often in a row is no accident.
   const isDamaged = code === 'refused' && reason.includes('Tensors arrived damaged');
   const isFoundOut = code === 'numerics-mismatch' && place.hasLied;
+  const isOdd = code === 'numerics-mismatch' && place.backends?.includes(usualBackend) === false;
+  if (isOdd) {
+    assert.notEqual(world.head.runtime?.state.stage, 'gathering', 'it is refused before the start');
+    place.troubles.add('dead');
+  }
   assert.ok(
     code === undefined ||
+      isOdd ||
       code === 'coordinator-unreachable' ||
       isNamesake ||
       isFoundOut ||

@@ -92,7 +92,9 @@ export function recipeOf({ hasLazyPhases }: Pick<Run, 'hasLazyPhases'>): Recipe 
 
 export const networks = Object.keys(recipe.networks);
 export const recipeHash = createHash('sha256').update('simulated').digest('hex');
-export const fingerprint = createHash('sha256').update('fingerprint').digest('hex');
+export const usualBackend = 'simulated';
+export const fingerprintOf = (backend: string): string =>
+  createHash('sha256').update(backend).digest('hex');
 
 /**
  * Parameters of the two networks. They fill several slices of a mesh, and no whole number of the

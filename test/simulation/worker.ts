@@ -21,7 +21,8 @@ import {
   dataset,
   datasetInfo,
   recipe,
-  fingerprint,
+  fingerprintOf,
+  usualBackend,
   gradientOfShards,
   longestGradient,
   manifests,
@@ -44,6 +45,9 @@ const forBuckets = { votes: () => [0, 1], note() {} };
 
 export interface WorkerOptions {
   readonly name: string;
+  readonly backends: readonly string[] | undefined;
+  /** Without a host of its own, it is a worker of a release that knows no probes. */
+  readonly host: string | undefined;
   readonly process: Process;
   readonly startedMs: number;
   readonly link: Link;
@@ -64,7 +68,17 @@ export interface WorkerOptions {
 }
 
 export function startWorker(options: WorkerOptions): Promise<Outcome> {
-  const { name, process, startedMs, link, network, sharing } = options;
+  const {
+    name,
+    process,
+    startedMs,
+    link,
+    network,
+    sharing,
+    host,
+    backends = [usualBackend],
+  } = options;
+  let backend = backends[0]!;
   const life = Number(process.name.split('.').at(-1));
   const hasData = life % 3 === 1;
   return runWorker({
@@ -73,9 +87,11 @@ export function startWorker(options: WorkerOptions): Promise<Outcome> {
     identity: {
       peer: process.name,
       name,
-      host: 'host',
+      host: host ?? 'host',
+      ...(host !== undefined && { version: '0' }),
+      ...(backends.length > 1 && { followsRun: true }),
       pid: 1,
-      backend: 'simulated',
+      backend,
       device: 'none',
       startedMs,
     },
@@ -91,11 +107,14 @@ export function startWorker(options: WorkerOptions): Promise<Outcome> {
         ...(options.hasBuckets && life % 4 !== 3 && { newBallot: () => forBuckets }),
       }),
     dataSha256: () => (hasData ? datasetInfo.sha256 : undefined),
+    identify: () => ({ backend, device: 'none' }),
     async createCompute(run) {
+      backend = run.backends?.find((each) => backends.includes(each)) ?? backend;
       const compute = await createCompute(run, options);
       const reading = hasData ? readingSamples(compute, { dataset }, recipe, run) : compute;
       return {
         ...reading,
+        fingerprint: async () => fingerprintOf(backend),
         async createReplica(networks) {
           const replica = await createHostReplica(reading, run, networks, process.clock);
           options.keeps(replica);
@@ -196,7 +215,7 @@ async function createCompute(
     generate: ({ count }) => compute(200, () => imagesOf(weights, count)),
     evaluate: (job) => compute(50 * job.shards.length, () => scoresOfShards(run, weights, job)),
     describe: () => Promise.reject(new Error('nobody asks for it here')),
-    fingerprint: async () => fingerprint,
+    fingerprint: async () => fingerprintOf(usualBackend),
     dispose() {},
   };
 }

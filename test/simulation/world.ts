@@ -18,7 +18,7 @@ import {
 import { createRandom, type Random } from './random.ts';
 import { type Reference, referenceOf } from './reference.ts';
 import { createTrace, type Trace } from './trace.ts';
-import { recipeHash } from './training.ts';
+import { recipeHash, usualBackend } from './training.ts';
 
 /** A coordinator or worker that faults can happen to, and that recovers from them. */
 export interface Patient {
@@ -44,6 +44,8 @@ export interface Place extends Patient {
   /** Name of the worker: another one after each time that a worker here was found wrong. */
   workerName: string;
   readonly link: Link;
+  /** The backends that work here, if the machines differ. With several, it follows the run. */
+  readonly backends?: readonly string[];
   /** Whether it is on the coordinator's host, where rounds of a star are handed out ahead. */
   readonly hasMailbox: boolean;
   /** How many times longer than usual the worker computes. */
@@ -82,8 +84,11 @@ export interface World {
   /**
    * What goes wrong in it. Two faults have worlds of their own, since any other would excuse what
    * must not happen: that `narrow links` cost a worker, or that `bad memory` reaches the model.
+   * With `mixed machines`, only the order of their arrival is random.
    */
-  readonly plight: 'any' | 'narrow links' | 'bad memory';
+  readonly plight: 'any' | 'narrow links' | 'bad memory' | 'mixed machines';
+  /** Whether each worker names a host of its own, so that they probe their connections. */
+  readonly isSpread: boolean;
   /** Whether its workers can send gradients in buckets. */
   readonly hasBuckets: boolean;
   /** How long its workers compile for each set of shards that is new to them. */
@@ -118,7 +123,11 @@ export function createWorld(seed: number, emit?: (line: string) => void): World 
   const clock = createWorldClock(random);
   const trace = createTrace(clock.nowMs, emit);
   const hasLazyPhases = drawsLazyPhases(seed);
-  const settings = { ...drawSettings(random), hasLazyPhases };
+  const drawn = { ...drawSettings(random), hasLazyPhases };
+  const isMixed = drawsMixedMachines(seed);
+  const settings = isMixed
+    ? { ...drawn, workersWanted: mixedMachines.length, minWorkers: Math.min(3, drawn.minWorkers) }
+    : drawn;
   const {
     seed: runSeed,
     batchSize,
@@ -126,7 +135,7 @@ export function createWorld(seed: number, emit?: (line: string) => void): World 
     onNonfinite = 'stop',
     wire = 'float32',
   } = settings.run;
-  const spares = random.chance(25) ? 1 : 0;
+  const spares = random.chance(25) && !isMixed ? 1 : 0;
   const isLent = settings.isMesh && settings.auditRate === 0;
   const plight =
     (isLent && (['narrow links', 'bad memory', 'bad memory'] as const)[seed % 10]) || 'any';
@@ -140,7 +149,8 @@ export function createWorld(seed: number, emit?: (line: string) => void): World 
   });
   return {
     settings: chooseJob(seed, settings, reference),
-    plight,
+    plight: isMixed ? 'mixed machines' : plight,
+    isSpread: seed % 17 === 16,
     hasBuckets: [5, 8].includes(seed % 9),
     compileMs: seed % 7 === 4 ? 1000 : 0,
     random,
@@ -160,10 +170,11 @@ export function createWorld(seed: number, emit?: (line: string) => void): World 
       hasGathered: false,
       waiting: undefined,
     },
-    places: Array.from({ length: settings.workersWanted + spares }, (_, index) =>
+    places: Array.from({ length: settings.workersWanted + spares }, (_, index) => ({
       // In most worlds all workers are on one host, in some none, and in the others every second.
-      createPlace(`worker-${index}`, [true, true, false, index % 2 === 0][seed % 4]!),
-    ),
+      ...createPlace(`worker-${index}`, [true, true, false, index % 2 === 0][seed % 4]!),
+      ...(isMixed && { backends: mixedMachines[index]! }),
+    })),
     working: new Set(),
     born: 0,
     faults: 0,
@@ -172,6 +183,10 @@ export function createWorld(seed: number, emit?: (line: string) => void): World 
     failure: undefined,
   };
 }
+
+/** Two machines agree, one can follow them from a faster backend, and one cannot. */
+const mixedMachines = [[usualBackend], [usualBackend], ['faster', usualBackend], ['slower']];
+export const drawsMixedMachines = (seed: number): boolean => seed % 34 === 16;
 
 /** Whether the phases of a world have `every`, `from` and `sameBatch`. */
 export const drawsLazyPhases = (seed: number): boolean => [11, 14, 21].includes(seed % 23);

@@ -24,6 +24,8 @@ export interface Host {
   bytes(): Promise<{ readonly received: number; readonly sent: number }>;
   /** Gives its link another speed, in megabits a second. */
   limit(megabits: number): void;
+  /** From now on the switch drops its larger packets, and tells nobody. */
+  losePacketsAbove(bytes: number): void;
   /** Connects it to the switch, or not. It does not notice: what it sends is lost. */
   plug(isPluggedIn: boolean): void;
 }
@@ -175,6 +177,11 @@ function plugIn(pid: number, index: number, center: number, { megabits, delayMs 
     address,
     limit,
     plug,
+    losePacketsAbove(bytes) {
+      // Otherwise the kernel hands packets over in bundles, whose length nobody checks.
+      at(pid, 'ip', 'link', 'set', 'eth0', 'gso_max_segs', 1);
+      at(center, 'ip', 'link', 'set', port, 'mtu', bytes);
+    },
     enter: [...entering(pid), 'setpriv', '--pdeathsig', 'KILL', 'env', `--chdir=${process.cwd()}`],
     async bytes() {
       const line = (await readFile(`/proc/${pid}/net/dev`, 'utf8'))

@@ -288,6 +288,8 @@ export { cacheFolderOfUser, homeFolder } from './program/user-folders.ts';
 export type {
   Loan,
   ModelMessage,
+  Probe,
+  Probed,
   Recall,
   Received,
   RoundMessage,
@@ -315,6 +317,7 @@ export type {
   Leave,
   Message,
   Need,
+  Notice,
   Piece,
   Read,
   Ready,
@@ -623,6 +626,8 @@ export {
   listenWithKeys,
 } from './protocol/transport/channels.ts';
 export type { ListenOptions, ZmqServer } from './protocol/transport/zmq.ts';
+export { type Blockage, describeObstacle } from './protocol/transport/describe-obstacle.ts';
+export { diagnose, largeMessageBytes, splitEndpoint } from './protocol/transport/diagnose.ts';
 export { connect, listen } from './protocol/transport/zmq.ts';
 export { version } from './program/version.ts';
 export type { TextFormat, TextRequest, TextGenerationRequest } from './text/texts.ts';

@@ -18,6 +18,7 @@ import {
   stopSignals,
   systemClock,
   reportToParent,
+  version,
 } from '@lockstep/shared';
 import { createRestart } from '@lockstep/tensorflow';
 import type { Options } from './options/option-table.ts';
@@ -36,36 +37,33 @@ async function main(): Promise<number> {
   const log = createLogger({ level: options.logLevel });
   for (const warning of warnings) log.warn(warning);
   const stopRequested = Promise.race([stopSignals(log), coordinatorProcessGone()]);
-  const { identify, card, pinsOnlyWritable, dataSha256, createCompute, close } = await openBackend(
-    options,
-    log,
-  );
+  const { identify, traits, pinsOnlyWritable, dataSha256, createCompute, close } =
+    await openBackend(options, log);
   const { backend, device } = identify();
   log.info(
-    `Backend ${backend} on ${card ?? device}. Looking for a coordinator at ${options.connect}.`,
+    `Backend ${backend} on ${traits.card ?? device}. Looking for a coordinator at ${options.connect}.`,
   );
   const restart = createRestart(backend, options.key !== standardInput);
   const metrics = await startMetrics(options, backend, device, log);
   const peer = randomBytes(8).toString('hex');
   const name = options.name ?? defaultName(options, peer);
   const { timeOrigin: startedMs } = performance;
-  let keyed: KeyedClient | undefined;
+  let client: Partial<KeyedClient> = {};
   const outcome = await runWorker({
     endpoint: options.connect,
-    connect(listener) {
-      const events = { ...listener, cutOff: () => log.warn(cutOffBy(options, key !== undefined)) };
-      return key === undefined
-        ? connect(options.connect, peer, events)
-        : (keyed = connectWithKey(options.connect, peer, events, key, log.warn));
-    },
+    connect: (events) =>
+      (client =
+        key === undefined
+          ? connect(options.connect, peer, events)
+          : connectWithKey(options.connect, peer, events, key, log.warn)),
     identity: {
       peer,
       name,
       host: hostname(),
       pid: process.pid,
-      backend,
-      device,
-      ...(card !== undefined && { card }),
+      version,
+      ...identify(),
+      ...traits,
       startedMs,
       ...(options.data !== undefined && { readsData: true }),
       ...(options.persistent && { isPersistent: true }),
@@ -81,7 +79,13 @@ async function main(): Promise<number> {
     dataSha256,
     async openMesh({ wildcard }) {
       const { meshPort: ports, meshAddress: address } = options;
-      const where = { encryption: keyed?.encryption(), wildcard, ports, address };
+      const where = {
+        encryption: client.encryption?.(),
+        target: client.target,
+        wildcard,
+        ports,
+        address,
+      };
       return createMesh(await openListener(options.connect, peer, key, where), systemClock);
     },
     clock: systemClock,
@@ -97,14 +101,6 @@ async function main(): Promise<number> {
   if (options.persistent) await close?.();
   restart.after(outcome.reason);
   return outcome.code === undefined ? 0 : errorTable[outcome.code].exitCode;
-}
-
-/** Returns the warning for when something at --connect ends every connection before it begins. */
-function cutOffBy({ connect }: Pick<Options, 'connect'>, hasKey: boolean): string {
-  const other = hasKey
-    ? "or it uses other keys. Give --key a copy of a worker key from the coordinator's --keys folder"
-    : 'or --connect names another program';
-  return `${connect} ends every connection at once: no coordinator is there yet, ${other}.`;
 }
 
 /** Measures this worker and serves the metrics, if it has a port for them. */

@@ -6,9 +6,12 @@ import {
   type ClientEvents,
   type ClientTransport,
   type Clock,
+  describeObstacle,
   encode,
   type Frames,
   type Hello,
+  largeMessageBytes,
+  leavesHost,
   type Logger,
   type Chunked,
   ready,
@@ -30,8 +33,7 @@ import { createModelTransfers } from './wire/model-transfers.ts';
 import type { MemorySharing } from './wire/sharing.ts';
 
 /**
- * Settings of a worker, and the functions with which it connects and computes. `endpoint` is only
- * for messages to people.
+ * Settings of a worker, and the functions with which it connects and computes.
  */
 export interface RuntimeOptions
   extends Options, Omit<JobsOptions, 'observer' | 'emit' | 'answerMemory' | 'beginTransfer'> {
@@ -96,22 +98,21 @@ export async function runWorker(options: RuntimeOptions): Promise<Outcome> {
   const countShards = createProgressLog(log, clock.nowMs);
 
   function* perform(effect: Effect): Chunked<void> {
-    if (effect.do === 'hello') send(encode({ type: 'hello', ...identity, region: sharing.offer }));
-    else if (effect.do === 'ready') {
-      log.info(
-        `Joined the run ${effect.message.runId} at ${endpoint}, as worker ${identity.name}.`,
-      );
+    if (effect.do === 'hello')
+      send(encode({ type: 'hello', ...identity, region: sharing.offer }, paddingFor(endpoint)));
+    else if (effect.do === 'ready')
       send(encode({ ...effect.message, ...describeSharing(sharing) }));
-    } else if (effect.do === 'send') {
+    else if (effect.do === 'send') {
       send(encode(effect.message));
       if (effect.message.type === 'report') countShards(effect.message.shards);
     } else if (effect.do === 'answer') {
       yield* answers.send(effect.answer, effect.isLast, effect.isPosted);
       if (effect.answer.task === 'gradient') countShards(effect.answer.outcomes.length);
     } else if (effect.do === 'prepare') {
-      log.info(describeRun(effect.run));
-      jobs.prepare(effect.run);
-    } else if (effect.do === 'compute') jobs.compute(effect.order);
+      if (effect.built === undefined) log.info(describeRun(effect.run));
+      jobs.prepare(effect.run, effect.built);
+    } else if (effect.do === 'probe') jobs.probe(effect.order);
+    else if (effect.do === 'compute') jobs.compute(effect.order);
     else if (effect.do === 'borrow') jobs.borrow(effect.order);
     else if (effect.do === 'train') jobs.takeRound(effect.round);
     else if (effect.do === 'recall') jobs.recall(effect.why, effect.abandonsFrom);
@@ -133,6 +134,11 @@ export async function runWorker(options: RuntimeOptions): Promise<Outcome> {
   await transport.close(lingerMs);
   sharing.close();
   return outcome;
+}
+
+/** The frames after a HELLO. A network that loses large packets loses them, and is then examined. */
+function paddingFor(endpoint: string): Frames {
+  return leavesHost(endpoint) ? [new Uint8Array(largeMessageBytes)] : [];
 }
 
 /** The fields of READY that say how this worker exchanges tensors with the coordinator. */
@@ -165,6 +171,7 @@ function connectionEvents(
       observer.connected(false);
       emit({ type: 'down' });
     },
+    blocked: (blockage) => emit({ type: 'blocked', reason: describeObstacle(blockage) }),
     refused: (reason) =>
       emit({
         type: 'failed',

@@ -244,7 +244,15 @@ describe('hostile frames', () => {
     const peer = 'w';
     const fence: Fence = { runId, term: 1, peer, round: 0 };
     const fresh = () =>
-      createWorkerState({ endpoint: 'tcp://x:1', reconnectTimeoutMs: 1e12, stopTimeoutMs: 1 }, 0);
+      createWorkerState(
+        {
+          endpoint: 'tcp://x:1',
+          identity: { name: peer },
+          reconnectTimeoutMs: 1e12,
+          stopTimeoutMs: 1,
+        },
+        0,
+      );
     let state = fresh();
     let workId = 0;
     let before = 0;

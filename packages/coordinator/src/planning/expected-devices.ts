@@ -3,7 +3,7 @@
  * default.
  *
  * Workers that the coordinator starts are known. Others are not, when the run is planned: the guess
- * is that they are like this machine, and the first that joins decides. So the defaults follow the
+ * is that they are like this machine, and those that join correct it. So the defaults follow the
  * workers' backend, however they were started.
  */
 import {

@@ -114,7 +114,7 @@ async function planChecked(
   }
 }
 
-/** Plans a run again, for the kind of device that its first worker has. */
+/** Plans a run again, for a worker's kind of device. After a CPU, a GPU may still come. */
 export async function replanTraining(
   planned: PlannedTraining,
   kind: DeviceKind,
@@ -124,7 +124,7 @@ export async function replanTraining(
   const context = { ...planned.context, devices: kind, log: silentLogger };
   const prepared = await planRun(planned.options, context);
   cleanups.defer(prepared.close);
-  return { ...planned, ...prepared, context, expected: { kind, isGuess: false } };
+  return { ...planned, ...prepared, context, expected: { kind, isGuess: kind === 'cpu' } };
 }
 
 /** Decides on the workers of a training, by its plan and by the weights that it starts with. */

@@ -1,15 +1,14 @@
 /** The part of a plan that says which workers take part, and how they work together. */
 import {
-  commandFor,
   leastSegmentBytes,
   leavesHost,
   modelSegmentBytes,
   type Recipe,
   type RunSettings,
-  shellWord,
   wildcards,
 } from '@lockstep/shared';
 import type { Options } from '../options/option-table.ts';
+import { workerCommandFor } from '../machine/worker-command.ts';
 import type { Plan } from '../training/core/plan.ts';
 import type { Placement } from './place-workers.ts';
 import { timeoutsOf } from './timeouts.ts';
@@ -48,16 +47,4 @@ export function planWorkers(
     workerCommand: options.spawn ? undefined : workerCommandFor(endpoint, options, recipeFile),
     hasLocalWorkers: options.spawn,
   } satisfies Partial<Plan>;
-}
-
-/** The command that starts a worker for the coordinator at `endpoint`. */
-export function workerCommandFor(
-  endpoint: string,
-  { keys }: Pick<Options, 'keys'>,
-  recipeFile: string | undefined,
-): string {
-  const reachable = endpoint.replace(/^tcp:\/\/(\*|0\.0\.0\.0|\[::\])(?=:)/, 'tcp://THIS-HOST');
-  const key = keys === undefined ? '' : ' --key FILE';
-  const recipe = recipeFile === undefined ? '' : ` --recipe ${shellWord(recipeFile)}`;
-  return `${commandFor('worker')} --connect ${reachable}${key}${recipe}`;
 }

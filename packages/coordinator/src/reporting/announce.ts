@@ -4,6 +4,7 @@
  */
 import { defaultRecipes } from '@lockstep/models';
 import {
+  commandFor,
   leavesHost,
   type Logger,
   msg,
@@ -13,8 +14,10 @@ import {
   type ImageStatistics,
   mostCountedClasses,
   type Recipe,
+  splitEndpoint,
 } from '@lockstep/shared';
 import type { DatasetInfo } from '@lockstep/data';
+import { describeRemoteWorker } from '../machine/worker-command.ts';
 import { type Options, optionTable } from '../options/option-table.ts';
 import { shortPath } from '../options/short-path.ts';
 import type { OpenRun } from '../planning/open-run.ts';
@@ -36,7 +39,8 @@ export interface Addresses {
 
 export interface Announcement {
   readonly addresses: Addresses;
-  readonly options: Pick<Options, 'bind' | 'data' | 'metricsPort' | 'spawn'>;
+  readonly options: Pick<Options, 'bind' | 'data' | 'metricsPort' | 'spawn'> &
+    Partial<Pick<Options, 'keys' | 'backend'>>;
   readonly prepared: PreparedRun;
   readonly run: Pick<OpenRun, 'checkpoint' | 'directory'>;
   readonly log: Logger;
@@ -66,7 +70,7 @@ export function announce(announcement: Announcement): void {
       `With only ${dataset.count} images, --recipe ${defaultRecipes.fewImages} is likely to give cleaner and larger images, and sooner (docs/guides/images.md).`,
     );
   log.info(`Run directory: ${shortPath(directory.path)}`);
-  announceAddresses(announcement);
+  announceAddresses(announcement, plan.recipeFile);
 }
 
 /** The plan in one sentence. `--dry-run` prints all of its values, and where they come from. */
@@ -99,7 +103,10 @@ function describeClasses(recipe: Recipe, { classCounts }: ImageStatistics): stri
 }
 
 /** Says where workers and people can connect, and warns if strangers can too. */
-export function announceAddresses(announcement: Omit<Announcement, 'prepared' | 'run'>): void {
+export function announceAddresses(
+  announcement: Omit<Announcement, 'prepared' | 'run'>,
+  recipeFile?: string,
+): void {
   const { addresses, options, log } = announcement;
   const { endpoint, url, link, isOpenToRead, hasKeys } = addresses;
   const { bind, metricsPort, spawn } = options;
@@ -123,6 +130,18 @@ export function announceAddresses(announcement: Omit<Announcement, 'prepared' | 
     log.warn(
       msg`${endpoint} can be reached from other hosts, and any of them can join the run (${option('insecure')}): use it in a trusted network only.`,
     );
+  if (leavesHost(endpoint))
+    log.info(describeRemoteWorker(endpoint, { keys: undefined, ...options }, recipeFile));
+  else if (!spawn && !leavesHost(bind) && splitEndpoint(endpoint) !== undefined) {
+    const open = {
+      bind: `tcp://0.0.0.0:${splitEndpoint(endpoint)!.port}`,
+      keys: options.keys ?? 'keys',
+    };
+    const first = hasKeys ? '' : `run '${commandFor('coordinator')} keys', and `;
+    log.info(
+      msg`Only workers on this machine can connect. For others, ${first}use ${option(open)}.`,
+    );
+  }
 }
 
 /**

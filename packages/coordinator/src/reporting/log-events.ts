@@ -12,6 +12,7 @@ const levels: Partial<Record<RecordEntry['event'], keyof Logger>> = {
   'worker-wrong': 'error',
   'shards-reassigned': 'info',
   'loan-unchecked': 'debug',
+  'mesh-connected': 'info',
   training: 'info',
   'rate-lowered': 'info',
 };

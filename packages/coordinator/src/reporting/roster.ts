@@ -9,14 +9,14 @@ export interface RosterOptions {
   /** The checkpoint of a resumed run. Undefined for a new run. */
   readonly resumed: { readonly backend: string } | undefined;
   /**
-   * Called once, by a run without a checkpoint, with the backend of its first worker and the
-   * fingerprint of that worker's arithmetic.
+   * Called once, by a run without a checkpoint, with the backend that it has chosen and the
+   * fingerprint of that arithmetic.
    */
   readonly computesWith: (numerics: Numerics) => void;
 }
 
 export interface Roster extends Callback {
-  /** Empty until the first worker of a new run has joined. */
+  /** Empty until a new run has chosen one. */
   readonly backend: () => string;
   /** The shards that each worker has computed for weight updates in this process. */
   shardsCommitted(state: State): Record<string, number>;
@@ -28,11 +28,13 @@ export function createRoster({ resumed, computesWith }: RosterOptions, metrics: 
   const departed: Record<string, number> = {};
   return {
     onEvent: handleEvents({
+      'choose-numerics'(numerics) {
+        // Each further variant of a pool has a fingerprint of its own.
+        if (backend !== '') return;
+        metrics.runsOn((backend = numerics.backend));
+        computesWith({ backend, fingerprint: numerics.fingerprint });
+      },
       record({ entry }) {
-        if (entry.event === 'worker-joined' && backend === '') {
-          metrics.runsOn((backend = entry.backend));
-          computesWith(entry);
-        }
         if (entry.event === 'worker-left')
           departed[entry.worker] = (departed[entry.worker] ?? 0) + entry.shardsCommitted;
       },

@@ -1,7 +1,9 @@
 import { type Checkpoint, checkpointManifests } from '../storage/checkpoint/header.ts';
+import type { EventLine } from '../storage/run/line-files.ts';
 import type { RunDirectory } from '../storage/run/run-directory.ts';
 import { manifestKeyOf } from '../training/arithmetic/manifest-key.ts';
 import { firstBatchOf, firstCursor, firstEvaluation, isGridDue } from '../training/core/cursor.ts';
+import { type Hardware, hardwareOf } from '../training/core/mismatch.ts';
 import type { Plan } from '../training/core/plan.ts';
 import type { Start } from '../training/core/state.ts';
 
@@ -14,7 +16,11 @@ export async function findStart(
   plan: Plan,
   checkpoint: Checkpoint | undefined,
   hasGrid: (step: number) => Promise<boolean>,
-  { evaluated, wrongWorkers }: Pick<RunDirectory, 'evaluated' | 'wrongWorkers'>,
+  {
+    evaluated,
+    wrongWorkers,
+    history,
+  }: Pick<RunDirectory, 'evaluated' | 'wrongWorkers' | 'history'>,
   initialEvaluation?: number,
 ): Promise<Start> {
   const isUntouched = (checkpoint?.cursor.round ?? 0) === 0 && evaluated.length === 0;
@@ -39,7 +45,19 @@ export async function findStart(
     gridDue: isGridDue(plan, cursor) && !(await hasGrid(cursor.step)),
     manifestKey: manifestKeyOf(checkpointManifests(checkpoint)),
     fingerprint,
+    hardware: recallHardware(checkpoint, history.events().entries),
     skippedRounds,
     wrongWorkers,
   };
+}
+
+/** What a checkpoint was computed with: its backend, and what the run's events still say of it. */
+function recallHardware(
+  { backend, fingerprint }: Checkpoint,
+  events: readonly EventLine[],
+): Hardware {
+  const joined = events.findLast(
+    (each) => each.event === 'worker-joined' && each['fingerprint'] === fingerprint,
+  );
+  return hardwareOf({ ...joined, backend });
 }

@@ -6,7 +6,7 @@ import { createServer } from 'node:net';
 import { LockstepError, msg, option, type UserMessage } from '@lockstep/shared';
 import { type Options, optionTable } from '../options/option-table.ts';
 import type { RunRequest } from '../planning/request.ts';
-import { workerCommandFor } from '../planning/plan-workers.ts';
+import { workerCommandFor } from '../machine/worker-command.ts';
 
 /** One run for each GPU of a large machine. */
 const mostRuns = 8;

@@ -47,7 +47,7 @@ export function runTraining(
       return summary && { ...summary, directory: directory.path };
     };
     const step = checkpoint?.cursor.step ?? 0;
-    // The loop repeats only if the first worker has another kind of device than was guessed.
+    // The loop repeats only if a worker has another kind of device than was guessed.
     for (;;) {
       const callbacks = await listCallbacks(planned.options, program, { planned, run, mirror });
       if (callbacks.some((each) => each.hasEnded?.(step))) planned = endingAt(planned, step);

@@ -132,6 +132,19 @@ const examples: { [T in Message['type']]: Extract<Message, { type: T }> } = {
     sampleBytes: 0,
     payload,
   },
+  notice: { type: 'notice', ...fence, isAdmitted: true, warning: 'x' },
+  probe: {
+    type: 'probe',
+    ...fence,
+    members: [{ peer: 'a', contact: { address: 'tcp://a:1' } }],
+    targets: ['a'],
+  },
+  probed: {
+    type: 'probed',
+    ...fence,
+    reached: ['a'],
+    unreachable: { peer: 'b', address: 'tcp://b:1' },
+  },
   recall: { type: 'recall', ...fence, loan: 7, abandonsFrom: 4 },
   report: {
     type: 'report',

@@ -34,6 +34,30 @@ const optimizerSpec = z.looseObject({
   learningRate: z.number(),
 }) as unknown as z.ZodType<OptimizerSpec>;
 
+/**
+ * PROBE, from the coordinator, while training goes on: accept connections from all these workers,
+ * and try to connect to the `targets` among them. It replaces any earlier PROBE.
+ */
+export const probe = z.object({
+  type: z.literal('probe'),
+  ...fence,
+  members: listOf(member, maximumMembers),
+  targets: listOf(name, maximumMembers),
+});
+export type Probe = z.infer<typeof probe>;
+
+/**
+ * PROBED, the answer to PROBE once all targets are `reached`. If that takes too long, an earlier
+ * one names a target that is `unreachable`, and the worker goes on trying.
+ */
+export const probed = z.object({
+  type: z.literal('probed'),
+  ...fence,
+  reached: listOf(name, maximumMembers),
+  unreachable: z.object({ peer: name, address: contact.shape.address }).exactOptional(),
+});
+export type Probed = z.infer<typeof probed>;
+
 /** LOAN, from the coordinator: train with a replica of the model as it is before this round. */
 export const loan = z.object({
   type: z.literal('loan'),

@@ -10,7 +10,17 @@ import { z } from 'zod';
 import { messageParts } from '../program/reason.ts';
 import { manifestSchema } from '../numbers/tensor/manifest.ts';
 import { carrierNames, sharedSlot } from './carrier/payload.ts';
-import { loan, model, recall, received, report, round, stopped } from './loan-messages.ts';
+import {
+  loan,
+  model,
+  probe,
+  probed,
+  recall,
+  received,
+  report,
+  round,
+  stopped,
+} from './loan-messages.ts';
 import { contact, type Slices, wildcards } from './mesh-messages.ts';
 import {
   count,
@@ -33,7 +43,10 @@ import { result, start, work } from './work-messages.ts';
  */
 export const protocolVersion = 15;
 
-/** HELLO, from a worker on every connection: I am here. Answered by WELCOME or REFUSE. */
+/**
+ * HELLO, from a worker on every connection: I am here. Answered by WELCOME or REFUSE. Between hosts,
+ * a frame of padding follows, so that a network which loses large packets shows that at once.
+ */
 const hello = z.object({
   type: z.literal('hello'),
   peer: name,
@@ -44,6 +57,14 @@ const hello = z.object({
   device: name,
   /** `device` with nvidia-smi's number of the GPU, if CUDA_VISIBLE_DEVICES has given it another. */
   card: name.exactOptional(),
+  /** Its release of Lockstep. A worker that does not name it knows neither NOTICE nor PROBE. */
+  version: name.exactOptional(),
+  /** The processor's instruction set, if the backend's bits depend on it. */
+  instructionSet: name.exactOptional(),
+  /** How many processes compute for it, if more than one. */
+  processes: whole.exactOptional(),
+  /** Whether it takes the `backends` of a WELCOME. */
+  followsRun: flag,
   /**
    * When the process started, in milliseconds since 1970 by its host's clock: of two workers with
    * one name, the newer one stays.
@@ -72,6 +93,7 @@ const ready = z.object({
   /** What computes for this run, which may differ from what HELLO has named. */
   backend: name.exactOptional(),
   device: name.exactOptional(),
+  instructionSet: name.exactOptional(),
   manifests: z.record(name, manifestSchema),
   /**
    * SHA-256 over every phase's gradient from fixed inputs on the run's shapes: workers with equal
@@ -89,8 +111,8 @@ const ready = z.object({
   /** Where other members of a loan reach this worker, if the WELCOME asked for that. */
   contact: contact.exactOptional(),
   /**
-   * Whether its device needs norms of gradients summed block by block. The first worker decides
-   * that for the run.
+   * Whether its device needs norms of gradients summed block by block. The workers with which a
+   * run starts decide that for it.
    */
   isNormInBlocks: flag,
   /**
@@ -176,6 +198,7 @@ export const toCoordinator = z.discriminatedUnion('type', [
   received,
   report,
   stopped,
+  probed,
   leave,
 ]);
 export type ToCoordinator = z.infer<typeof toCoordinator>;
@@ -224,6 +247,17 @@ const welcome = z.object({
     .exactOptional(),
 });
 
+/**
+ * NOTICE, from the coordinator after READY: how the worker stands. It is only for the worker's log.
+ * A worker that is not admitted yet waits for the others, with which a new run chooses its backend.
+ */
+const notice = z.object({
+  type: z.literal('notice'),
+  ...fence,
+  isAdmitted: z.boolean(),
+  warning: sentence.exactOptional(),
+});
+
 /** REFUSE, from the coordinator: you cannot take part. The worker prints the sentence and ends. */
 const refuse = z.object({
   type: z.literal('refuse'),
@@ -265,7 +299,9 @@ const bye = z.object({ type: z.literal('bye'), ...fence, ended: z.boolean(), rea
 
 export const toWorker = z.discriminatedUnion('type', [
   welcome,
+  notice,
   refuse,
+  probe,
   work,
   start,
   loan,
@@ -288,6 +324,7 @@ export type ProgressMessage = z.infer<typeof progress>;
 export type TokenMessage = z.infer<typeof token>;
 export type Leave = z.infer<typeof leave>;
 export type Welcome = z.infer<typeof welcome>;
+export type Notice = z.infer<typeof notice>;
 export type Refuse = z.infer<typeof refuse>;
 export type Bye = z.infer<typeof bye>;
 export type Read = z.infer<typeof read>;

@@ -173,6 +173,8 @@ export interface Backend {
   readonly device: string;
   /** The same with nvidia-smi's number of the GPU, if CUDA_VISIBLE_DEVICES has given it another. */
   readonly card?: string;
+  /** The processor's instruction set, if the last bits of results depend on it. */
+  readonly instructionSet?: string;
   readonly tf: Tf;
   /** A sentence for the log that tells people about the device. */
   readonly remark?: string;

@@ -4,13 +4,12 @@
  * down its columns if the other factor has few rows, and numbers that lie a multiple of 2 KB apart
  * compete for a few lines of the processor's cache. XLA, bfloat16 and AVX-512 have other products.
  */
-import { existsSync, readFileSync } from 'node:fs';
 import type { Tensor, Tf } from '@lockstep/shared';
 import type { BatchMatMulAttrs } from '@tensorflow/tfjs';
 import type { Backend } from './backend.ts';
+import { readProcessorFlags } from './instruction-set.ts';
 import { replaceKernel } from './tensorflow-kernels/node-op.ts';
 
-const processors = '/proc/cpuinfo';
 const collidingNumbers = 512;
 /** Number of zeros appended to each row of a matrix: one line of the cache. */
 const paddingLength = 16;
@@ -30,8 +29,7 @@ const smallestInPlace = 0.0038;
  * AVX-512, as far as Linux reports it.
  */
 export function gainsFromPadding(): boolean {
-  if (process.arch !== 'x64' || !existsSync(processors)) return false;
-  const flags = /^flags\s*:.*$/m.exec(readFileSync(processors, 'utf8'))?.[0].split(' ') ?? [];
+  const flags = readProcessorFlags();
   return flags.includes('avx2') && !flags.includes('avx512f');
 }
 

@@ -3,6 +3,7 @@ import { noGpuEnvironment } from '@lockstep/shared';
 import { kernelEnvironment, usesOneDnn } from './arithmetic.ts';
 import type { Backend } from './backend.ts';
 import { tfjsNodeBackend } from './compile/backend.ts';
+import { nameInstructionSet } from './instruction-set.ts';
 import { loadNativePackage } from './native-library.ts';
 import { gainsFromPadding, withPaddedProducts } from './padded-products.ts';
 
@@ -21,6 +22,9 @@ export async function loadTensorflow(threads = 1): Promise<Backend> {
     ...kernelEnvironment,
     ...threadCounts,
   });
-  const backend = tfjsNodeBackend('tensorflow', 'CPU (TensorFlow)', tf);
+  const backend = {
+    ...tfjsNodeBackend('tensorflow', 'CPU (TensorFlow)', tf),
+    instructionSet: nameInstructionSet(),
+  };
   return usesOneDnn && gainsFromPadding() ? withPaddedProducts(backend) : backend;
 }

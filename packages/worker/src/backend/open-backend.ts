@@ -3,6 +3,7 @@ import {
   type BackendChoice,
   type BackendName,
   findLauncher,
+  type Hello,
   type Logger,
   type Recipe,
   runsOn,
@@ -22,7 +23,7 @@ import type { OwnData } from '../compute/inputs/own-samples.ts';
 import { createTableReader } from '../compute/inputs/sample-table.ts';
 import { ascending } from '../compute/round/read-job.ts';
 import { supplyingSamples } from '../compute/inputs/supply-samples.ts';
-import type { Run } from '../core/events.ts';
+import type { Identity, Run } from '../core/events.ts';
 import type { Options } from '../options/option-table.ts';
 import { takeBatchPolicy } from './batch-policy.ts';
 import { chooseThreads } from './choose-threads.ts';
@@ -34,16 +35,11 @@ import type { BackendFacts } from '../team/messages.ts';
 import { followRun, type Switchable } from './follow-run.ts';
 import { findOwnGpu } from './own-gpu.ts';
 
-interface Identity {
-  readonly backend: string;
-  readonly device: string;
-}
-
 export interface WorkerBackend {
   /** What computes now. With `--backend auto` on a CPU, that may change with the run. */
   readonly identify: () => Identity;
-  /** The device as nvidia-smi numbers it, if that differs. */
-  readonly card: string | undefined;
+  /** The fields of HELLO that no run changes. */
+  readonly traits: Pick<Hello, 'card' | 'processes' | 'followsRun'>;
   /** That of a backend in this process. */
   readonly pinsOnlyWritable: boolean;
   /**
@@ -66,28 +62,10 @@ export async function openBackend(workerOptions: Options, log: Logger): Promise<
     workerOptions.processes === 0
       ? await processesFor(workerOptions.backend, process.env, log)
       : workerOptions.processes;
-  const {
-    data: path,
-    pictureSize,
-    fields,
-    holdOut,
-    folders,
-    tokenizer,
-    columns,
-    sheet,
-    decimal,
-  } = workerOptions;
-  const flags = {
-    pictureSize,
-    fields,
-    holdOut,
-    folders,
-    tokenizer,
-    table: { columns, sheet, decimal },
-  };
   // Most workers read no data, and its formats take time to load.
-  const data = path === undefined ? undefined : await import('../compute/inputs/own-samples.ts');
-  const request = await data?.prepareOwnData({ ...flags, path: path! }, workerOptions.runConfig);
+  const data =
+    workerOptions.data === undefined ? undefined : await import('../compute/inputs/own-samples.ts');
+  const request = await data?.prepareOwnData(dataFlagsOf(workerOptions), workerOptions.runConfig);
   let own: OwnData | undefined;
   const loadRecipe = cacheByVariant((run) => findRecipe(run.recipe, workerOptions.recipe));
   const opened = await (processes === 1
@@ -101,13 +79,21 @@ export async function openBackend(workerOptions: Options, log: Logger): Promise<
     chooseThreads({ ...loaded, threads: workerOptions.threads, processes }, run, log),
   );
   const times = processes === 1 ? '' : `${processes} x `;
-  const identify = (): Identity => ({ backend: loaded.backend, device: times + loaded.device });
+  const identify = (): Identity => ({
+    backend: loaded.backend,
+    device: times + loaded.device,
+    ...(loaded.instructionSet && { instructionSet: loaded.instructionSet }),
+  });
   const isOnCpu = runsOn(loaded.backend as BackendName, 'cpu');
   if (isOnCpu) takeBatchPolicy();
   const follows = workerOptions.backend === 'auto' && isOnCpu;
   return {
     identify,
-    card: loaded.card && `${times}${loaded.card}`,
+    traits: {
+      ...(loaded.card && { card: times + loaded.card }),
+      ...(processes > 1 && { processes }),
+      ...(follows && { followsRun: true }),
+    },
     pinsOnlyWritable: 'pinsOnlyWritable' in loaded && loaded.pinsOnlyWritable === true,
     dataSha256: () => own?.sha256,
     close: 'close' in opened ? opened.close : undefined,
@@ -136,15 +122,31 @@ export async function openBackend(workerOptions: Options, log: Logger): Promise<
   };
 }
 
+/** The options that say how a worker reads its own `--data`. */
+function dataFlagsOf(options: Options) {
+  const { data, pictureSize, fields, holdOut, folders, tokenizer, columns, sheet, decimal } =
+    options;
+  const table = { columns, sheet, decimal };
+  return { path: data!, pictureSize, fields, holdOut, folders, tokenizer, table };
+}
+
 async function openHere(options: Options, log: Logger) {
   const loaders = { ...ownLoaders, findGpus: () => findOwnGpu(options.gpu, process.env, log) };
   let backend: Backend;
   async function load(choice: BackendChoice): Promise<Omit<BackendFacts, 'region'>> {
     const loaded = await loadBackend(choice, options.gpu, loaders);
     backend = loaded.backend;
-    const { name, device, card, remark, pinsOnlyWritable = false } = backend;
+    const { name, device, card, instructionSet, remark, pinsOnlyWritable = false } = backend;
     const hasThreads = backend.withThreads !== undefined;
-    const facts = { backend: name, device, card, remark, pinsOnlyWritable, hasThreads };
+    const facts = {
+      backend: name,
+      device,
+      card,
+      instructionSet,
+      remark,
+      pinsOnlyWritable,
+      hasThreads,
+    };
     return { ...facts, skipped: loaded.skipped };
   }
   const create = keepVariants((run, recipe: Recipe) =>

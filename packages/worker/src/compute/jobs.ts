@@ -9,14 +9,24 @@ import {
   LockstepError,
   type Logger,
   notRounded,
+  type Probe,
   splitFence,
   stackOf,
   type StopCause,
   type Stopped,
   toReason,
 } from '@lockstep/shared';
-import type { Answer, Event, NetworkFacts, Order, RoundOrder, Run } from '../core/events.ts';
+import type {
+  Answer,
+  Event,
+  Identity,
+  NetworkFacts,
+  Order,
+  RoundOrder,
+  Run,
+} from '../core/events.ts';
 import type { Mesh } from '../mesh/mesh.ts';
+import { createMeshPort } from '../mesh/port.ts';
 import type { Observer } from '../metrics/observer.ts';
 import type { Compute } from './compute-interface.ts';
 import { describeNetworks } from './checks/describe-networks.ts';
@@ -32,7 +42,7 @@ export interface JobsOptions {
   readonly beginTransfer: (fence: Fence, number: number) => ModelTransfer;
   readonly dataSha256?: () => string | undefined;
   /** The backend and the device with which the last run was built. */
-  readonly identify?: () => { readonly backend: string; readonly device: string };
+  readonly identify?: () => Identity;
   /**
    * Provides the buffer for a sum in a star's answer. `room` is the length of the run's longest
    * sum.
@@ -97,8 +107,7 @@ export function createJobs(given: JobsOptions) {
   const { createCompute, openMesh, beginTransfer, log, ...options } = given;
   const { clock, emit } = options;
   let current: PreparedRun | undefined;
-  let mesh: Mesh | undefined;
-  let isClosed = false;
+  const port = createMeshPort(openMesh);
   let loan: ActiveLoan | undefined;
   let [lending, returning]: [ModelTransfer?, ModelTransfer?] = [];
   const enqueue = createQueue(given);
@@ -106,36 +115,32 @@ export function createJobs(given: JobsOptions) {
   /** Ends the loan after the round under way, or at once if that is `abandonsFrom` or later. */
   const recall = (why: StopCause, abandonsFrom: number): void => {
     lending?.cancel();
-    if (loan !== undefined && loan.end(why) >= abandonsFrom) mesh?.abandon();
+    if (loan !== undefined && loan.end(why) >= abandonsFrom) port.mesh()?.abandon();
   };
   const endLoan = (): void => {
     recall('recalled', 0);
     returning?.cancel();
   };
+  async function build(run: Run): Promise<NetworkFacts> {
+    current?.replica.drop();
+    current?.compute.dispose();
+    current = undefined;
+    const compute = await createCompute(run);
+    const replica = createKeptReplica(compute, run, clock, log.warn);
+    const weights = createOwnedWeights(compute);
+    current = { run, compute, weights, frozenFrom: new Map(), replica };
+    return describeBuilt(compute, run, given);
+  }
   return {
-    prepare(run: Run): void {
+    prepare(run: Run, kept?: NetworkFacts): void {
       endLoan();
       enqueue(async () => {
-        current?.replica.drop();
-        current?.compute.dispose();
-        current = undefined;
-        const compute = await createCompute(run);
-        const replica = createKeptReplica(compute, run, clock, log.warn);
-        const weights = createOwnedWeights(compute);
-        current = { run, compute, weights, frozenFrom: new Map(), replica };
-        const built = await describeBuilt(compute, run, given);
-        if (run.isMesh && mesh === undefined) {
-          mesh = await openMesh(run);
-          // The worker may have ended while its networks were built.
-          if (isClosed) await mesh.close();
-        }
-        emit({
-          type: 'prepared',
-          run,
-          built: run.isMesh ? { ...built, contact: mesh!.contact } : built,
-        });
+        const built = kept ?? (await build(run));
+        const contact = run.isMesh && (await port.open(run)).contact;
+        emit({ type: 'prepared', run, built: { ...built, ...(contact && { contact }) } });
       }, run);
     },
+    probe: (order: Probe): void => port.mesh()?.probe(order, emit),
     compute(order: Order): void {
       const receivedMs = clock.nowMs();
       endLoan();
@@ -165,16 +170,17 @@ export function createJobs(given: JobsOptions) {
       const own = (loan = createLoan(order, clock));
       const transfer = (lending = beginTransfer(splitFence(order).fence, order.loan));
       enqueue(async () =>
-        emit(await takePart(own, order, transfer, current!, { ...options, log, mesh })),
+        emit(
+          await takePart(own, order, transfer, current!, { ...options, log, mesh: port.mesh() }),
+        ),
       );
     },
     takeRound: (round: RoundOrder): void => loan?.take(round),
     recall,
     endLoan,
     async close(): Promise<void> {
-      isClosed = true;
       endLoan();
-      await mesh?.close();
+      await port.close();
     },
   };
 }

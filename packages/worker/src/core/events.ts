@@ -9,6 +9,8 @@ import type {
   Leave,
   Loan,
   Need,
+  Probe,
+  Probed,
   ProgressMessage,
   Ready,
   Reason,
@@ -39,6 +41,9 @@ export type Run = RunSettings &
 
 /** Facts about the networks that the worker has built for a run, as READY reports them. */
 export type NetworkFacts = Omit<Body<Ready>, 'carrier' | 'hasMailbox' | 'hasSamples'>;
+
+/** What computes in a worker. */
+export type Identity = Required<Pick<Ready, 'backend' | 'device'>> & Pick<Ready, 'instructionSet'>;
 
 /** All training samples, in the coordinator's shared memory. They never change. */
 export interface SampleTable {
@@ -93,6 +98,8 @@ export interface Answer extends Omit<Result, 'payload' | 'times'> {
 
 export type Event =
   | { readonly type: 'up' | 'down' | 'tick' }
+  /** The coordinator does not answer. `reason` says what is in the way, and what to do. */
+  | { readonly type: 'blocked'; readonly reason: string }
   | Exclude<
       ToWorker,
       { type: 'work' | 'start' | 'round' | 'model' | 'received' | 'fetch' | 'piece' }
@@ -104,6 +111,7 @@ export type Event =
   | ({ readonly type: 'round-damaged' } & Pick<RoundMessage, 'loan' | keyof Fence>)
   | RoundReport
   | Stopped
+  | Probed
   /** Tensors of a WORK message did not arrive: the worker needs them again. */
   | Need
   | TokenMessage
@@ -131,9 +139,18 @@ export type Effect =
   | { readonly do: 'ready'; readonly message: Omit<Ready, 'carrier'> }
   | {
       readonly do: 'send';
-      readonly message: Need | TokenMessage | ProgressMessage | RoundReport | Stopped | Leave;
+      readonly message:
+        | Need
+        | TokenMessage
+        | ProgressMessage
+        | RoundReport
+        | Stopped
+        | Probed
+        | Leave;
     }
-  | { readonly do: 'prepare'; readonly run: Run }
+  /** Build the run's networks, unless they are `built`, and listen for other workers if it asks. */
+  | { readonly do: 'prepare'; readonly run: Run; readonly built?: NetworkFacts }
+  | { readonly do: 'probe'; readonly order: Probe }
   | { readonly do: 'compute'; readonly order: Order }
   | { readonly do: 'borrow'; readonly order: Loan }
   | { readonly do: 'train'; readonly round: RoundOrder }
@@ -151,5 +168,5 @@ export type Effect =
       readonly isLast: boolean;
       readonly isPosted?: true;
     }
-  | { readonly do: 'log'; readonly sentence: string; readonly level?: 'error' }
+  | { readonly do: 'log'; readonly sentence: string; readonly level?: 'warn' | 'error' }
   | { readonly do: 'exit'; readonly code?: ErrorCode; readonly reason: string };

@@ -5,6 +5,7 @@ import {
   isErrorCode,
   isRunError,
   maximumSentence,
+  type Notice,
   readRunSettings,
   type Reason,
   splitFence,
@@ -24,6 +25,7 @@ function seconds(state: State): number {
 export function seek(state: State, nowMs: number, effects: Effect[]): Effect[] {
   if (state.stage !== 'seeking') state.seekDeadlineMs = nowMs + state.options.reconnectTimeoutMs;
   state.stage = 'seeking';
+  state.isAdmitted = false;
   if (state.loan === undefined) return effects;
   // The coordinator has forgotten this worker, and its replica.
   state.loan = undefined;
@@ -33,8 +35,33 @@ export function seek(state: State, nowMs: number, effects: Effect[]): Effect[] {
 export function seekInVain(state: State): Effect[] {
   if (state.isBetweenRuns)
     return exit(state, `no further run began within ${seconds(state)} s (--reconnect-timeout).`);
-  const reason = `No coordinator answered at ${state.options.endpoint} within ${seconds(state)} s (--reconnect-timeout). Start one, or check --connect.`;
+  const reason = `No coordinator answered at ${state.options.endpoint} within ${seconds(state)} s (--reconnect-timeout). ${state.obstacle ?? 'Start one, or check --connect.'}`;
   return leave(state, reason, 'coordinator-unreachable');
+}
+
+/** Logs why the coordinator cannot be reached, if that has changed. Between runs there is none. */
+export function noteObstacle(state: State, reason: string): Effect[] {
+  if (state.stage !== 'seeking' || state.isBetweenRuns || reason === state.obstacle) return [];
+  state.obstacle = reason;
+  return [{ do: 'log', level: 'warn', sentence: `Cannot connect yet. ${reason}` }];
+}
+
+/** Logs how the worker stands with the coordinator. */
+export function takeNotice(state: State, notice: Notice): Effect[] {
+  if (!isCurrent(state, notice)) return [];
+  const { isAdmitted, warning, runId } = notice;
+  const { endpoint, identity } = state.options;
+  const effects: Effect[] = [];
+  if (isAdmitted && !state.isAdmitted)
+    effects.push({
+      do: 'log',
+      sentence: `Joined the run ${runId} at ${endpoint}, as worker ${identity.name}.`,
+    });
+  if (warning !== undefined) effects.push({ do: 'log', level: 'warn', sentence: warning });
+  else if (!isAdmitted)
+    effects.push({ do: 'log', sentence: "Ready, and waiting for the run's other workers." });
+  state.isAdmitted = isAdmitted;
+  return effects;
 }
 
 /**
@@ -111,19 +138,21 @@ export function join(
   }
   state.fence = fence;
   state.welcomedMs = nowMs;
+  state.obstacle = undefined;
   state.isBetweenRuns = false;
   state.answered = false;
   state.holds = {};
   state.computing = undefined;
   state.handedOut = undefined;
   state.loan = undefined;
-  if (state.prepared !== undefined && serves(state.prepared, run))
-    return beReady(state, state.prepared);
+  const kept = state.prepared && serves(state.prepared, run) ? state.prepared : undefined;
+  // In a mesh, READY has the worker's address, which may have changed with the connection.
+  if (kept !== undefined && !run.isMesh) return beReady(state, kept);
   state.stage = 'preparing';
   if (isPreparing(state, run)) return [];
-  state.prepared = undefined;
+  state.prepared = kept;
   state.preparing = run;
-  return [{ do: 'prepare', run }];
+  return [{ do: 'prepare', run, ...(kept && { built: kept.built }) }];
 }
 
 /** Whether a message belongs to the term and the connection of the last WELCOME. */

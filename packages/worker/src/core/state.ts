@@ -6,6 +6,7 @@ export interface Options {
   /** How long a worker that is asked to stop may go on computing, and returning the model. */
   readonly stopTimeoutMs: number;
   readonly endpoint: string;
+  readonly identity: { readonly name: string };
   /** Whether the worker waits for another run when its run is over. */
   readonly isPersistent?: boolean | undefined;
 }
@@ -19,6 +20,10 @@ export interface State {
    */
   stage: 'seeking' | 'preparing' | 'member' | 'skipping' | 'ended';
   seekDeadlineMs: number;
+  /** What has last kept the worker from the coordinator that it seeks. */
+  obstacle: string | undefined;
+  /** Whether the coordinator has admitted the worker on the current connection. */
+  isAdmitted: boolean;
   /** Whether the last run is over, and no other has welcomed this worker since. */
   isBetweenRuns: boolean;
   /**
@@ -63,13 +68,15 @@ export interface State {
 }
 
 export function createState(
-  { endpoint, reconnectTimeoutMs, stopTimeoutMs, isPersistent }: Options,
+  { endpoint, identity, reconnectTimeoutMs, stopTimeoutMs, isPersistent }: Options,
   nowMs: number,
 ): State {
   return {
-    options: { endpoint, reconnectTimeoutMs, stopTimeoutMs, isPersistent },
+    options: { endpoint, identity, reconnectTimeoutMs, stopTimeoutMs, isPersistent },
     stage: 'seeking',
     seekDeadlineMs: nowMs + reconnectTimeoutMs,
+    obstacle: undefined,
+    isAdmitted: false,
     isBetweenRuns: false,
     disconnects: undefined,
     welcomedMs: nowMs,

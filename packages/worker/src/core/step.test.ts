@@ -42,7 +42,15 @@ const answerTo = (workId = 5, work = fence()): Answer => ({
   room: 0,
 });
 const create = (): State =>
-  createState({ reconnectTimeoutMs: 1000, stopTimeoutMs: 5000, endpoint: 'tcp://c:1' }, 0);
+  createState(
+    {
+      reconnectTimeoutMs: 1000,
+      stopTimeoutMs: 5000,
+      endpoint: 'tcp://c:1',
+      identity: { name: 'w' },
+    },
+    0,
+  );
 const kinds = (effects: Effect[]): string[] =>
   effects.map((effect) => (effect.do === 'send' ? effect.message.type : effect.do));
 const give = (state: State, ...events: Event[]): string[][] =>
@@ -208,6 +216,34 @@ describe('worker state machine', () => {
       /No coordinator answered at tcp:\/\/c:1 within 1 s.*coordinator-unreachable/,
     );
     assert.deepEqual(step(state, { type: 'up' }, 1001), []);
+  });
+
+  test('logs why it cannot connect only when that changes, and ends with the last reason', () => {
+    const state = create();
+    const blocked = (reason: string): Event => ({ type: 'blocked', reason });
+    const logged = give(state, blocked('No route.'), blocked('No route.'), blocked('Refused.'));
+    assert.deepEqual(logged, [['log'], [], ['log']]);
+    assert.match(JSON.stringify(step(state, { type: 'tick' }, 1000)), /timeout\)\. Refused\./);
+  });
+
+  test('logs that it has joined only once the coordinator has admitted it', () => {
+    const state = create();
+    const said = (...events: Event[]): string =>
+      JSON.stringify(events.map((event) => step(state, event, 0)));
+    const notice = (isAdmitted: boolean): Event => ({ type: 'notice', ...fence(), isAdmitted });
+    const welcome: Event = { type: 'welcome', ...fence(), run };
+    assert.doesNotMatch(said({ type: 'up' }, welcome, prepared, notice(false)), /Joined/);
+    assert.match(said(notice(true)), /Joined the run r at tcp:\/\/c:1, as worker w\./);
+    assert.doesNotMatch(said(notice(true)), /Joined/);
+  });
+
+  test('looks up its address for a mesh on every connection, and keeps its networks', () => {
+    const state = create();
+    const welcome: Event = { type: 'welcome', ...fence(), run, isMesh: true };
+    const inMesh = { ...run, isMesh: true } as const;
+    give(state, { type: 'up' }, welcome, { type: 'prepared', run: inMesh, built });
+    give(state, { type: 'down' }, { type: 'up' });
+    assert.deepEqual(step(state, welcome, 0), [{ do: 'prepare', run: inMesh, built }]);
   });
 
   test('reconnects to a lost coordinator, timing from the first loss', () => {

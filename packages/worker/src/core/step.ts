@@ -13,11 +13,13 @@ import {
   join,
   leave,
   lose,
+  noteObstacle,
   seek,
   seekAgain,
   seekInVain,
   takeEndOfRun,
   takeFailure,
+  takeNotice,
   takeRefusal,
   whileSkipping,
   withVariant,
@@ -33,6 +35,12 @@ export function step(state: State, event: Event, nowMs: number): Effect[] {
       return seek(state, nowMs, [{ do: 'hello' }]);
     case 'down':
       return state.stage === 'seeking' ? [] : lose(state, nowMs);
+    case 'blocked':
+      return noteObstacle(state, event.reason);
+    case 'notice':
+      return takeNotice(state, event);
+    case 'probe':
+      return isCurrent(state, event) ? [{ do: 'probe', order: event }] : [];
     case 'welcome':
       return join(state, event, nowMs);
     case 'prepared':
@@ -52,6 +60,7 @@ export function step(state: State, event: Event, nowMs: number): Effect[] {
     case 'need':
     case 'token':
     case 'progress':
+    case 'probed':
       return isCurrent(state, event) ? [{ do: 'send', message: event }] : [];
     case 'result':
       return respond(state, event);

@@ -52,6 +52,8 @@ export function createLinks(connect: MeshListener['connect'], clock: Clock) {
   }
 
   return {
+    /** Connects to another worker, unless that is done or under way. */
+    open: (member: Member): void => void (links.get(member.peer) ?? open(member)),
     /** Sends a message to another worker, once it is connected. */
     send(member: Member, frames: Frames): void {
       const link = links.get(member.peer) ?? open(member);

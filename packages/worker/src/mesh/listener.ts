@@ -24,6 +24,7 @@ import {
   type PeerId,
   portRange,
   type ServerTransport,
+  splitEndpoint,
   type Wildcard,
   wildcards,
 } from '@lockstep/shared';
@@ -37,9 +38,15 @@ export interface MeshListener {
   /** The address at which this worker connects to another. */
   addressOf(contact: Contact): string;
   connect(contact: Contact, events: ClientEvents): ClientTransport;
+  /** Connects only for the handshake. The other worker hears nothing of that. */
+  knock(contact: Contact, events: ClientEvents): ClientTransport;
+  /** Whether this machine now has another address than the one in `contact`. */
+  hasMoved(): Promise<boolean>;
 }
 
 export interface ListenerOptions {
+  /** The address at which this worker has reached the coordinator, if its name has several. */
+  readonly target?: (() => string) | undefined;
   /** The messages that the run encrypts, if it has keys. Default: all. */
   readonly encryption?: Encryption | undefined;
   /** The coordinator's wildcard address, if it listens on all interfaces. */
@@ -57,7 +64,13 @@ export async function openListener(
   coordinator: string,
   peer: PeerId,
   key: ClientKeys | undefined,
-  { encryption = 'all', wildcard, ports, address }: ListenerOptions = {},
+  {
+    encryption = 'all',
+    wildcard,
+    ports,
+    address,
+    target = () => coordinator,
+  }: ListenerOptions = {},
 ): Promise<MeshListener> {
   const own = key === undefined ? undefined : createKeyPair();
   let admitted = new Set<string | undefined>();
@@ -65,13 +78,14 @@ export async function openListener(
     secretKey: own.secretKey,
     allows: (publicKey: string) => admitted.has(publicKey),
   };
-  const local = await addressTowards(coordinator);
+  const local = await addressTowards(target());
   const server = await listenAtFirstFree(hostToBind(local, wildcard, address), ports, (endpoint) =>
     keys === undefined ? listen(endpoint) : listenWithKeys(endpoint, { keys, encryption }),
   );
   const port = /:\d+$/.exec(server.endpoint)![0];
   const announced = address && `tcp://${address}${/:\d+$/.test(address) ? '' : port}`;
   const addressOf = (contact: Contact): string => withHostOf(coordinator, contact.address);
+  const keysFor = ({ publicKey }: Contact) => own && { ...own, serverKey: publicKey! };
   return {
     contact: {
       address: announced ?? server.endpoint,
@@ -83,10 +97,10 @@ export async function openListener(
     connect: (contact, events) =>
       own === undefined
         ? connect(addressOf(contact), peer, events)
-        : connectWithKey(addressOf(contact), peer, events, {
-            ...own,
-            serverKey: contact.publicKey!,
-          }),
+        : connectWithKey(addressOf(contact), peer, events, keysFor(contact)!),
+    knock: (contact, events) => connect(addressOf(contact), peer, events, keysFor(contact)),
+    hasMoved: async () =>
+      address === undefined && (await addressTowards(target()).catch(() => local)) !== local,
   };
 }
 
@@ -139,14 +153,15 @@ async function listenAtFirstFree(
  * which nothing is sent.
  */
 async function addressTowards(coordinator: string): Promise<string> {
-  const [, host, port] = /^tcp:\/\/\[?([^\]]+)\]?:(\d+)$/.exec(coordinator) ?? [];
+  const { host, port } = splitEndpoint(coordinator) ?? {};
   if (host === undefined) return '127.0.0.1';
-  const { address, family } = await lookup(host);
+  // ZeroMQ calls a name at its first address of IPv4.
+  const { address, family } = await lookup(host, 4).catch(() => lookup(host));
   const socket = createSocket(family === 6 ? 'udp6' : 'udp4');
   try {
     await new Promise<void>((resolve, reject) => {
       socket.once('error', reject);
-      socket.connect(Number(port), address, resolve);
+      socket.connect(port!, address, resolve);
     });
     return socket.address().address;
   } finally {

@@ -2,13 +2,14 @@
  * A worker's port for other workers, and its connections to them. They are kept across loans, each
  * of which forms a group on them (`group.ts`).
  */
-import type { Clock, Loan } from '@lockstep/shared';
+import type { Clock, Loan, Member, Probe, Probed } from '@lockstep/shared';
 import { type Ballot, createBallot } from './bucket-vote.ts';
 import { type Buffers, createBuffers } from './buffers.ts';
 import { createGroup, type Group } from './group.ts';
 import { createInbox } from './inbox.ts';
 import { createLinks } from './links.ts';
 import type { MeshListener } from './listener.ts';
+import { startProbe } from './probe.ts';
 
 /**
  * How long to try to connect to another worker. One that cannot be reached by then is behind a
@@ -39,12 +40,25 @@ export function createMesh(
   let kept:
     | { readonly members: string; readonly buffers: Buffers; readonly ballot: Ballot }
     | undefined;
+  /** Workers that may connect: those of the last loan, and of the last probe. */
+  const known: Record<'loan' | 'probe', readonly Member[]> = { loan: [], probe: [] };
+  function admit(why: keyof typeof known, members: readonly Member[]): void {
+    known[why] = members;
+    listener.admit([...known.loan, ...known.probe].map(({ contact }) => contact!));
+  }
+  let stopProbe: (() => Promise<void>) | undefined;
   return {
     contact: listener.contact,
+    hasMoved: listener.hasMoved,
+    probe(order: Probe, report: (probed: Probed) => void): void {
+      admit('probe', order.members);
+      void stopProbe?.();
+      stopProbe = startProbe(order, listener, clock, report);
+    },
     /** Meets the other members of a loan. Rejects with `MissingSlices`. */
     async join(loan: Loan): Promise<Group> {
       const others = loan.members.filter(({ peer }) => peer !== loan.peer);
-      listener.admit(others.map(({ contact }) => contact!));
+      admit('loan', others);
       links.giveUp();
       inbox.begin(loan);
       const members = loan.members.map(({ peer }) => peer).join();
@@ -70,7 +84,7 @@ export function createMesh(
     abandon: (): void => inbox.fail([]),
     async close(): Promise<void> {
       inbox.fail([]);
-      await links.close();
+      await Promise.all([links.close(), stopProbe?.()]);
       await listener.server.close(0);
       kept?.buffers.close();
     },

@@ -77,6 +77,7 @@ export function createAnswering(
           backend: loaded.name,
           device: loaded.device,
           card: loaded.card,
+          instructionSet: loaded.instructionSet,
           remark: loaded.remark,
           hasThreads: loaded.withThreads !== undefined,
           skipped,

@@ -83,6 +83,7 @@ export interface BackendFacts {
   readonly backend: string;
   readonly device: string;
   readonly card?: string | undefined;
+  readonly instructionSet?: string | undefined;
   readonly remark: string | undefined;
   readonly hasThreads: boolean;
   readonly skipped: readonly Skipped[];

@@ -2,8 +2,19 @@
  * `coordinator doctor`: checks what this machine can train with, and says what to do if something
  * is missing.
  */
-import { commandFor, errorTable, type OptionTable, truth, readOptions } from '@lockstep/shared';
+import {
+  address,
+  commandFor,
+  errorTable,
+  filePath,
+  LockstepError,
+  type OptionTable,
+  truth,
+  readOptions,
+  readWorkerKey,
+} from '@lockstep/shared';
 import { examineBackends } from './backends.ts';
+import { tryConnection } from './connection.ts';
 import { describeFinding, type Finding } from './finding.ts';
 import { examineGpus } from './gpus.ts';
 import { examineMachine } from './machine.ts';
@@ -11,6 +22,12 @@ import { findNativeBuild } from './native-builds.ts';
 import { examineThreads } from './threads.ts';
 
 const doctorTable = {
+  connect: {
+    describe:
+      'Check only whether a worker on this machine can connect to the coordinator at this address',
+    check: address,
+  },
+  key: { describe: "With --connect: the worker's key file (-: standard input)", check: filePath },
   json: { describe: 'Print one JSON object instead of lines', check: truth },
 } as const satisfies OptionTable;
 
@@ -18,11 +35,20 @@ const usage = {
   name: 'coordinator doctor',
   purpose:
     'Tries every backend, and says what this machine can train with and what is missing. The exit code is 0 if something can train.',
-  examples: [['coordinator doctor', 'what to put at the top of a bug report']],
+  examples: [
+    ['coordinator doctor', 'what to put at the top of a bug report'],
+    [
+      'coordinator doctor --connect tcp://trainer:5555 --key worker.key',
+      'on a second machine, before it joins',
+    ],
+  ],
 } as const;
 
 export async function doctor(argv: readonly string[]): Promise<number> {
-  const { json } = await readOptions(argv, doctorTable, usage);
+  const { connect, key, json } = await readOptions(argv, doctorTable, usage);
+  if (connect !== undefined) return checkConnection(connect, key, json);
+  if (key !== undefined)
+    throw new LockstepError('usage', "--key needs --connect, the coordinator's address.");
   const environment = process.env;
   const all: Finding[] = [];
   const report = (findings: readonly Finding[]): void => {
@@ -60,4 +86,20 @@ export async function doctor(argv: readonly string[]): Promise<number> {
       : lines.join('\n'),
   );
   return canTrain ? 0 : errorTable['backend-unavailable'].exitCode;
+}
+
+async function checkConnection(
+  endpoint: string,
+  keyFile: string | undefined,
+  json: boolean | undefined,
+): Promise<number> {
+  const key = keyFile === undefined ? undefined : await readWorkerKey(keyFile);
+  const problem = await tryConnection(endpoint, key);
+  const verdict = `A worker on this machine ${problem === undefined ? 'can' : 'cannot'} connect to the coordinator at ${endpoint}.`;
+  console.log(
+    json
+      ? JSON.stringify({ canConnect: problem === undefined, problem: problem?.reason }, null, 2)
+      : `${problem === undefined ? '' : `${problem.reason}\n\n`}${verdict}`,
+  );
+  return problem === undefined ? 0 : errorTable[problem.code].exitCode;
 }

@@ -82,7 +82,7 @@ export const metricTable = {
   ),
   runInfo: gauge(
     'lockstep_run_info',
-    'Always 1. The run that is being trained. backend is empty until the first worker has joined.',
+    'Always 1. The run that is being trained. backend is empty until a new run has chosen one.',
     {
       run_id: 'open',
       recipe: 'open',
@@ -291,7 +291,7 @@ export const metricTable = {
   ),
   meshPaused: gauge(
     'lockstep_mesh_paused',
-    'Whether (1 or 0) loans fail again and again, so that a star takes turns with them. It is 0 again after a successful loan to all workers.',
+    'Whether (1 or 0) a star stands in for the mesh, because workers cannot connect to each other or loans fail again and again. It is 0 again once they connect, and after a successful loan to all workers.',
   ),
   loans: counter(
     'lockstep_loans_total',

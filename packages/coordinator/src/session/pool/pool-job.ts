@@ -77,7 +77,7 @@ export function createPoolJob(
       return { plan, start, batches, heldOut, driver, files };
     },
     async begin(addresses) {
-      announceAddresses({ addresses, options, log });
+      announceAddresses({ addresses, options, log }, placement.recipeFile);
       const shared = sharingNote(options, devices);
       if (shared !== undefined) log.warn(shared);
       const { batchSize, shardCount } = first.run;

@@ -5,7 +5,8 @@
 import { cover, isNode, nodeKey, type PeerId, shardsUnder } from '@lockstep/shared';
 import { auditOf, unassign } from './audit.ts';
 import type { Event } from './events.ts';
-import { dismiss, fenceOf, refuse } from './membership.ts';
+import { dismiss, refuse } from './membership.ts';
+import { fenceOf } from './messages.ts';
 import { isOwed, learn, supersede } from './pace.ts';
 import { noteInTime } from './quarantine.ts';
 import type { DropReason } from './reports.ts';
@@ -16,8 +17,8 @@ type PeerEvent = Extract<Event, { from: PeerId }>;
 type Result = Extract<Event, { type: 'result' }>;
 
 /**
- * Why a worker's message must be ignored; undefined if it counts. READY, READ and LEAVE may come in
- * any round.
+ * Why a worker's message must be ignored; undefined if it counts. READY, READ, PROBED and LEAVE may
+ * come in any round.
  */
 export function dropReasonOf(
   { plan, workers, cursor, task, loan }: State,
@@ -27,7 +28,13 @@ export function dropReasonOf(
   if (event.term !== plan.term) return 'other-term';
   const worker = workers.get(event.from);
   if (event.peer !== worker?.peer) return 'unknown-worker';
-  if (event.type === 'ready' || event.type === 'read' || event.type === 'leave') return undefined;
+  if (
+    event.type === 'ready' ||
+    event.type === 'read' ||
+    event.type === 'probed' ||
+    event.type === 'leave'
+  )
+    return undefined;
   if (event.type === 'received')
     return worker.replica?.isTraining === true && event.transfer === worker.replica.loan
       ? undefined

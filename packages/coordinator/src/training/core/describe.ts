@@ -49,7 +49,7 @@ export function missingWorkers(state: State): string {
   const ready = readyWorkers(state).map(({ name }) => name);
   const preparing = preparingWorkers(state);
   const connected = `ready: ${ready.join(', ') || 'none'}${preparing.length === 0 ? '' : `; preparing: ${preparing.join(', ')}`}`;
-  return `${wanted - ready.length} of ${wanted} workers (${connected})`;
+  return `${Math.max(1, wanted - ready.length)} of ${wanted} workers (${connected})`;
 }
 
 function waitingFor(state: State): string {

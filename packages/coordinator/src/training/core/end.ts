@@ -11,8 +11,8 @@ interface End extends Pick<Do<'finish'>, 'outcome' | 'reason' | 'parts'> {
 }
 
 /**
- * Requests a checkpoint. None is written before the first worker is ready, since there is no model
- * yet, nor in a driven run, whose program keeps the model.
+ * Requests a checkpoint. None is written before a new run has chosen its workers, since it has no
+ * fingerprint yet, nor in a driven run, whose program keeps the model.
  */
 export function checkpoint(state: State, isLast = true): void {
   const { cursor, fingerprint, skippedRounds } = state;
@@ -52,17 +52,15 @@ function describeEnd({ outcome, reason }: End, isPaused: boolean): string {
 
 type Hello = Pick<Extract<Event, { type: 'hello' }>, 'name' | 'backend'>;
 
-/** Whether the first worker of a run shows that it was planned for the wrong kind of device. */
-export function hasOtherDevices(
-  { plan: { guessedDevices }, workers, manifestKey }: State,
-  { backend }: Hello,
-): boolean {
-  return (
-    guessedDevices !== undefined &&
-    workers.size === 0 &&
-    manifestKey === undefined &&
-    deviceKindOf(backend) !== guessedDevices
-  );
+/**
+ * Whether a worker shows that a run which has not started was planned for the wrong kind of device.
+ * GPUs win the election, so one shows that at any time, and a CPU only while no other worker is here.
+ */
+export function hasOtherDevices(state: State, { backend }: Hello): boolean {
+  const { plan, workers, fingerprint } = state;
+  const kind = deviceKindOf(backend);
+  const isOther = plan.guessedDevices !== undefined && kind !== plan.guessedDevices;
+  return isOther && fingerprint === undefined && (kind === 'gpu' || workers.size === 0);
 }
 
 /**
@@ -74,6 +72,7 @@ export function finishToReplan(state: State, { name, backend }: Hello): void {
   const reason = `Worker '${name}' computes with ${backend}, so the run takes the defaults for ${replanFor.toUpperCase()}s.`;
   state.stage = 'ended';
   state.isPaused = true;
+  for (const peer of state.workers.keys()) dismiss(state, peer, reason);
   state.effects.push({ do: 'finish', outcome: 'stopped', reason, replanFor });
 }
 

@@ -20,7 +20,10 @@ import type {
   Leave,
   Loan,
   Need,
+  Notice,
   PeerId,
+  Probe,
+  Probed,
   Read,
   Ready,
   Recall,
@@ -88,7 +91,13 @@ export type Event =
   /** HELLO of a worker. `isLocal`: this coordinator has started its process. */
   | (Hello & { readonly isLocal?: boolean })
   /** READY of a worker. `manifestKey`: a text that is equal for equal manifests. */
-  | From<Omit<Ready, 'manifests'> & { readonly manifestKey: string; readonly manifests: Payload }>
+  | From<
+      Omit<Ready, 'manifests'> & {
+        readonly manifestKey: string;
+        readonly manifests: Payload;
+        readonly parameterCount?: number;
+      }
+    >
   /**
    * RESULT of a worker. `hash` covers its tensors and losses, if the WORK is audited. `checksum`
    * covers the model, if the worker has returned it.
@@ -110,6 +119,7 @@ export type Event =
   | From<Omit<Need, 'damaged'> & { readonly damaged?: 'sent' | 'received' }>
   | From<RoundReport>
   | From<Stopped>
+  | From<Probed>
   | From<Read>
   | From<Leave>
   /**
@@ -166,12 +176,18 @@ export type Event =
 
 export type Effect =
   /**
-   * Refuse a worker, remove it from the run, stop its training in a loan, or acknowledge a segment
-   * of the model.
+   * Refuse a worker, remove it from the run, stop its training in a loan, acknowledge a segment of
+   * the model, tell it how it stands, or have it try its connections.
    */
   | {
       readonly do: 'send';
-      readonly message: (Refuse & { readonly code: RefusalCode }) | Bye | Recall | Received;
+      readonly message:
+        | (Refuse & { readonly code: RefusalCode })
+        | Bye
+        | Recall
+        | Received
+        | Notice
+        | Probe;
     }
   /** Let a worker join. `region`: the shared memory that it offers. */
   | {

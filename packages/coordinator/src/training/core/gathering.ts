@@ -7,11 +7,16 @@ import {
   fromReason,
   msg,
   option,
+  printed,
   toReason,
   type UserMessage,
 } from '@lockstep/shared';
 import { describe, missingWorkers } from './describe.ts';
+import { isElecting, mayBeOverturned, mayFollow, rankGroups } from './election.ts';
 import { checkpoint, finish } from './end.ts';
+import { askToFollow, closeElection } from './membership.ts';
+import { notify } from './messages.ts';
+import { describeMismatch } from './mismatch.ts';
 import { joinTimeoutsForData } from './plan.ts';
 import { recordOf } from './reports.ts';
 import { expectedWorkers, readyWorkers, type State } from './state.ts';
@@ -30,11 +35,38 @@ export function startIfComplete(state: State, ready: number): void {
   if (last !== undefined && Math.max(expected, state.workers.size) < plan.minWorkers) {
     const reason = msg`The run needs ${plan.minWorkers} workers (${option('minWorkers')}, or two for ${option('audit')}), and too few are left. ${fromReason(last)}`;
     failForWorkers(state, { code: last.code, ...toReason(reason) });
-  } else if (stage === 'gathering' && ready >= Math.max(expected, plan.minWorkers))
-    startTraining(state, describeStart(state, ready));
+  } else if (isElecting(state)) elect(state, ready >= Math.max(expected, plan.minWorkers));
+  else if (stage === 'gathering' && ready >= Math.max(expected, plan.minWorkers))
+    startTraining(state, describeStart(state));
   else if (stage === 'gathering') regather(state, ready);
   else if (ready >= plan.minWorkers)
     startTraining(state, `Continuing with ${plural(ready, 'worker')}.`);
+}
+
+/**
+ * Starts a new run with the best group of workers, once the gathering `isComplete` and every worker
+ * that can has followed that group. Until then, those that will be refused are warned.
+ */
+function elect(state: State, isComplete: boolean): void {
+  const { plan, cursor } = state;
+  const [best = [], ...others] = rankGroups(state);
+  if (best.length === 0) return;
+  const { backend } = best[0]!;
+  const followers = others.flat().filter((worker) => mayFollow(state, worker, backend));
+  if (isComplete && !mayBeOverturned(state)) {
+    for (const worker of followers) askToFollow(state, worker, backend);
+    if (followers.length === 0 && (best.length >= plan.minWorkers || plan.allowMixedNumerics)) {
+      closeElection(state);
+      return startTraining(state, describeStart(state));
+    }
+  }
+  for (const worker of plan.allowMixedNumerics ? [] : others.flat()) {
+    if (worker.isWarned || followers.includes(worker)) continue;
+    worker.isWarned = true;
+    const warning = msg`As things stand, worker ${worker.name} will be refused when training starts. ${describeMismatch(worker, best[0]!)}`;
+    notify(state, worker, printed(warning));
+    state.effects.push(recordOf('workers-differ', warning, cursor.round));
+  }
 }
 
 /** Pauses training, since fewer than `minWorkers` are ready. */
@@ -71,8 +103,10 @@ function regather(state: State, ready: number): void {
 export function endWaiting(state: State): void {
   const { plan } = state;
   const reason = msg`Waited for ${missingWorkers(state)} for ${Math.round(plan.joinTimeoutMs / 1000)} s (${option('joinTimeout')}).`;
-  if (readyWorkers(state).length >= plan.minWorkers)
+  if (readyWorkers(state).length >= plan.minWorkers) {
+    if (isElecting(state)) closeElection(state);
     return startTraining(state, msg`${reason} Continuing with the workers that are ready.`);
+  }
   const coming = [...state.workers.values()].filter((each) => each.isReady || each.readsData);
   state.joinTimeoutsPassed += 1;
   if (coming.length >= plan.minWorkers && state.joinTimeoutsPassed < joinTimeoutsForData)
@@ -91,8 +125,9 @@ function startTraining(state: State, reason: UserMessage | string): void {
   state.effects.push(recordOf('training', reason, state.cursor.round));
 }
 
-function describeStart({ plan }: State, ready: number): UserMessage | string {
-  const { shardCount } = plan.run;
+function describeStart(state: State): UserMessage | string {
+  const { shardCount } = state.plan.run;
+  const ready = readyWorkers(state).length;
   const spares = ready - shardCount;
   const start = `Training with ${plural(ready, 'worker')} and ${plural(shardCount, 'shard')}.`;
   return spares <= 0

@@ -14,6 +14,7 @@ import {
 import { describeHandingOut } from './ahead.ts';
 import { isStepBoundary } from './cursor.ts';
 import type { Lending } from './plan.ts';
+import { canAllConnect, hasFailedProbe } from './probes.ts';
 import { type Choice, isIdle, readyWorkers, type State, type Worker } from './state.ts';
 
 /**
@@ -27,12 +28,23 @@ const longRoundMs = 1000;
  * Quarantined workers are used only if there are no others.
  */
 export function wantedMembers(state: State): Worker[] {
-  const { loan, nowMs, plan } = state;
   const free = readyWorkers(state).filter(
-    (worker) => isIdle(worker) || loan?.members.includes(worker) === true,
+    (worker) => isIdle(worker) || state.loan?.members.includes(worker) === true,
   );
-  const trusted = free.filter(({ reliability }) => reliability.quarantinedUntilMs <= nowMs);
-  return (trusted.length > 0 ? trusted : free).slice(0, plan.run.shardCount);
+  return selectTrusted(state, free);
+}
+
+function selectTrusted({ nowMs, plan }: State, workers: readonly Worker[]): Worker[] {
+  const trusted = workers.filter(({ reliability }) => reliability.quarantinedUntilMs <= nowMs);
+  return (trusted.length > 0 ? trusted : workers).slice(0, plan.run.shardCount);
+}
+
+/** Whether the first round waits a moment for the probes, which a loan needs. */
+export function awaitsProbes(state: State): boolean {
+  const { probesUntilMs = -Infinity, nowMs, choice } = state;
+  return (
+    nowMs < probesUntilMs && choice?.way === 'replicas' && !canAllConnect(wantedMembers(state))
+  );
 }
 
 /**
@@ -64,7 +76,9 @@ export function mayLend(state: State): boolean {
     way === 'replicas' &&
     cursor.round >= starUntil.round &&
     nowMs >= starUntil.ms &&
-    wantedMembers(state).length > 0
+    wantedMembers(state).length > 0 &&
+    canAllConnect(selectTrusted(state, readyWorkers(state))) &&
+    canAllConnect(wantedMembers(state))
   );
 }
 
@@ -73,7 +87,7 @@ type Chosen = Pick<Choice, 'way'> & { readonly message: UserMessage };
 /** Chooses star or replicas. Returns undefined if a round in a star must be timed first. */
 function choose(state: State, { topology, prefersStar }: Lending): Chosen | undefined {
   const { run, auditRate } = state.plan;
-  const workers = readyWorkers(state).slice(0, run.shardCount);
+  const workers = selectTrusted(state, readyWorkers(state));
   const star = (why: UserMessage | string): Chosen => ({
     way: 'star',
     message: msg`The coordinator averages the gradients (a star): ${why}. ${describeHandingOut(state, workers)}`,
@@ -87,6 +101,7 @@ function choose(state: State, { topology, prefersStar }: Lending): Chosen | unde
   if (auditRate > 0) return star(msg`it compares them for ${option('audit')}`);
   if (workers.length > maximumMembers)
     return star(`more than ${maximumMembers} workers cannot all connect to one another`);
+  if (hasFailedProbe(workers)) return star('the workers cannot all connect to one another');
   const faulty = workers.find(({ replicaFault }) => replicaFault !== undefined);
   if (topology === 'mesh') return replicas(msg`${option({ topology })} asks for it`);
   if (faulty !== undefined) return star(`worker ${faulty.name} cannot update weights on its GPU`);

@@ -3,11 +3,13 @@
  * of them can be returned. If no replica is left, or they differ (`replicas.ts`), the loan is
  * written off: the run rolls back to the coordinator's copy, and recomputes the same steps.
  */
-import { formatsOf, msg, option, type Stopped, type UserMessage } from '@lockstep/shared';
+import { formatsOf, msg, type Stopped, type UserMessage } from '@lockstep/shared';
 import { assign, beginReturn } from './assign.ts';
 import { isStepBoundary } from './cursor.ts';
 import { commitLent, commitReported, feed, isHandedOut, memberTimeoutMs } from './loan.ts';
-import { dismiss, fenceOf, refuse, removeWorker } from './membership.ts';
+import { dismiss, refuse, removeWorker } from './membership.ts';
+import { fenceOf } from './messages.ts';
+import { beginProbes, describeUnreachable, hasFailedProbe } from './probes.ts';
 import {
   awaitsChecksums,
   canReturn,
@@ -18,6 +20,7 @@ import {
 import type { LoanOutcome } from './reports.ts';
 import { recordOf } from './reports.ts';
 import { reachBoundary } from './rounds.ts';
+import { judgeLending } from './slow-links.ts';
 import { type Difference, type Loan, readyWorkers, type State, type Worker } from './state.ts';
 import { judgeReplica } from './verdicts.ts';
 
@@ -39,11 +42,14 @@ export function proceedWithLoan(state: State, loan: Loan): void {
     readyWorkers(state).length < state.plan.minWorkers
   )
     recall(state, loan);
-  if (loan.stage === 'lending') return;
+  if (loan.stage === 'lending') judgeLending(state, loan);
+  if (loan.stage === 'lending' && !loan.hasSlowLink) return;
   const isOpen = loan.stage === 'open' || loan.stage === 'last-step';
   const difference = loan.difference ?? (isOpen ? commitReported(state, loan) : undefined);
   if (difference !== undefined) return discard(state, loan, difference);
-  if (isOpen) {
+  // The rounds that are handed out already would wait for that link too.
+  if (loan.hasSlowLink) recall(state, loan, state.cursor.round);
+  else if (isOpen) {
     if (!isHandedOut(state, loan) || state.cursor.round < loan.fed.round) return feed(state, loan);
     loan.stage = 'complete';
   }
@@ -109,6 +115,10 @@ export function takeStopped(state: State, worker: Worker, stopped: Stopped): voi
   if (cause === 'absent') loan.trouble ??= describeAbsence(state, worker, stopped);
   if (cause === 'damaged') loan.trouble ??= `Tensors for worker ${worker.name} arrived damaged.`;
   for (const peer of absent) loan.absent.add(peer);
+  if (stopped.unreachableAt !== undefined) {
+    for (const peer of absent) worker.reached.delete(peer);
+    beginProbes(state, worker);
+  }
   const isComplete = isSound && isHandedOut(state, loan) && round === loan.fed.round;
   if (!isComplete) recall(state, loan, replica.round);
 }
@@ -130,7 +140,7 @@ function describeAbsence(
   const others = names.length === 0 ? 'others' : `worker ${names.join(', ')}`;
   if (unreachableAt === undefined) return `Worker ${name} got no usable tensors from ${others}.`;
   const whose = names.length > 1 ? `, the address of ${names[0]}` : '';
-  return msg`Worker ${name} cannot connect to ${others} at ${unreachableAt}${whose}. Open that port, or choose an open one: with ${option('meshPort')} for local workers, with 'worker --mesh-port' for others. If others reach it at another address, give that with 'worker --mesh-address'.`;
+  return describeUnreachable(name, `${others} at ${unreachableAt}${whose}`);
 }
 
 /** Writes off a loan whose replicas differ, and refuses the workers that are surely wrong. */
@@ -208,7 +218,8 @@ function writeOff(
       entry: { event: 'loan-lost', reason, steps: lostSteps, round: cursor.round },
     });
   } else if (state.fruitlessLoans === 0) reportTrouble(state, loan);
-  if (state.stopping === undefined && state.starUntil.round <= cursor.round) pause(state, loan);
+  if (state.stopping === undefined && state.starUntil.round <= cursor.round && !loan.hasSlowLink)
+    pause(state, loan);
   state.effects.push(
     { do: 'count-loan', outcome },
     { do: 'write-off', cursor, wasWrong: outcome === 'differed' },
@@ -225,7 +236,7 @@ function pause(
 ): void {
   const { cursor, nowMs } = state;
   state.fruitlessLoans += 1;
-  if (!isMeshPaused(state)) return;
+  if (!hasFruitlessLoans(state)) return;
   const pauseMs = Math.min(
     longestPauseMs,
     Math.max(leastPauseMs, nowMs - sinceMs) * 2 ** (state.fruitlessLoans - 2),
@@ -235,8 +246,12 @@ function pause(
   state.effects.push(recordOf('mesh-paused', reason, cursor.round));
 }
 
-export function isMeshPaused({ fruitlessLoans, choice }: State): boolean {
+function hasFruitlessLoans({ fruitlessLoans, choice }: State): boolean {
   return fruitlessLoans >= 2 && choice?.way === 'replicas';
+}
+
+export function isMeshPaused(state: State): boolean {
+  return hasFruitlessLoans(state) || hasFailedProbe(readyWorkers(state));
 }
 
 /**

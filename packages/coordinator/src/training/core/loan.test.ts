@@ -466,3 +466,134 @@ test('the default topology uses replicas on GPUs, across hosts and for one fast 
     /^star: .*privacy/,
   );
 });
+
+describe('probes between hosts', () => {
+  const addressOf = (peer: string) => ({ contact: { address: `tcp://${peer}:5600` } });
+  const come = (state: State, peer: string, contact = addressOf(peer)): Effect[] => [
+    ...emit(state, { ...hello(peer), host: peer, version: '1' } as Event),
+    ...emit(state, ready(state, peer, contact)),
+  ];
+  const probed = (state: State, peer: string, reached: string[], changes = {}): Effect[] =>
+    emit(state, { type: 'probed', from: peer, ...fence(state, peer), reached, ...changes });
+  const gather = (workersWanted: number): State =>
+    create({
+      lending,
+      totalSteps: 100,
+      checkpointEverySteps: 0,
+      workerTimeoutMs: 120_000,
+      workersWanted,
+    });
+  function finishStep(state: State): void {
+    const { step: before } = state.cursor;
+    while (state.cursor.step === before) {
+      const { peer, work } = [...state.workers.values()].find((each) => each.work)!;
+      emit(state, result(state, peer, [...work!.shards]));
+    }
+  }
+
+  test('a star trains while a port is closed, and a loan begins once it is open', () => {
+    const state = gather(2);
+    const sent = only([...come(state, 'a1'), ...come(state, 'b1')], 'send');
+    assert.ok(sent.some(({ message }) => message.type === 'probe'));
+    probed(state, 'b1', ['a1']);
+    assert.ok(kinds(emit(state, { type: 'tick' }, nextDeadlineMs(state))).includes('assign'));
+    const unreachable = { peer: 'b1', address: 'tcp://b1:5600' };
+    assert.match(
+      reasonOf(probed(state, 'a1', [], { unreachable }), 'mesh-paused')!,
+      /^Worker a1 cannot connect to worker b1 at tcp:\/\/b1:5600\. Open that port/,
+    );
+    finishStep(state);
+    assert.deepEqual([state.loan, state.choice!.way], [undefined, 'star']);
+    assert.ok(kinds(probed(state, 'a1', ['b1'])).includes('mesh-connected'));
+    finishStep(state);
+    assert.equal(state.loan!.members.length, 2);
+  });
+
+  test('a loan goes on while a new worker tries its connections', () => {
+    const state = gather(1);
+    come(state, 'a1');
+    come(state, 'b1');
+    train(state, 8);
+    assert.equal(state.loan!.stage, 'open');
+    probed(state, 'a1', ['b1']);
+    probed(state, 'b1', ['a1']);
+    train(state, 2);
+    assert.equal(state.loan!.stage, 'last-step');
+  });
+
+  test('two workers with one address are named at once, and get no loan', () => {
+    const state = gather(2);
+    come(state, 'a1', addressOf('inner'));
+    const effects = come(state, 'b1', addressOf('inner'));
+    assert.match(
+      reasonOf(effects, 'mesh-paused')!,
+      /both have the address tcp:\/\/inner:5600.*--mesh-address/,
+    );
+    assert.ok(kinds(effects).includes('assign'));
+  });
+});
+
+describe('a slow link in a mesh', () => {
+  /** Has each member report a round of 0.1 s. `wait` says how long one has waited for another. */
+  const round = (state: State, wait: (from: string, to: string) => number): Effect[] =>
+    state.loan!.members.flatMap(({ peer }, _, all) => {
+      const waitedSeconds = all.map((other) => (other.peer === peer ? 0 : wait(other.peer, peer)));
+      return report(state, peer, { compute: 0.1, waitedSeconds });
+    });
+  const quarantined = (state: State): string[] =>
+    [...state.workers.values()]
+      .filter(({ reliability }) => reliability.quarantines > 0)
+      .map(({ name }) => name);
+
+  test('quarantines its member after two rounds, and recalls those handed out', () => {
+    const state = lent(['a1', 'b1', 'c1']);
+    const uplink = (from: string): number => (from === 'b1' ? 4 : 0.01);
+    round(state, uplink);
+    assert.deepEqual(quarantined(state), []);
+    const effects = round(state, uplink);
+    assert.match(
+      reasonOf(effects, 'worker-quarantined')!,
+      /too slow.* 4\.1 s with it, and 0\.11 s without.* after 160 s/,
+    );
+    assert.deepEqual(recalls(effects), ['a1 2', 'b1 2', 'c1 2']);
+    stopAll(state);
+    giveBack(state, 'a1');
+    assert.deepEqual(
+      state.loan!.members.map(({ name }) => name),
+      ['a1', 'c1'],
+    );
+  });
+
+  test('of two members with one slow link between them, the later one goes', () => {
+    const state = lent(['a1', 'b1']);
+    for (const _ of [1, 2]) round(state, (from) => (from === 'a1' ? 4.4 : 4));
+    assert.deepEqual(quarantined(state), ['b1']);
+  });
+
+  test('neither one pause, nor links that are all slow, cost a member', () => {
+    const state = lent(['a1', 'b1', 'c1']);
+    round(state, (from) => (from === 'b1' ? 6 : 0));
+    round(state, () => 0);
+    for (const _ of [1, 2, 3, 4]) round(state, () => 4);
+    assert.deepEqual(quarantined(state), []);
+  });
+
+  for (const [parameterCount, expected] of [
+    [1000, ['b1']],
+    [0, []],
+  ] as const)
+    test(`a slow copy of a model with ${parameterCount} trained parameters quarantines ${expected.length}`, () => {
+      const state = lent(['a1']);
+      train(state, 2);
+      join(state, ['b1'], 'wasm', { parameterCount });
+      while (state.loan!.stage !== 'complete') train(state, 1);
+      stopAll(state);
+      const { checksum } = state.workers.get('a1')!.replica!;
+      step(state, { ...result(state, 'a1', [0], {}, 'return'), checksum } as Event, 0);
+      step(state, { type: 'loan-ended' }, 0);
+      assert.equal(state.loan!.stage, 'lending');
+      const effects = emit(state, { type: 'tick' }, nextDeadlineMs(state));
+      assert.deepEqual(quarantined(state), expected);
+      assert.ok(!kinds(effects).includes('mesh-paused'));
+    });
+});

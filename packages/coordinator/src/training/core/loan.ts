@@ -6,7 +6,6 @@
 import {
   assignShards,
   leastSharedSegmentBytes,
-  median,
   modelSegmentsUnderWay,
   type RoundReport,
 } from '@lockstep/shared';
@@ -16,10 +15,12 @@ import { advance, type Cursor, isStepBoundary } from './cursor.ts';
 import type { Event } from './events.ts';
 import { wantedMembers } from './lending.ts';
 import { learn } from './pace.ts';
+import { canAllConnect, hasFailedProbe } from './probes.ts';
 import { noteInTime, noteLate } from './quarantine.ts';
 import { rebalance } from './rebalance.ts';
 import { advanceRound, countUpdate } from './rounds.ts';
 import { findDifference } from './replicas.ts';
+import { isLate, judgeLinks, linkSeconds, predictComputeMs } from './slow-links.ts';
 import type { Difference, Loan, State, Worker } from './state.ts';
 
 /**
@@ -215,7 +216,9 @@ function isLastStep(state: State, { fed, lentMs, members }: Loan): boolean {
   if (isCheckpointDue && !state.checkpointUnderway) return true;
   if (nowMs - lentMs >= Math.max(longestLoanMs, loanPerReturn * state.returnMs)) return true;
   const wanted = wantedMembers(state);
-  return wanted.length !== members.length || wanted.some((worker) => !members.includes(worker));
+  if (members.some((worker) => !wanted.includes(worker))) return true;
+  // The loan goes on while a new worker tries its connections.
+  return wanted.length > members.length && (canAllConnect(wanted) || hasFailedProbe(wanted));
 }
 
 /**
@@ -277,31 +280,11 @@ export function commitLent(state: State, reports: readonly RoundReport[]): void 
 }
 
 /**
- * A member is late if it computes for longer than `lateFactor` times what the others would need
- * without it, plus `lateFloorMs`.
- */
-const lateFactor = 1.5;
-const lateFloorMs = 50;
-
-/**
- * Estimates the delay of a member's network link, in sending or in receiving slices. Either end can
- * cause a wait, so this takes the median over the other members. With only two members, the sender
- * is blamed.
- */
-function linkSeconds(reports: readonly RoundReport[], member: number): number {
-  const others = [...reports.keys()].filter((other) => other !== member);
-  if (others.length === 0) return 0;
-  const sending = median(others.map((other) => reports[other]!.waitedSeconds[member] ?? 0));
-  const receiving = median(others.map((other) => reports[member]!.waitedSeconds[other] ?? 0));
-  return others.length === 1 ? sending : Math.max(sending, receiving);
-}
-
-/**
  * Records how fast each member computes. One that repeatedly delays the others is quarantined,
  * which ends the loan.
  */
 function measure(state: State, members: readonly Worker[], reports: readonly RoundReport[]): void {
-  const { cursor, plan, nowMs } = state;
+  const { cursor, nowMs } = state;
   const msPerShard = reports.map(({ seconds, shards }) => (1000 * seconds.compute) / shards);
   // These timings have their own key, since those of a star include the transfer of tensors.
   const kind = -1 - cursor.phase;
@@ -327,11 +310,9 @@ function measure(state: State, members: readonly Worker[], reports: readonly Rou
       counts: true,
     });
     if (members.length === 1) return;
-    const withoutMs =
-      Math.ceil(plan.run.shardCount / (members.length - 1)) *
-      median(msPerShard.toSpliced(index, 1));
     const computeMs = 1000 * (seconds.compute - (compileSeconds ?? 0));
-    if (computeMs <= lateFactor * withoutMs + lateFloorMs) noteInTime(worker);
+    if (!isLate(computeMs, predictComputeMs(state, reports, index))) noteInTime(worker);
     else noteLate(state, worker, nowMs - computeMs, 'the other replicas waited for it');
   }
+  judgeLinks(state, state.loan!, reports);
 }

@@ -52,7 +52,7 @@ describe('worker admission', () => {
   });
 
   test('records the options named in warnings and refusals as structured data', () => {
-    const state = create();
+    const state = create({ workersWanted: 1 });
     const recordedParts = (peer: string, facts: Parameters<typeof ready>[2]) => {
       step(state, hello(peer), 0);
       return step(state, ready(state, peer, facts), 0).flatMap((effect) =>
@@ -101,7 +101,10 @@ describe('a run with persistent workers', () => {
     join(state, 'b');
     step(state, persistent('c'), 0);
     const effects = step(state, ready(state, 'c', { fingerprint: 'other' }), 0);
-    assert.match(JSON.stringify(effects[0]), /"isMismatch":true/);
+    assert.deepEqual(
+      refusals(effects).map(({ peer, isMismatch }) => [peer, isMismatch]),
+      [['c', true]],
+    );
     assert.equal(state.stage, 'training');
   });
 

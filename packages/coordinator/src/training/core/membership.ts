@@ -2,7 +2,6 @@
 import {
   deviceKindOf,
   type Failure,
-  type Fence,
   fromReason,
   hasThreads,
   isErrorCode,
@@ -11,13 +10,18 @@ import {
   msg,
   option,
   type PeerId,
+  printed,
   toReason,
   type UserMessage,
 } from '@lockstep/shared';
 import { unassign } from './audit.ts';
+import { isElecting, mayFollow, rankGroups } from './election.ts';
 import type { Event } from './events.ts';
+import { fenceOf, notify } from './messages.ts';
+import { describeMismatch, hardwareOf } from './mismatch.ts';
 import { isOwed } from './pace.ts';
 import { joinTimeoutsForData, needsMesh, type Plan } from './plan.ts';
+import { beginProbes } from './probes.ts';
 import type { LeaveReason, RefusalCode } from './reports.ts';
 import { recordOf } from './reports.ts';
 import {
@@ -42,6 +46,7 @@ const maximumWorkers = 1024;
 const maximumRecordedRefusals = 1000;
 
 type Hello = Extract<Event, { type: 'hello' }>;
+type ReadyEvent = Extract<Event, { type: 'ready' }>;
 
 /**
  * Keeps a HELLO for later, and returns true, if the run's own workers have yet to set its
@@ -92,7 +97,11 @@ export function greet(state: State, event: Hello): void {
   state.workers.set(peer, {
     ...identity,
     variants: new Map(),
+    fingerprint: undefined,
+    isNormInBlocks: false,
     contact: undefined,
+    reached: new Set(),
+    hasFailedProbe: false,
     hasData: false,
     hasMailbox: false,
     hasDeviceReplica: false,
@@ -109,6 +118,7 @@ export function greet(state: State, event: Hello): void {
     reliability: {
       streak: 0,
       lateSinceMs: undefined,
+      lostToLink: { rounds: 0, ms: 0 },
       quarantines: 0,
       quarantinedUntilMs: -Infinity,
     },
@@ -122,6 +132,7 @@ export function greet(state: State, event: Hello): void {
 function welcome(state: State, worker: Worker): void {
   const { peer, backend, readsData, region } = worker;
   worker.welcomedVariant = state.plan.run.variant?.id;
+  worker.askedBackend = state.backends?.[0];
   const { dataSpec, workersWanted, workerBytes = 0 } = state.plan;
   const wildcard = state.plan.lending?.wildcard;
   const mesh = needsMesh(state.plan, deviceKindOf(backend))
@@ -166,10 +177,6 @@ function readyTimeoutMs({ workerTimeoutMs, joinTimeoutMs }: Plan, readsData = fa
   return Math.max(workerTimeoutMs, readsData ? joinTimeoutsForData * joinTimeoutMs : 0);
 }
 
-export function fenceOf({ plan: { runId, term }, cursor: { round } }: State, peer: PeerId): Fence {
-  return { runId, term, peer, round };
-}
-
 /**
  * Whether a worker was started before its namesake `other`. Clocks of two hosts cannot be compared:
  * then the later HELLO is newer.
@@ -207,86 +214,136 @@ export function takeRead(
 }
 
 /**
- * Lets a worker compute if its networks, arithmetic and data are those of the run, which the first
- * worker sets.
+ * Takes a worker's READY. It may compute if its networks, data and arithmetic are those of the run.
+ * A new run chooses its arithmetic only when it starts (`election.ts`).
  */
-export function admit(
-  state: State,
-  worker: Worker,
-  event: Extract<Event, { type: 'ready' }>,
-): void {
-  const { manifestKey, manifests, fingerprint, dataSha256, remark, carrier, replicaFault } = event;
-  const { name, peer, host, pid, card } = worker;
-  const { backend = worker.backend, device = worker.device } = event;
-  const { round } = state.cursor;
+export function admit(state: State, worker: Worker, event: ReadyEvent): void {
   const { variant } = state.plan.run;
   if (worker.isReady || event.variant !== worker.welcomedVariant) return;
   // The pool has switched to another variant meanwhile. This one is checked when it is next
   // selected.
   if (event.variant !== variant?.id) return turnToVariant(state, worker);
-  state.fingerprint ??= fingerprint;
+  if (!hasRunsModelAndData(state, worker, event)) return;
+  const { backend = worker.backend, device = worker.device, instructionSet, fingerprint } = event;
+  Object.assign(worker, { backend, device, instructionSet, fingerprint });
+  worker.contact = event.contact;
+  worker.hasData = event.dataSha256 !== undefined || event.hasSamples === true;
+  worker.hasMailbox = event.hasMailbox === true;
+  worker.isNormInBlocks = event.isNormInBlocks === true;
+  worker.hasDeviceReplica = event.hasDeviceReplica === true;
+  worker.replicaFault = event.replicaFault;
+  if (state.fingerprint === undefined && !isElecting(state)) choose(state, [worker]);
+  if (!isElecting(state) && !keepIfMatching(state, worker)) return;
+  worker.isReady = true;
+  state.parameterCount = event.parameterCount ?? 0;
+  state.failure = undefined;
+  forgetReplaced(state);
+  if (worker.variants.size === 0) recordJoin(state, worker, event);
+  if (!isElecting(state)) accept(state, worker);
+  else if (readyWorkers(state).length < expectedWorkers(state)) notify(state, worker);
+}
+
+/** Refuses a worker with other networks or data. The first worker's networks are the run's. */
+function hasRunsModelAndData(state: State, worker: Worker, event: ReadyEvent): boolean {
+  const { manifestKey, manifests, dataSha256, remark, parts } = event;
   if (state.manifestKey === undefined) {
     state.manifestKey = manifestKey;
     state.effects.push({ do: 'initialise', manifests });
     if (remark !== undefined)
       state.effects.push(
-        recordOf('recipe-remark', fromReason({ reason: remark, parts: event.parts }), round),
+        recordOf('recipe-remark', fromReason({ reason: remark, parts }), state.cursor.round),
       );
   }
   if (manifestKey !== state.manifestKey) {
     const reason =
       "The worker's networks have different parameters from those of the run. Install the same Lockstep version and recipe everywhere.";
-    return refuseMismatch(state, worker, 'recipe-mismatch', reason);
-  }
-  if (fingerprint !== state.fingerprint && !state.plan.allowMixedNumerics) {
-    const reason = msg`The worker's results differ in their last bits from those of the run (backend ${backend}, ${card ?? device}; fingerprint ${fingerprint.slice(0, 12)}, the run has ${state.fingerprint.slice(0, 12)}). Use the same backend and kind of device everywhere, or give the coordinator ${option('allowMixedNumerics')} and give up reproducible results.`;
-    return refuseMismatch(state, worker, 'numerics-mismatch', reason);
-  }
-  if (dataSha256 !== undefined && dataSha256 !== state.plan.dataSha256) {
+    refuseMismatch(state, worker, 'recipe-mismatch', reason);
+  } else if (dataSha256 !== undefined && dataSha256 !== state.plan.dataSha256) {
     const reason = `The worker's --data is not the data of the run (SHA-256 ${dataSha256.slice(0, 12)}, the run has ${state.plan.dataSha256?.slice(0, 12)}). Give the worker a copy of the coordinator's data, and for text the run's --tokenizer, or leave --data out.`;
-    return refuseMismatch(state, worker, 'data-invalid', reason);
+    refuseMismatch(state, worker, 'data-invalid', reason);
   }
-  if (state.fingerprint === fingerprint && state.backends?.includes(backend) === true)
-    state.backends = [...new Set([backend, ...state.backends])];
-  Object.assign(worker, { backend, device });
-  worker.isReady = true;
-  worker.contact = event.contact;
-  worker.hasData = dataSha256 !== undefined || event.hasSamples === true;
-  worker.hasMailbox = event.hasMailbox === true;
-  state.isNormInBlocks ??= event.isNormInBlocks === true;
-  worker.hasDeviceReplica = event.hasDeviceReplica === true && state.isNormInBlocks;
-  worker.replicaFault = replicaFault;
-  state.failure = undefined;
-  forgetReplaced(state);
-  const hasJoined = worker.variants.size > 0;
-  const { hasDeviceReplica } = worker;
-  if (variant !== undefined)
-    worker.variants.set(variant.index, { id: variant.id, hasDeviceReplica, replicaFault });
-  if (hasJoined) return;
+  return state.workers.has(worker.peer);
+}
+
+function recordJoin(state: State, worker: Worker, { fingerprint, carrier }: ReadyEvent): void {
+  const { name, peer, host, pid, card, replicaFault } = worker;
+  const { round } = state.cursor;
+  const place = { worker: name, host, pid };
+  const hardware = { ...hardwareOf(worker), device: worker.device, ...(card && { card }) };
   noteJoin(state, name);
   state.effects.push(
     { do: 'settle', peer, carrier },
     {
       do: 'record',
-      entry: {
-        event: 'worker-joined',
-        worker: name,
-        host,
-        pid,
-        backend,
-        device,
-        ...(card !== undefined && { card }),
-        fingerprint,
-        carrier,
-        round,
-      },
+      entry: { event: 'worker-joined', ...place, ...hardware, fingerprint, carrier, round },
     },
   );
   if (replicaFault !== undefined)
-    state.effects.push({
-      do: 'record',
-      entry: { event: 'replica-fault', reason: `Worker ${name}: ${replicaFault}`, round },
-    });
+    state.effects.push(recordOf('replica-fault', `Worker ${name}: ${replicaFault}`, round));
+}
+
+/** Makes the arithmetic of these workers that of the run. */
+function choose(state: State, group: readonly Worker[]): void {
+  const { backend, fingerprint } = group[0]!;
+  state.fingerprint = fingerprint;
+  state.hardware = hardwareOf(group[0]!);
+  state.isNormInBlocks ??= group.some(({ isNormInBlocks }) => isNormInBlocks);
+  prefer(state, backend);
+  state.effects.push({ do: 'choose-numerics', backend, fingerprint: fingerprint! });
+}
+
+/** Makes a backend the first that workers with `--backend auto` try. */
+function prefer(state: State, backend: string): void {
+  if (state.backends?.includes(backend) === true)
+    state.backends = [...new Set([backend, ...state.backends])];
+}
+
+/** Ends the election of a run that starts: the best group stays, and the others follow it or go. */
+export function closeElection(state: State): void {
+  const [best, ...others] = rankGroups(state);
+  choose(state, best!);
+  const staying = [...best!, ...others.flat().filter((each) => keepIfMatching(state, each))];
+  for (const worker of staying) accept(state, worker);
+}
+
+/** Has a worker with `--backend auto` build its networks again, on this backend if it can. */
+export function askToFollow(state: State, worker: Worker, backend: string): void {
+  prefer(state, backend);
+  worker.isReady = false;
+  worker.variants.clear();
+  worker.deadlineMs = state.nowMs + readyTimeoutMs(state.plan, worker.readsData);
+  welcome(state, worker);
+}
+
+/** Returns whether a worker may compute as it is. If not, it is asked to follow, or refused. */
+function keepIfMatching(state: State, worker: Worker): boolean {
+  const run = state.hardware ?? worker;
+  if (worker.fingerprint === state.fingerprint) return true;
+  if (mayFollow(state, worker, run.backend)) askToFollow(state, worker, run.backend);
+  else if (state.plan.allowMixedNumerics) return true;
+  else refuseMismatch(state, worker, 'numerics-mismatch', describeMismatch(worker, run));
+  return false;
+}
+
+/** Completes the admission of a worker whose arithmetic the run takes. */
+function accept(state: State, worker: Worker): void {
+  const { variant, shardCount } = state.plan.run;
+  state.isNormInBlocks ??= worker.isNormInBlocks;
+  worker.hasDeviceReplica &&= state.isNormInBlocks;
+  const hasJoined = worker.variants.size > 0;
+  const { name, hasDeviceReplica, replicaFault } = worker;
+  if (variant !== undefined)
+    worker.variants.set(variant.index, { id: variant.id, hasDeviceReplica, replicaFault });
+  if (hasJoined) return;
+  beginProbes(state, worker);
+  const ready = readyWorkers(state);
+  const isGathering = state.stage === 'gathering';
+  if ((isGathering ? ready.indexOf(worker) + 1 : ready.length) <= shardCount)
+    return notify(state, worker);
+  const spare = msg`Worker ${name} is a spare, and computes only when another fails or is late: a batch has ${shardCount} shard${shardCount === 1 ? '' : 's'} for ${ready.length} workers. A new run with ${option({ shards: ready.length })} would use all of them, and gives other weights.`;
+  notify(state, worker, printed(spare));
+  // The start of training names the spares that it has.
+  if (!isGathering) state.effects.push(recordOf('worker-spare', spare, state.cursor.round));
 }
 
 /** Refuses a worker that differs from this run, and may well suit another. */
@@ -340,7 +397,7 @@ export function refuse(
       entry: { event: 'worker-refused', worker, code, reason },
       ...parts,
     });
-  removeWorker(state, peer, 'expelled', reason);
+  removeWorker(state, peer, 'expelled', fields.isMismatch ? 'it was refused' : reason);
 }
 
 /**
@@ -414,6 +471,7 @@ export function removeWorker(
   state.deferred.delete(peer);
   if (worker === undefined) return;
   workers.delete(peer);
+  for (const other of workers.values()) other.reached.delete(peer);
   const { name, shardsCommitted } = worker;
   const { round } = cursor;
   if (worker.isReady || worker.variants.size > 0)

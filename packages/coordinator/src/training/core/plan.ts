@@ -102,8 +102,8 @@ export interface Plan {
   /** Absent where nothing is trained. */
   readonly lending?: Lending | undefined;
   /**
-   * The kind of device that the run's defaults were chosen for, if that was a guess. If the first
-   * worker has the other kind, the run is planned again.
+   * The kind of device that the run's defaults were chosen for, if that was a guess. If its
+   * workers have the other kind, the run is planned again.
    */
   readonly guessedDevices?: DeviceKind | undefined;
   readonly allowMixedNumerics: boolean;

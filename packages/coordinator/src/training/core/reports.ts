@@ -29,6 +29,8 @@ export type Report =
       /** In a loan: bytes of the messages that the worker has sent to other members. */
       readonly sentBytes?: number;
     }
+  /** A run without a checkpoint has chosen what its workers compute with. */
+  | { readonly do: 'choose-numerics'; readonly backend: string; readonly fingerprint: string }
   | { readonly do: 'count-loan'; readonly outcome: LoanOutcome }
   | {
       readonly do: 'time-transfer';
@@ -87,6 +89,8 @@ export type RecordEntry =
       readonly backend: string;
       readonly device: string;
       readonly card?: string;
+      readonly instructionSet?: string;
+      readonly version?: string;
       readonly fingerprint: string;
       readonly carrier: CarrierName;
       readonly round: number;
@@ -138,12 +142,15 @@ type RemarkEvent =
   | 'recipe-remark'
   | 'loan-recalled'
   | 'loan-unchecked'
+  | 'mesh-connected'
   | 'mesh-paused'
   | 'replica-fault'
   | 'round-repeated'
   | 'round-skipped'
   | 'training'
-  | 'waiting';
+  | 'waiting'
+  | 'worker-spare'
+  | 'workers-differ';
 
 /** Returns the effect that records an event, with the options in its reason as data. */
 export function recordOf(event: RemarkEvent, why: UserMessage | string, round: number): Report {

@@ -98,7 +98,7 @@ describe('a run driven by fit requests', () => {
   test('has workers build each model variant once, until it is evicted', () => {
     const { state, build, select } = createPool();
     assert.deepEqual(select(2, 1), ['select', 'welcome', 'welcome']);
-    assert.deepEqual(kinds(build('a', 2)), ['initialise', 'training', 'idle']);
+    assert.deepEqual(kinds(build('a', 2)), ['initialise', 'choose-numerics', 'training', 'idle']);
     assert.deepEqual(build('b', 2), []);
     assert.deepEqual(select(1, 0), ['select', 'idle']);
     assert.deepEqual(select(2, 1), ['select', 'idle']);

@@ -11,6 +11,7 @@ import type {
 } from '@lockstep/shared';
 import type { Cursor, EvaluationBatch } from './cursor.ts';
 import type { Effect, Payload, TaskKind } from './events.ts';
+import type { Hardware } from './mismatch.ts';
 import type { Plan } from './plan.ts';
 
 /** Shards that a worker was given to compute (WORK), and has not answered yet. */
@@ -72,6 +73,8 @@ export interface Reliability {
    * When the first WORK of the current late streak was assigned. Undefined without such a streak.
    */
   lateSinceMs: number | undefined;
+  /** The last rounds in a row that its network link has delayed in a mesh, and by how much. */
+  lostToLink: { readonly rounds: number; readonly ms: number };
   quarantines: number;
   quarantinedUntilMs: number;
 }
@@ -128,6 +131,8 @@ export interface Loan {
   /** The last step whose rounds measure the weights, and when it was handed out. */
   measuredStep?: number;
   measuredMs: number;
+  /** Whether a member was quarantined for its link, so that the others go on without it at once. */
+  hasSlowLink?: true;
   /** Describes a failure between the members, for the log. */
   trouble?: UserMessage | string;
   /** The arrays of a replica, and the worker that has returned them. */
@@ -166,10 +171,19 @@ export interface Worker extends Omit<Hello, 'type'> {
   /** In a pool: the id of the variant in its last WELCOME, and those that it has built, by index. */
   welcomedVariant?: number | undefined;
   readonly variants: Map<number, BuiltVariant>;
+  /** The backend that its last WELCOME named first. */
+  askedBackend?: string | undefined;
+  /** Whether both logs have said that it differs from the other workers that gather. */
+  isWarned?: true;
   contact: Contact | undefined;
+  /** The workers that it has connected to in a probe, and whether one of its probes has failed. */
+  readonly reached: Set<PeerId>;
+  hasFailedProbe: boolean;
   /** Whether it finds the samples of a round itself: in shared memory, or in its own `--data`. */
   hasData: boolean;
-  /** These three fields are copied from the worker's READY. */
+  /** These five fields are copied from the worker's READY. */
+  fingerprint: string | undefined;
+  isNormInBlocks: boolean;
   hasMailbox: boolean;
   hasDeviceReplica: boolean;
   replicaFault: string | undefined;
@@ -226,6 +240,7 @@ export interface Start {
   readonly evaluation?: EvaluationBatch | undefined;
   readonly manifestKey?: string;
   readonly fingerprint?: string;
+  readonly hardware?: Hardware;
   readonly skippedRounds?: number;
   readonly wrongWorkers?: readonly string[];
 }
@@ -285,6 +300,10 @@ export class State {
   choice: Choice | undefined;
   /** No loan begins before this round and this time. */
   starUntil = { round: 0, ms: -Infinity };
+  /** Until when the first round waits for workers that try their connections to one another. */
+  probesUntilMs: number | undefined;
+  /** The number of trained parameters, which every step of a mesh exchanges. */
+  parameterCount = 0;
   /** How many loans in a row have made no progress. */
   fruitlessLoans = 0;
   /**
@@ -339,10 +358,12 @@ export class State {
    */
   manifestKey: string | undefined;
   fingerprint: string | undefined;
+  /** What the workers with that fingerprint compute with, for messages. */
+  hardware: Hardware | undefined;
   /** As in the plan, but the backend of the run's workers comes first. */
   backends: readonly string[] | undefined;
   /**
-   * Whether norms of gradients are summed block by block, as the first worker's device needs it.
+   * Whether norms of gradients are summed block by block, as the device of the first workers needs it.
    */
   isNormInBlocks: boolean | undefined;
   refusals = 0;
@@ -376,6 +397,7 @@ export class State {
     this.checkpointedMs = nowMs;
     this.manifestKey = start.manifestKey;
     this.fingerprint = start.fingerprint;
+    this.hardware = start.hardware;
     this.backends = plan.backends;
     this.nowMs = nowMs;
   }

@@ -173,7 +173,7 @@ describe('coordinator state machine', () => {
     const state = create();
     join(state, 'a');
     const effects = step(state, { type: 'tick' }, 1000);
-    assert.deepEqual(kinds(effects), ['training', 'begin', 'assign']);
+    assert.deepEqual(kinds(effects), ['choose-numerics', 'training', 'begin', 'assign']);
   });
 
   test('waits up to ten times --join-timeout for a worker that hashes its --data', () => {

@@ -2,7 +2,8 @@
  * The coordinator's state machine: one event in, effects out. `handle` applies the event to the
  * state, and `proceed` decides what to do next.
  *
- * Workers join and leave in `membership.ts`. They get shards in `assign.ts`, usually those that
+ * Workers join and leave in `membership.ts`, and a new run chooses among them in `election.ts`.
+ * They get shards in `assign.ts`, usually those that
  * `ahead.ts` has announced, and their results arrive in `answers.ts`. A round ends in `rounds.ts`,
  * and the run in `end.ts`. If `lending.ts` chooses replicas, rounds run in `loan.ts`, and
  * `loan-end.ts` takes the model back.
@@ -15,9 +16,10 @@ import { isLastOfEvaluation } from './cursor.ts';
 import { checkpoint, finish, finishToReplan, hasOtherDevices } from './end.ts';
 import type { Effect, Event } from './events.ts';
 import { endWaiting, failForWorkers, startIfComplete, waitForWorkers } from './gathering.ts';
-import { mayLend } from './lending.ts';
+import { awaitsProbes, mayLend } from './lending.ts';
 import { closeLoan, proceedWithLoan, takeStopped } from './loan-end.ts';
 import { beginLoan, takeFed, takeReceived, takeReport } from './loan.ts';
+import { nextLendingCheckMs } from './slow-links.ts';
 import {
   admit,
   defer,
@@ -34,6 +36,7 @@ import { takeNeed } from './needs.ts';
 import { repeatOrSkip } from './nonfinite.ts';
 import { idleIfDone, takeRequest } from './requests.ts';
 import { nextLateMs } from './pace.ts';
+import { takeProbed } from './probes.ts';
 import {
   beginCheckpoint,
   commitOrWait,
@@ -65,6 +68,7 @@ function handle(state: State, event: Event): void {
     case 'received':
     case 'report':
     case 'stopped':
+    case 'probed':
     case 'read':
     case 'leave': {
       const worker = senderOf(state, event);
@@ -130,7 +134,10 @@ function failureIn({ code, reason, parts }: Failure): Failure {
 function hear(
   state: State,
   worker: Worker,
-  event: Extract<Event, { type: 'ready' | 'received' | 'report' | 'stopped' | 'read' | 'leave' }>,
+  event: Extract<
+    Event,
+    { type: 'ready' | 'received' | 'report' | 'stopped' | 'probed' | 'read' | 'leave' }
+  >,
 ): void {
   switch (event.type) {
     case 'ready':
@@ -142,6 +149,8 @@ function hear(
       return takeReport(state, worker, event);
     case 'stopped':
       return takeStopped(state, worker, event);
+    case 'probed':
+      return takeProbed(state, worker, event);
     case 'read':
       return takeRead(state, worker, event);
     case 'leave':
@@ -170,7 +179,12 @@ export function nextDeadlineMs(state: State): number | undefined {
     .filter((worker) => !isIdle(worker))
     .map((worker) => worker.deadlineMs);
   if (isWaiting(state)) deadlines.push(state.joinDeadlineMs);
-  for (const untilMs of [state.stopping?.deadlineMs, state.loan?.comparesUntilMs])
+  for (const untilMs of [
+    state.stopping?.deadlineMs,
+    state.loan?.comparesUntilMs,
+    state.probesUntilMs,
+    nextLendingCheckMs(state),
+  ])
     if (untilMs !== undefined && untilMs > state.nowMs) deadlines.push(untilMs);
   if (state.stage === 'gathering') deadlines.push(state.regatherDeadlineMs ?? Infinity);
   const earliest = Math.min(
@@ -208,6 +222,7 @@ function proceed(state: State): void {
     beginLoan(state);
     return proceed(state);
   }
+  if (state.task === undefined && awaitsProbes(state)) return;
   if (state.task === undefined) beginTask(state);
   assign(state);
   const undecided = undecidedAudit(state);

@@ -107,6 +107,7 @@ function* eventOfMessage(
     case 'received':
     case 'report':
     case 'stopped':
+    case 'probed':
     case 'read':
     case 'leave':
       return { ...message, from };
@@ -129,7 +130,11 @@ function readyEvent(from: PeerId, message: Ready, { plan, workers }: State): Eve
     message.contact === undefined
   )
     return malformed(from, 'no address at which other workers reach it.');
-  return { ...message, from, manifestKey: manifestKeyOf(message.manifests) };
+  const parameterCount = Object.values(message.manifests).reduce(
+    (sum, { length }) => sum + length,
+    0,
+  );
+  return { ...message, from, manifestKey: manifestKeyOf(message.manifests), parameterCount };
 }
 
 /** Takes a segment of a model that a worker returns. Undefined if it is not the next one. */

@@ -28,6 +28,7 @@ import type {
   ServerEvents,
 } from './transport.ts';
 import { createTurns } from './turns.ts';
+import { longestTextBytes } from './watch-connection.ts';
 import { connect, listen, type ListenOptions, type ZmqServer } from './zmq.ts';
 
 /** Values of the option `--encrypt`: everything, or all but the messages with tensors. */
@@ -273,7 +274,8 @@ export function connectWithKey(
     if (second?.session.isOpen() === true) return beginAnew();
     leave();
     // The offer may have been on its way since before this was closed.
-    if (!isClosed) second = connectSecond(endpoint, offer, events.message, beginAnew, warn);
+    if (!isClosed)
+      second = connectSecond(encrypted.target!(), offer, events.message, beginAnew, warn);
   };
   const encrypted = connect(
     endpoint,
@@ -283,6 +285,7 @@ export function connectWithKey(
   );
   return {
     encryption: () => encryption,
+    target: encrypted.target!,
     send: (frames) => encrypted.send(second?.session.send(frames) ?? frames),
     async close(lingerMs) {
       isClosed = true;
@@ -331,7 +334,7 @@ function connectSecond(
 
 /** The text of a message that is one short frame; empty for any other. */
 function textOf([first, ...others]: Pieces): string {
-  return first === undefined || others.length > 0 || first.byteLength > 256
+  return first === undefined || others.length > 0 || first.byteLength > longestTextBytes
     ? ''
     : Buffer.from(first).toString('latin1');
 }

@@ -3,6 +3,7 @@
  * `memory.ts` implement it.
  */
 import { maximumWeights } from '../../numbers/tensor/maximum-weights.ts';
+import type { Blockage } from './describe-obstacle.ts';
 
 export type Frames = readonly Uint8Array[];
 
@@ -55,11 +56,18 @@ export interface ClientEvents {
    * address, or a server with another key.
    */
   cutOff?(): void;
+  /**
+   * Called every few seconds with what keeps the server from answering, over TCP. It is for clients
+   * that expect an answer on every connection.
+   */
+  blocked?(blockage: Blockage): void;
   /** Called when the server does not let this client in, and would not the next time either. */
   refused?(reason: string): void;
 }
 
 export interface ClientTransport {
   send(frames: Frames): void;
+  /** The endpoint that is called now: of a name with several addresses, the one that answers. */
+  target?(): string;
   close(lingerMs: number): Promise<void>;
 }

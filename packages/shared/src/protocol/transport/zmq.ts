@@ -6,9 +6,7 @@
  * routing id, which would be the same on each of its connections: docs/decisions/protocol.md.
  */
 import { randomInt } from 'node:crypto';
-import { lookup } from 'node:dns/promises';
 import { rm } from 'node:fs/promises';
-import { isIP } from 'node:net';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { Dealer, Router, version } from 'zeromq';
 import { msg, option } from '../../program/user-message.ts';
@@ -25,6 +23,7 @@ import {
   type ServerPassword,
   type ServerSecurity,
 } from './curve.ts';
+import { watchConnection } from './watch-connection.ts';
 import { longPieceBytes } from './pieces.ts';
 import {
   createClientMessages,
@@ -65,14 +64,8 @@ const commonOptions = {
   heartbeatTimeToLive: 6000,
 } as const;
 
-const lookUpEveryMs = 1000;
 /** Under a profiler, about one call in a thousand is interrupted. */
 const mostAttempts = 10;
-/**
- * This many broken handshakes in a row mean that something is wrong. A single one is normal while a
- * coordinator starts or exits.
- */
-const suspiciousCuts = 5;
 /**
  * How long to wait for an address that was just closed: if it is still in use then, another program
  * has it.
@@ -226,21 +219,35 @@ export function connect(
     reconnectInterval: spread(100),
     reconnectMaxInterval: spread(500),
     handshakeInterval: 5000,
+    // The system would call an address that does not answer for two minutes.
+    connectTimeout: 5000,
     sendTimeout: 0,
     ...(keys === undefined ? {} : clientOptions(keys)),
   });
-  const messages = createClientMessages(dealer, identity, events);
-  /** The number of consecutive connections that broke during the handshake. */
-  let cutOff = 0;
+  const watch = watchConnection(endpoint, events, (from, to) => {
+    retryInterrupted(() => dealer.disconnect(from));
+    dealer.ipv6 = isIPv6(to);
+    retryInterrupted(() => dealer.connect(to));
+  });
+  const messages = createClientMessages(dealer, identity, {
+    ...events,
+    message(pieces) {
+      watch.received(pieces);
+      events.message(pieces);
+    },
+  });
   const watching = (async () => {
     for await (const event of retryInterrupted(() => dealer.events)) {
       if (event.type === 'handshake') {
-        cutOff = 0;
+        watch.connected();
         messages.connected();
       }
-      if (event.type === 'disconnect') events.down();
+      if (event.type === 'disconnect') {
+        watch.lost();
+        events.down();
+      }
       const refusal = refusalOf(event);
-      if (refusal === 'broken-off' && (cutOff += 1) === suspiciousCuts) events.cutOff?.();
+      if (refusal === 'broken-off') watch.brokenOff();
       if (refusal === 'unknown-key' || refusal === 'other-mechanism')
         events.refused?.(reasonFor(refusal, keys));
     }
@@ -248,18 +255,20 @@ export function connect(
   try {
     retryInterrupted(() => dealer.connect(endpoint));
   } catch (error) {
+    watch.close();
     dealer.close();
     throw new LockstepError(
       'address-invalid',
       `Cannot connect to '${endpoint}': ${reasonOf(error)}. Give --connect tcp://HOST:PORT or ipc://PATH.`,
     );
   }
-  void takeIPv6WhereAlone(dealer, endpoint);
   const receiving = messages.receive();
   return {
     send: messages.send,
+    target: watch.target,
     close: async (lingerMs) => {
       if (dealer.closed) return;
+      watch.close();
       dealer.linger = lingerMs;
       await messages.drain();
       dealer.close();
@@ -311,25 +320,6 @@ function spread(intervalMs: number): number {
  */
 function isIPv6(endpoint: string): boolean {
   return endpoint.startsWith('tcp://[');
-}
-
-/**
- * Connects again, over IPv6, where a name has only addresses of IPv6. A name that cannot be
- * resolved yet, as that of a coordinator that Kubernetes has yet to start, is looked up again.
- */
-async function takeIPv6WhereAlone(dealer: Dealer, endpoint: string): Promise<void> {
-  const host = /^tcp:\/\/([^:[\]]+):\d+$/.exec(endpoint)?.[1];
-  if (host === undefined || isIP(host) !== 0) return;
-  while (!dealer.closed) {
-    const addresses = await lookup(host, { all: true }).catch(() => []);
-    if (dealer.closed || addresses.some(({ family }) => family === 4)) return;
-    if (addresses.length > 0) {
-      retryInterrupted(() => dealer.disconnect(endpoint));
-      dealer.ipv6 = true;
-      return retryInterrupted(() => dealer.connect(endpoint));
-    }
-    await sleep(lookUpEveryMs, undefined, { ref: false });
-  }
 }
 
 /**

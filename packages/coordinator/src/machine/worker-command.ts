@@ -1,0 +1,95 @@
+/** The commands that start a worker for a coordinator: on its own machine, and on another. */
+import { existsSync, readdirSync } from 'node:fs';
+import { type NetworkInterfaceInfo, networkInterfaces } from 'node:os';
+import { basename, join } from 'node:path';
+import { commandFor, hostAndPort, shellWord, splitEndpoint } from '@lockstep/shared';
+import type { Options } from '../options/option-table.ts';
+import { shortPath } from '../options/short-path.ts';
+import { keyFilesIn } from './keys/run-keys.ts';
+
+type Flags = Pick<Options, 'keys'> & Partial<Pick<Options, 'backend'>>;
+
+/** The command that starts a worker on this machine, for the coordinator at `endpoint`. */
+export function workerCommandFor(
+  endpoint: string,
+  flags: Flags,
+  recipeFile: string | undefined,
+): string {
+  const [reachable = endpoint.replace(/\/\/.*:/, '//127.0.0.1:')] = listEndpoints(endpoint);
+  const key = flags.keys && findWorkerKey(flags.keys);
+  return `${commandFor('worker')} ${joinFlags(reachable, flags, key, recipeFile)}`;
+}
+
+/** Says what to copy to another machine, and what to run there. The command ends the sentence. */
+export function describeRemoteWorker(
+  endpoint: string,
+  flags: Flags,
+  recipeFile: string | undefined,
+): string {
+  const [reachable = endpoint, ...others] = listEndpoints(endpoint);
+  const key = flags.keys && findWorkerKey(flags.keys);
+  const files = [key, recipeFile && shortPath(recipeFile)].filter(Boolean).join(' and ');
+  // A path to the program holds only on this machine.
+  const program = commandFor('worker') === 'worker' ? 'worker' : 'npx --no -- worker';
+  const words = joinFlags(
+    reachable,
+    flags,
+    key && basename(key),
+    recipeFile && `./${basename(recipeFile)}`,
+  );
+  const more = others.length === 0 ? '' : `This machine is also at ${others.join(' and ')}. `;
+  return `${more}To add another machine, ${files === '' ? '' : `copy ${files} to it, and `}run there: ${program} ${words}`;
+}
+
+function joinFlags(
+  endpoint: string,
+  { backend = 'auto' }: Flags,
+  key: string | undefined,
+  recipe: string | undefined,
+): string {
+  const flags = {
+    connect: endpoint,
+    key,
+    recipe,
+    backend: backend === 'auto' ? undefined : backend,
+  };
+  return Object.entries(flags)
+    .flatMap(([name, value]) => (value === undefined ? [] : [`--${name} ${shellWord(value)}`]))
+    .join(' ');
+}
+
+/** The endpoints at which a listener is reached. For a wildcard, those of this machine's networks. */
+function listEndpoints(endpoint: string): string[] {
+  const { host, port } = splitEndpoint(endpoint) ?? {};
+  if (host !== '*' && host !== '0.0.0.0' && host !== '::') return [endpoint];
+  return findOwnAddresses()
+    .filter(({ family }) => family === 'IPv4' || host === '::')
+    .slice(0, mostAddresses)
+    .map(({ address }) => `tcp://${hostAndPort(address, port!)}`);
+}
+
+const mostAddresses = 4;
+
+/** The addresses that other machines can call, those of IPv4 first. Some systems forbid to ask. */
+function findOwnAddresses(): NetworkInterfaceInfo[] {
+  try {
+    return Object.values(networkInterfaces())
+      .flatMap((each) => each ?? [])
+      .filter(({ internal, scopeid }) => !internal && !scopeid)
+      .toSorted((a, b) => Number(a.family === 'IPv6') - Number(b.family === 'IPv6'));
+  } catch {
+    return [];
+  }
+}
+
+/** The path of a worker's key in a folder of keys: the usual one, unless it has only others. */
+function findWorkerKey(folder: string): string {
+  const files = keyFilesIn(folder);
+  const paths = (existsSync(folder) ? readdirSync(folder) : [])
+    .toSorted()
+    .map((name) => join(folder, name));
+  const keys = paths.filter((path) => path.endsWith('.key') && path !== files.coordinator);
+  return keys.includes(files.worker('worker'))
+    ? files.worker('worker')
+    : (keys[0] ?? files.worker('worker'));
+}

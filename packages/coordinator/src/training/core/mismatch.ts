@@ -1,0 +1,57 @@
+/** Explains why a worker's results differ from those of a run, and how to mend that. */
+import { deviceKindOf, type Hello, msg, option, type UserMessage } from '@lockstep/shared';
+
+/** What a worker computes with. Of an old run, only the backend may be known. */
+export type Hardware = Pick<Hello, 'backend'> &
+  Partial<Pick<Hello, 'device' | 'instructionSet' | 'version'>>;
+
+/** A device's name without the number of processes before it, and its index after it. */
+const modelOf = (device: string | undefined): string | undefined =>
+  device?.replace(/^\d+ x | \((GPU|adapter) [^)]*\)$/g, '');
+
+export function hardwareOf({ backend, device, instructionSet, version }: Hardware): Hardware {
+  return {
+    backend,
+    ...(device && { device }),
+    ...(instructionSet && { instructionSet }),
+    ...(version && { version }),
+  };
+}
+
+/** 'tensorflow on CPU (TensorFlow), AVX2, Lockstep 1.2.3'. */
+export function describeHardware({ backend, device, instructionSet, version }: Hardware): string {
+  const where = device === undefined ? backend : `${backend} on ${modelOf(device)}`;
+  return [where, instructionSet, version && `Lockstep ${version}`].filter(Boolean).join(', ');
+}
+
+type Candidate = Hardware & Pick<Hello, 'followsRun'>;
+
+/** Shows both descriptions, and the remedy for the first field in which they differ. */
+export function describeMismatch(worker: Candidate, run: Hardware): UserMessage {
+  return msg`The worker's results differ in their last bits from those of the run. The worker has ${describeHardware(worker)}; the run has ${describeHardware(run)}. ${findRemedy(worker, run)} Or give the coordinator ${option('allowMixedNumerics')}, and give up reproducible results.`;
+}
+
+function findRemedy(worker: Candidate, run: Hardware): string {
+  const differs = (own: string | undefined, other: string | undefined): boolean =>
+    own !== undefined && other !== undefined && own !== other;
+  const isOnGpus = deviceKindOf(run.backend) === 'gpu';
+  const anew = 'a new run with --backend jit on all workers has the same bits on every processor.';
+  if (worker.backend !== run.backend) {
+    if (isOnGpus)
+      return `The worker needs such a GPU, and 'lockstep-native --cuda': 'coordinator doctor' on its machine says what is missing.`;
+    return worker.followsRun
+      ? `The backend ${run.backend} does not work on the worker's machine: 'coordinator doctor' there says what to install.`
+      : `Start the worker with --backend ${run.backend}.`;
+  }
+  if (isOnGpus && differs(modelOf(worker.device), modelOf(run.device)))
+    return 'Each model of GPU rounds in its own way: use only GPUs of one model.';
+  if (differs(worker.instructionSet, run.instructionSet))
+    return run.instructionSet === 'AVX2' && worker.instructionSet !== 'AVX'
+      ? `TensorFlow rounds differently with each instruction set: on x64, start the worker with ONEDNN_MAX_CPU_ISA=AVX2 in its environment.`
+      : `TensorFlow rounds differently with each instruction set, but ${anew}`;
+  if (differs(worker.version, run.version))
+    return `Install Lockstep ${run.version} on the worker's machine.`;
+  return isOnGpus
+    ? "Install the same Lockstep, NVIDIA driver and 'lockstep-native --cuda' everywhere."
+    : `Their processors or libraries differ. Install the same Lockstep everywhere; ${anew}`;
+}
