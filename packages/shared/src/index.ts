@@ -286,6 +286,7 @@ export {
 export { stackOf } from './program/stack.ts';
 export { cacheFolderOfUser, homeFolder } from './program/user-folders.ts';
 export type {
+  Delay,
   Loan,
   ModelMessage,
   Probe,

@@ -132,6 +132,14 @@ const examples: { [T in Message['type']]: Extract<Message, { type: T }> } = {
     sampleBytes: 0,
     payload,
   },
+  delay: {
+    type: 'delay',
+    ...fence,
+    loan: 7,
+    shards: 1,
+    seconds: { compute: 1 },
+    waitedSeconds: [0, 9],
+  },
   notice: { type: 'notice', ...fence, isAdmitted: true, warning: 'x' },
   probe: {
     type: 'probe',

@@ -84,6 +84,8 @@ export const loan = z.object({
   /** Whether members of one host may read each other's sums in shared memory. */
   sharesMemory: flag,
   isNormInBlocks: flag,
+  /** Whether a member is to send DELAY. */
+  wantsDelays: flag,
   /** Whether the model follows. If not, it is the worker's replica from the last loan. */
   sendsModel: flag,
   /** Size of the segments in which the model is lent and returned. */
@@ -208,6 +210,18 @@ export const report = z.object({
   times: workTimes.exactOptional(),
 });
 export type RoundReport = z.infer<typeof report>;
+
+/**
+ * DELAY, from a member every few seconds while the all-reduce of a round lasts: the times that its
+ * REPORT will have, as they are so far.
+ */
+export const delay = z.object({
+  type: z.literal('delay'),
+  ...fence,
+  ...report.pick({ loan: true, shards: true, compileSeconds: true, waitedSeconds: true }).shape,
+  seconds: z.object({ compute: seconds }),
+});
+export type Delay = z.infer<typeof delay>;
 
 /**
  * Why a member has stopped:

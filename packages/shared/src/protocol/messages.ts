@@ -11,6 +11,7 @@ import { messageParts } from '../program/reason.ts';
 import { manifestSchema } from '../numbers/tensor/manifest.ts';
 import { carrierNames, sharedSlot } from './carrier/payload.ts';
 import {
+  delay,
   loan,
   model,
   probe,
@@ -197,6 +198,7 @@ export const toCoordinator = z.discriminatedUnion('type', [
   model,
   received,
   report,
+  delay,
   stopped,
   probed,
   leave,

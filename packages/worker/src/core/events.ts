@@ -4,6 +4,7 @@
  */
 import type {
   Body,
+  Delay,
   ErrorCode,
   Fence,
   Leave,
@@ -112,6 +113,7 @@ export type Event =
   | RoundReport
   | Stopped
   | Probed
+  | Delay
   /** Tensors of a WORK message did not arrive: the worker needs them again. */
   | Need
   | TokenMessage
@@ -146,6 +148,7 @@ export type Effect =
         | RoundReport
         | Stopped
         | Probed
+        | Delay
         | Leave;
     }
   /** Build the run's networks, unless they are `built`, and listen for other workers if it asks. */

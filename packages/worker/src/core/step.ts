@@ -61,6 +61,7 @@ export function step(state: State, event: Event, nowMs: number): Effect[] {
     case 'token':
     case 'progress':
     case 'probed':
+    case 'delay':
       return isCurrent(state, event) ? [{ do: 'send', message: event }] : [];
     case 'result':
       return respond(state, event);

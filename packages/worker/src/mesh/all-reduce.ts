@@ -52,6 +52,10 @@ export interface Round {
   readonly timeout: ExchangeTimeout;
   /** Called when its sums are complete. */
   readonly onComputed?: () => void;
+  /** Called every few seconds from then on, with the times so far. */
+  readonly onDelay?:
+    | ((times: Pick<AllReduceResult, 'computedMs' | 'waitedMs'>) => void)
+    | undefined;
 }
 
 /**
@@ -74,7 +78,15 @@ export async function allReduce(group: Group, sums: Sums, round: Round): Promise
   const computedMs = nowMs();
   round.onComputed?.();
   const timeoutMs = timeout.after(computedMs - startMs, hasBuckets ? phase : undefined);
-  await group.within(round.round, timeoutMs, () => work);
+  const waitedMs = (): number[] => tally.transits.map((each) => measureWait(each, computedMs));
+  // The slices of a member that has sent nothing yet may have been in transit all the time.
+  const waitedSoFarMs = (): number[] =>
+    waitedMs().map((ms, member) =>
+      member === group.rank || tally.transits[member]!.length > 0 ? ms : nowMs() - computedMs,
+    );
+  const onDelay =
+    round.onDelay && (() => round.onDelay!({ computedMs, waitedMs: waitedSoFarMs() }));
+  await group.within(round.round, timeoutMs, () => work, onDelay);
   const outcomes = tally.outcomes.toSorted((left, right) => left.shard - right.shard);
   if (outcomes.length !== shardCount || outcomes.some(({ shard }, index) => shard !== index))
     throw new MissingSlices([]);
@@ -95,7 +107,7 @@ export async function allReduce(group: Group, sums: Sums, round: Round): Promise
     sentBytes: tally.sentBytes,
     firstBucketMs: await buckets.firstMs,
     computedMs,
-    waitedMs: tally.transits.map((transits) => measureWait(transits, computedMs)),
+    waitedMs: waitedMs(),
   };
 }
 

@@ -89,9 +89,14 @@ export interface Group {
   all(work: readonly Promise<unknown>[]): Promise<void>;
   /**
    * Runs the exchange of a round, and ends it with `MissingSlices` once nothing has arrived for
-   * `timeoutMs`.
+   * `timeoutMs`. `onDelay` is called every few seconds while it lasts.
    */
-  within<T>(round: number, timeoutMs: number, exchange: () => Promise<T>): Promise<T>;
+  within<T>(
+    round: number,
+    timeoutMs: number,
+    exchange: () => Promise<T>,
+    onDelay?: () => void,
+  ): Promise<T>;
 }
 
 interface GroupResources {
@@ -107,6 +112,8 @@ interface GroupResources {
  * memory.
  */
 type Carriers = Readonly<Record<'outward' | 'inward', Map<number, Carrier>>>;
+
+const delayEveryMs = 5000;
 
 export function createGroup(loan: Loan, resources: GroupResources) {
   const { inbox, buffers, ballot, clock } = resources;
@@ -139,7 +146,7 @@ export function createGroup(loan: Loan, resources: GroupResources) {
         throw error;
       }
     },
-    async within(round, timeoutMs, exchange) {
+    async within(round, timeoutMs, exchange, onDelay) {
       inbox.forgetBefore(round);
       let arrivals = inbox.arrivals();
       const check = (): void => {
@@ -149,10 +156,16 @@ export function createGroup(loan: Loan, resources: GroupResources) {
         timer = clock.after(timeoutMs, check);
       };
       let timer = clock.after(timeoutMs, check);
+      const remind = (): void => {
+        onDelay!();
+        reminder = clock.after(delayEveryMs, remind);
+      };
+      let reminder = onDelay && clock.after(delayEveryMs, remind);
       try {
         return await exchange();
       } finally {
         timer.cancel();
+        reminder?.cancel();
       }
     },
   };

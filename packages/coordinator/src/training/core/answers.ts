@@ -39,7 +39,7 @@ export function dropReasonOf(
     return worker.replica?.isTraining === true && event.transfer === worker.replica.loan
       ? undefined
       : 'unasked';
-  if (event.type === 'report' || event.type === 'stopped') {
+  if (event.type === 'report' || event.type === 'delay' || event.type === 'stopped') {
     const { replica } = worker;
     if (replica?.isTraining !== true || event.loan !== replica.loan) return 'unasked';
     return event.type === 'stopped' ||

@@ -11,6 +11,7 @@
 import type {
   Bye,
   CarrierName,
+  Delay,
   DeviceKind,
   Draft,
   ErrorCode,
@@ -118,6 +119,7 @@ export type Event =
    */
   | From<Omit<Need, 'damaged'> & { readonly damaged?: 'sent' | 'received' }>
   | From<RoundReport>
+  | From<Delay>
   | From<Stopped>
   | From<Probed>
   | From<Read>

@@ -564,6 +564,30 @@ describe('a slow link in a mesh', () => {
     );
   });
 
+  test('quarantines its member within a round that takes minutes', () => {
+    const state = lent(['a1', 'b1', 'c1']);
+    const { id: loan } = state.loan!;
+    const delay = (waited: number): Effect[] =>
+      ['a1', 'b1', 'c1'].flatMap((peer) => {
+        const times = {
+          shards: 1,
+          seconds: { compute: 0.1 },
+          waitedSeconds: [0.1, 0.1, peer === 'c1' ? 0 : waited],
+        };
+        return emit(state, {
+          type: 'delay',
+          from: peer,
+          ...fence(state, peer),
+          loan,
+          ...times,
+        });
+      });
+    delay(10);
+    assert.deepEqual(quarantined(state), []);
+    assert.deepEqual(recalls(delay(40)), ['a1 0', 'b1 0', 'c1 0']);
+    assert.deepEqual(quarantined(state), ['c1']);
+  });
+
   test('of two members with one slow link between them, the later one goes', () => {
     const state = lent(['a1', 'b1']);
     for (const _ of [1, 2]) round(state, (from) => (from === 'a1' ? 4.4 : 4));

@@ -71,6 +71,7 @@ export function beginLoan(state: State): void {
     timeoutMs: memberTimeoutMs(state),
     modelSegmentBytes,
     isNormInBlocks: state.isNormInBlocks || undefined,
+    wantsDelays: !isOneHost || undefined,
     sharesMemory: sharesMemory || undefined,
     segmentBytes: sharesMemory && isOneHost ? leastSharedSegmentBytes : segmentBytes,
   };

@@ -118,7 +118,7 @@ export function greet(state: State, event: Hello): void {
     reliability: {
       streak: 0,
       lateSinceMs: undefined,
-      lostToLink: { rounds: 0, ms: 0 },
+      lostToLinkMs: 0,
       quarantines: 0,
       quarantinedUntilMs: -Infinity,
     },

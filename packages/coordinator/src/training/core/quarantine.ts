@@ -47,7 +47,7 @@ const quarantinePerLoss = 20;
 
 /** Quarantines a member of a loan whose link has delayed the others by `lostMs`. */
 export function quarantineForLink(state: State, worker: Worker, lostMs: number, how: string): void {
-  worker.reliability.lostToLink = { rounds: 0, ms: 0 };
+  worker.reliability.lostToLinkMs = 0;
   const why = msg`The worker's network link is too slow for this model: ${how}. Stop the worker, or give it a faster link; a new run with a larger ${option('batchSize')} or with ${option('wire')} sends less for each sample.`;
   quarantine(state, worker, quarantinePerLoss * lostMs, why);
 }

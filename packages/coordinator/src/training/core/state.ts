@@ -1,6 +1,7 @@
 /** The whole state of the coordinator's core. */
 import type {
   Contact,
+  Delay,
   Failure,
   Hello,
   PeerId,
@@ -73,8 +74,8 @@ export interface Reliability {
    * When the first WORK of the current late streak was assigned. Undefined without such a streak.
    */
   lateSinceMs: number | undefined;
-  /** The last rounds in a row that its network link has delayed in a mesh, and by how much. */
-  lostToLink: { readonly rounds: number; readonly ms: number };
+  /** By how much its network link has delayed the last rounds of a mesh, as far as they are in a row. */
+  lostToLinkMs: number;
   quarantines: number;
   quarantinedUntilMs: number;
 }
@@ -87,6 +88,8 @@ export interface Replica {
   round: number;
   /** Reports of rounds that are not committed yet. */
   readonly reports: RoundReport[];
+  /** What the worker has last said of a round that takes long. */
+  delay?: Delay;
   /**
    * Whether the replica may still change. Until it stops, the worker gets no other work, even if
    * the loan has ended without it.

@@ -19,7 +19,7 @@ import { endWaiting, failForWorkers, startIfComplete, waitForWorkers } from './g
 import { awaitsProbes, mayLend } from './lending.ts';
 import { closeLoan, proceedWithLoan, takeStopped } from './loan-end.ts';
 import { beginLoan, takeFed, takeReceived, takeReport } from './loan.ts';
-import { nextLendingCheckMs } from './slow-links.ts';
+import { nextLendingCheckMs, takeDelay } from './slow-links.ts';
 import {
   admit,
   defer,
@@ -67,6 +67,7 @@ function handle(state: State, event: Event): void {
     case 'ready':
     case 'received':
     case 'report':
+    case 'delay':
     case 'stopped':
     case 'probed':
     case 'read':
@@ -136,7 +137,7 @@ function hear(
   worker: Worker,
   event: Extract<
     Event,
-    { type: 'ready' | 'received' | 'report' | 'stopped' | 'probed' | 'read' | 'leave' }
+    { type: 'ready' | 'received' | 'report' | 'delay' | 'stopped' | 'probed' | 'read' | 'leave' }
   >,
 ): void {
   switch (event.type) {
@@ -149,6 +150,8 @@ function hear(
       return takeReport(state, worker, event);
     case 'stopped':
       return takeStopped(state, worker, event);
+    case 'delay':
+      return takeDelay(state, worker, event);
     case 'probed':
       return takeProbed(state, worker, event);
     case 'read':

@@ -108,6 +108,7 @@ function* eventOfMessage(
     case 'report':
     case 'stopped':
     case 'probed':
+    case 'delay':
     case 'read':
     case 'leave':
       return { ...message, from };

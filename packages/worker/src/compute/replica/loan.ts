@@ -138,6 +138,7 @@ async function trainRound(
   tools: RoundTools,
 ): Promise<Draft<RoundReport>> {
   const { run, replica, group, order, clock, observer, timeout } = tools;
+  const { shardCount } = run;
   const { round, phase, shards, samples, table, samplePosition, step, isMeasured, timed } = next;
   const startMs = clock.nowMs();
   const shardsMs: number[] = [];
@@ -154,7 +155,6 @@ async function trainRound(
   });
   let isSending = true;
   try {
-    const { shardCount } = run;
     const onComputed = (): void => observer.spent('compute', (clock.nowMs() - startMs) / 1000);
     const part = {
       round,
@@ -164,6 +164,7 @@ async function trainRound(
       startMs,
       timeout,
       onComputed,
+      onDelay: order.wantsDelays && delaySender(next, startMs, own.compileSeconds, tools),
       nowMs: clock.nowMs,
     };
     const exchange = group === undefined ? alone(part) : await allReduce(group, own.sums!, part);
@@ -182,16 +183,13 @@ async function trainRound(
     observer.spent('load', (endMs - exchangedMs) / 1000);
     observer.answered('gradient');
     if (own.copiedBytes !== undefined) observer.copied(own.copiedBytes);
-    const times = {
+    const times = timesOf(exchange, {
       received: next.receivedMs,
       started: startMs,
-      weights: startMs,
       shards: shardsMs,
-      ...(exchange.firstBucketMs !== undefined && { firstBucket: exchange.firstBucketMs }),
-      computed: exchange.computedMs,
       exchanged: exchangedMs,
       sent: endMs,
-    };
+    });
     return {
       type: 'report',
       ...splitFence(next).fence,
@@ -209,6 +207,34 @@ async function trainRound(
   } finally {
     own.close(isSending);
   }
+}
+
+/** Returns the function that tells the coordinator of an all-reduce that takes long. */
+function delaySender(
+  next: RoundOrder,
+  startMs: number,
+  compileSeconds: number | undefined,
+  { emit }: RoundTools,
+): Round['onDelay'] {
+  return ({ computedMs, waitedMs }) =>
+    emit({
+      type: 'delay',
+      ...splitFence(next).fence,
+      loan: next.loan,
+      shards: next.shards.length,
+      ...(compileSeconds && { compileSeconds }),
+      seconds: { compute: (computedMs - startMs) / 1000 },
+      waitedSeconds: waitedMs.map((ms) => ms / 1000),
+    });
+}
+
+/** The times of a round, for the timeline. */
+function timesOf<Own extends { readonly started: number }>(
+  { firstBucketMs, computedMs }: AllReduceResult,
+  own: Own,
+) {
+  const firstBucket = firstBucketMs !== undefined && { firstBucket: firstBucketMs };
+  return { ...own, weights: own.started, ...firstBucket, computed: computedMs };
 }
 
 /** The durations of a round's parts. */
