@@ -8,7 +8,7 @@ import { cacheIn, trainHere } from '../support/here.ts';
 import { startObjectStore } from '../support/object-store.ts';
 import { spawnOne } from '../support/scenarios.ts';
 import { mountSmallDisk } from '../support/small-disk.ts';
-import { filesIn, objectsIn, only, readJson, savedSteps } from './stored.ts';
+import { filesIn, linkFolder, objectsIn, only, readJson, savedSteps } from './stored.ts';
 import { type RecipeFeatures, writeTinyRun } from './tiny-run.ts';
 
 const store = await startObjectStore();
@@ -82,6 +82,60 @@ describe('chosen histories', { concurrency: false }, () => {
     assert.deepEqual(savedSteps(filesIn(run)), [1, 2, 3]);
     await train(run, ['--resume', '--steps=4', '--keep-older=0']);
     assert.deepEqual(savedSteps(filesIn(run)), [4]);
+  });
+
+  test('linked checkpoints stay with a run that moves, and no copy writes to them', async (t) => {
+    const { run, next, tiny, train } = await setUp(t);
+    await train(run, [...tiny, '--steps=2', '--checkpoint-every=1']);
+    const target = linkFolder(run, 'checkpoints');
+    const shared = { code: 'run-exists', message: /shares the folder .* which owns it/ };
+    fs.cpSync(run, next, { recursive: true });
+    await assert.rejects(train(next, ['--resume', '--steps=3']), shared);
+    await train(run, ['--resume']);
+    // The original takes the name of its copy, and the copy that of the original.
+    fs.rmSync(next, { recursive: true });
+    fs.renameSync(run, next);
+    fs.cpSync(next, run, { recursive: true });
+    await assert.rejects(train(run, ['--resume', '--steps=3']), shared);
+    // What is left is as after a move to another disk.
+    fs.rmSync(next, { recursive: true });
+    await assert.rejects(train(run, ['--resume', '--step=1']), /moved or copied.* delete \S+owner/);
+    fs.rmSync(join(target, '.owner.json'));
+    await train(run, ['--resume', '--step=1']);
+    assert.deepEqual(savedSteps(filesIn(run)), [1, 2]);
+  });
+
+  test('a checkpoint of a trial, or of another run, is not resumed', async (t) => {
+    const { run, next, tiny, train } = await setUp(t);
+    await train(run, [...tiny, '--steps=2', '--checkpoint-every=1']);
+    const second = 'checkpoints/step-000002';
+    const planted = async (args: string[]) => {
+      await train(next, args);
+      fs.cpSync(join(next, second), join(run, second), { recursive: true });
+      fs.rmSync(next, { recursive: true });
+      return train(run, ['--resume']);
+    };
+    fs.cpSync(run, next, { recursive: true });
+    await assert.rejects(
+      planted(['--resume', '--step=1', '--learning-rate=0.5']),
+      /other changes of options \(--learning-rate 0.5 after step 1\) .* with --step/,
+    );
+    await assert.rejects(planted([...tiny, '--steps=2']), /a checkpoint of another run/);
+    await train(run, ['--resume', '--step=1']);
+  });
+
+  test('a run is restored, and goes back, with its checkpoints on another disk', async (t) => {
+    const disk = await mountSmallDisk(t, 8);
+    if (disk === undefined) return t.skip('needs to mount a tmpfs (root)');
+    const { run, next, tiny, train } = await setUp(t);
+    await train(run, [...tiny, '--steps=2', '--checkpoint-every=1', mirror]);
+    fs.mkdirSync(next);
+    fs.symlinkSync(disk, join(next, 'checkpoints'));
+    await train(next, ['--resume', mirror, '--step=1', '--steps=1']);
+    assert.deepEqual(
+      [next, join(next, 'set-aside/1-step-000002')].map((path) => savedSteps(filesIn(path))),
+      [[1], [2]],
+    );
   });
 
   test('a change of length keeps the interval of scores', async (t) => {

@@ -19,6 +19,8 @@ export interface History extends RecipeFeatures {
   readonly flags: readonly string[];
   readonly isPrivate: boolean;
   readonly isMirrored: boolean;
+  /** The folders of the run that become links after its first command. */
+  readonly linked: readonly string[];
   readonly commands: readonly Command[];
 }
 
@@ -48,6 +50,7 @@ export function drawHistory(seed: number): History {
       { end: chance(40) ? drawEnd(random) : undefined },
       ...Array.from({ length: between(2, 4) }, () => drawCommand(random)),
     ],
+    linked: pick([[], [], [], ['checkpoints'], ['checkpoints'], ['checkpoints', 'set-aside']]),
   };
 }
 

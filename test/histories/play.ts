@@ -14,7 +14,7 @@ import { temporaryDirectory } from '../support/harness.ts';
 import { trainHere } from '../support/here.ts';
 import type { ObjectStore } from '../support/object-store.ts';
 import type { Command, History } from './draw.ts';
-import { filesIn, objectsIn, only, readJson, savedSteps } from './stored.ts';
+import { filesIn, linkFolder, namesIn, objectsIn, only, readJson, savedSteps } from './stored.ts';
 import { writeTinyRun } from './tiny-run.ts';
 
 const mirrorFlag = '--mirror-to=s3://bucket/run';
@@ -55,11 +55,12 @@ async function playCommands(world: World, history: History): Promise<void> {
   for (const command of [...commands, {}]) {
     if (isMirrorWhole) await disturbMirror(world, command);
     if (command.before === 'rename') fs.renameSync(world.directory, (world.directory += '+'));
+    await disturbLinkedFolders(world);
     const repeated = command.repeats === undefined ? undefined : accepted.at(-command.repeats);
     const flags = accepted.length === 0 ? first : (repeated ?? flagsOf(command, world.directory));
     const [files, objects] = [filesIn(world.directory), objectsIn(store)];
     const restores = isMirrorWhole && command.before === 'restore';
-    if (restores) fs.rmSync(world.directory, { recursive: true });
+    if (restores) empty(world.directory);
     const mirror = isMirrored && (restores || flags === first) ? [mirrorFlag] : [];
     const refusal = await type(world, world.directory, ['--resume', ...flags, ...mirror], command);
     if (refusal !== undefined) {
@@ -80,7 +81,9 @@ async function playCommands(world: World, history: History): Promise<void> {
       );
     if (!mayGoBack)
       assert.deepEqual(
-        Object.keys(only(now, /^set-aside/)).filter((name) => !(name in files || name in objects)),
+        Object.keys(only(now, /^set-aside\/\d/)).filter(
+          (name) => !(name in files || name in objects),
+        ),
         [],
       );
     assert.ok((readJson(world.directory, 'summary.json')?.steps ?? 0) <= has);
@@ -94,8 +97,10 @@ async function playCommands(world: World, history: History): Promise<void> {
         { runDir: world.directory, step: undefined, recipe: undefined, ignoresData: true },
         silentLogger,
       );
-    if (accepted.length === 0)
-      fs.cpSync(world.directory, join(folder, 'backup'), { recursive: true });
+    if (accepted.length === 0) {
+      copyFiles(world.directory, join(folder, 'backup'));
+      for (const name of history.linked) linkFolder(world.directory, name);
+    }
     // A kill before the first step comes before the command has taken effect.
     if (flags === first || command.end?.by !== 'kill' || command.end.afterSteps > 0)
       accepted.push(flags);
@@ -120,7 +125,7 @@ async function disturbMirror(world: World, { before }: Command): Promise<void> {
   const [other, backup] = [join(folder, 'other'), join(folder, 'backup')];
   const objects = objectsIn(store);
   if (before === 'trial in a copy') {
-    fs.cpSync(directory, other, { recursive: true });
+    copyFiles(directory, other);
     await type(world, other, ['--resume', ...flagsOf({ back: 0 }, other)], {
       end: { by: 'Ctrl-C', afterSteps: 1 },
     });
@@ -135,6 +140,32 @@ async function disturbMirror(world: World, { before }: Command): Promise<void> {
   }
   fs.rmSync(other, { recursive: true, force: true });
   assert.deepEqual(objectsIn(store), objects, `${before} has changed the bucket`);
+}
+
+/** Makes a copy that shares nothing with its original, as `cp -rL` does. */
+const copyFiles = (from: string, to: string): void => writeFiles(to, readSteadily(from));
+
+function writeFiles(directory: string, files: readonly [string, Buffer][]): void {
+  for (const [name, bytes] of files) {
+    fs.mkdirSync(join(directory, name, '..'), { recursive: true });
+    fs.writeFileSync(join(directory, name), bytes);
+  }
+}
+
+/** Tries to go back in a copy that has the run's links, which must change none of the run's files. */
+async function disturbLinkedFolders(world: World): Promise<void> {
+  const { directory, folder } = world;
+  const files = filesIn(directory);
+  // Until a command has seen the links, a renamed run cannot be told from its copy.
+  const isKnown = 'checkpoints/.owner.json' in files || !directory.endsWith('+');
+  if (!isKnown || savedSteps(files).length === 0) return;
+  if (!fs.lstatSync(join(directory, 'checkpoints')).isSymbolicLink()) return;
+  const other = join(folder, 'other');
+  fs.cpSync(directory, other, { recursive: true });
+  const refusal = await type(world, other, ['--resume', ...flagsOf({ back: 0 }, other)]);
+  assert.match(refusal?.message ?? '', /shares the folder/);
+  fs.rmSync(other, { recursive: true });
+  assert.deepEqual(filesIn(directory), files, 'a copy has changed a linked folder');
 }
 
 /** Runs one command, and resolves with its refusal, if any. */
@@ -177,25 +208,28 @@ function takeSnapshot({ directory, store }: World): () => void {
   const objects = new Map(store.objects);
   const files = readSteadily(directory);
   return () => {
-    for (const name of fs.readdirSync(directory))
-      fs.rmSync(join(directory, name), { recursive: true });
-    for (const [name, bytes] of files) {
-      fs.mkdirSync(join(directory, name, '..'), { recursive: true });
-      fs.writeFileSync(join(directory, name), bytes);
-    }
+    empty(directory);
+    writeFiles(directory, files);
     store.objects.clear();
     for (const [name, bytes] of objects) store.objects.set(name, bytes);
   };
 }
 
+/** Deletes all that a directory holds, also behind its links, which stay. */
+function empty(directory: string): void {
+  for (const entry of fs.readdirSync(directory, { withFileTypes: true }))
+    if (entry.isSymbolicLink()) empty(join(directory, entry.name));
+    else fs.rmSync(join(directory, entry.name), { recursive: true });
+}
+
 /** Reads all files again if a rename that was under way has moved one. No new one can begin meanwhile. */
 function readSteadily(directory: string): [string, Buffer][] {
-  const list = (): string[] => fs.readdirSync(directory, { recursive: true, encoding: 'utf8' });
+  const list = (): string[] => namesIn(directory);
   for (;;) {
     try {
       const names = list();
       const files = names
-        .filter((name) => name !== 'lease.json' && fs.statSync(join(directory, name)).isFile())
+        .filter((name) => name !== 'lease.json')
         .map((name): [string, Buffer] => [name, fs.readFileSync(join(directory, name))]);
       if (list().join() === names.join()) return files;
     } catch (error) {

@@ -1,7 +1,16 @@
 /** Reads what runs and their mirrors hold, without the code under test. */
-import { existsSync, readdirSync, readFileSync, statSync } from 'node:fs';
+import {
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  renameSync,
+  statSync,
+  symlinkSync,
+} from 'node:fs';
 import { join } from 'node:path';
-import { portablePath, sha256 } from '@lockstep/shared';
+import { sha256 } from '@lockstep/shared';
 import type { PlanValues } from '../../packages/coordinator/src/planning/plan-values.ts';
 import type { Summary } from '../../packages/coordinator/src/storage/run/summary.ts';
 import type { ObjectStore } from '../support/object-store.ts';
@@ -9,14 +18,19 @@ import type { ObjectStore } from '../support/object-store.ts';
 /** The hash of each file, by its path. */
 export type Files = Record<string, string>;
 
+/** The paths of all files below a directory, also behind links. */
+export const namesIn = (directory: string): string[] =>
+  readdirSync(directory).flatMap((name) =>
+    statSync(join(directory, name)).isDirectory()
+      ? namesIn(join(directory, name)).map((each) => `${name}/${each}`)
+      : [name],
+  );
+
 export function filesIn(directory: string): Files {
-  const names = existsSync(directory)
-    ? readdirSync(directory, { recursive: true, encoding: 'utf8' })
-    : [];
   return Object.fromEntries(
-    names
-      .filter((name) => !/\.log$|\.tmp-/.test(name) && statSync(join(directory, name)).isFile())
-      .map((name) => [portablePath(name), sha256(readFileSync(join(directory, name)))]),
+    (existsSync(directory) ? namesIn(directory) : [])
+      .filter((name) => !/\.log$|\.tmp-/.test(name))
+      .map((name) => [name, sha256(readFileSync(join(directory, name)))]),
   );
 }
 
@@ -48,4 +62,13 @@ export function readJson<Name extends keyof StoredJson>(
   return existsSync(path)
     ? (JSON.parse(readFileSync(path, 'utf8')) as StoredJson[Name])
     : undefined;
+}
+
+/** Moves a folder of a run to a new place beside the run, and leaves a link. Returns that place. */
+export function linkFolder(directory: string, name: string): string {
+  const [link, target] = [join(directory, name), join(mkdtempSync(`${directory}-disk-`), name)];
+  mkdirSync(link, { recursive: true });
+  renameSync(link, target);
+  symlinkSync(target, link, 'junction');
+  return target;
 }

@@ -11,6 +11,8 @@ import {
   removeUntrained,
   removeUnused,
 } from '../storage/lifecycle/carry-out.ts';
+import { checkOwnFolders } from '../storage/lifecycle/descent.ts';
+import { markLinkedFolders, surveyLinkedFolders } from '../storage/lifecycle/linked-folders.ts';
 import { createRescue, type Rescue } from '../storage/lifecycle/rescue.ts';
 import { openStores, type Stores } from '../storage/lifecycle/stores.ts';
 import { markHome } from '../storage/mirror/home.ts';
@@ -95,6 +97,7 @@ export async function openRun(
   );
   const config = (): ConfigFile => buildConfig(planned, start, numerics);
   const begin = async (): Promise<void> => {
+    await markLinkedFolders(path);
     if (start.resumed !== undefined) await carryOut(directory, start.resumed, config());
     if (mirror !== undefined) await markHome(path).then(mirror.start);
   };
@@ -134,6 +137,10 @@ async function lockDirectory(
   const firstMade = await makeDirectory(path);
   const { release, lost } = await acquireLease(path, { clock: systemClock, warn: log.warn });
   cleanups.defer(release);
+  const linked = await surveyLinkedFolders(path);
+  checkOwnFolders(path, linked);
+  for (const { target } of linked)
+    cleanups.defer((await acquireLock('linked-folder', target)).release);
   return { lost, firstMade };
 }
 

@@ -22,6 +22,8 @@ import { checkpointNames } from '../storage/checkpoint/read.ts';
 import { withOwnCopies } from './initial-weights/bases.ts';
 import { openBucket } from '../storage/mirror/bucket.ts';
 import { acquireLock } from '../storage/disk/lock.ts';
+import { checkOwnFolders } from '../storage/lifecycle/descent.ts';
+import { surveyLinkedFolders } from '../storage/lifecycle/linked-folders.ts';
 import { completeRestore, isBeingRestored, restoreRun } from '../storage/mirror/restore.ts';
 import { loadTokenizer } from './resources.ts';
 import { chooseCode, trustTyped } from './run-code/run-code.ts';
@@ -235,6 +237,7 @@ async function restore(directory: string, url: string | undefined): Promise<RunL
   const warn = (sentence: string): void => void warnings.push(sentence);
   const { release } = await acquireLock('run-directory', directory);
   try {
+    checkOwnFolders(directory, await surveyLinkedFolders(directory));
     if (url === undefined) await completeRestore(directory, warn);
     else if (!(await restoreRun(directory, await openBucket(url), warn))) return noRun;
     return { resumes: directory, warnings };

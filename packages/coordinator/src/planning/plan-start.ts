@@ -6,7 +6,12 @@ import { randomBytes } from 'node:crypto';
 import { flagOf, LockstepError, type Logger } from '@lockstep/shared';
 import { pickSteered, type Steering } from '../options/changes.ts';
 import type { Checkpoint } from '../storage/checkpoint/header.ts';
-import { checkSameRun, type MirrorRequest, whyUnmirrored } from '../storage/lifecycle/descent.ts';
+import {
+  checkOwnCheckpoint,
+  checkSameRun,
+  type MirrorRequest,
+  whyUnmirrored,
+} from '../storage/lifecycle/descent.ts';
 import { readStart, type ResumedStart } from '../storage/lifecycle/read-start.ts';
 import type { RunRecord } from '../storage/lifecycle/record.ts';
 import type { DirectoryState } from '../storage/lifecycle/state.ts';
@@ -93,8 +98,10 @@ export async function planResumedStart(
     latest,
     decision: { steering, record },
   } = resumed;
-  if (latest !== undefined) checkCheckpoint(latest.checkpoint, latest.path, planned);
-  else
+  if (latest !== undefined) {
+    checkCheckpoint(latest.checkpoint, latest.path, planned);
+    checkOwnCheckpoint(directory, latest);
+  } else
     log.info(
       `${path} has no checkpoint yet: starting from the beginning, which gives the same weights.`,
     );

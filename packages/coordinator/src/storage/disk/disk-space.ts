@@ -15,7 +15,7 @@ export async function filesBelow(
   folder = '',
 ): Promise<string[]> {
   const listing = () =>
-    ignoring(readdir(join(directory, folder), { withFileTypes: true }), 'ENOENT');
+    ignoring(readdir(join(directory, folder), { withFileTypes: true }), 'ENOENT', 'ENOTDIR');
   const found: string[][] = [];
   for (const entry of (await onDisk(directory, listing)) ?? []) {
     const path = portablePath(join(folder, entry.name));

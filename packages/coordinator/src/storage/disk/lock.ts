@@ -20,6 +20,7 @@ import {
 
 const kinds = {
   'run-directory': { name: 'run directory', other: msg`another ${option('runDir')}` },
+  'linked-folder': { name: 'linked folder', other: msg`another ${option('runDir')}` },
   endpoint: { name: 'endpoint', other: msg`another ${option('bind')}` },
 } as const;
 

@@ -6,7 +6,7 @@
  * After it, they are moved, and the next command goes on with that if this one is killed.
  */
 import { constants } from 'node:fs';
-import { copyFile, cp, rm, rmdir } from 'node:fs/promises';
+import { copyFile, rm, rmdir } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import {
   exists,
@@ -14,8 +14,6 @@ import {
   makeDirectory,
   onDisk,
   removeDirectory,
-  renamePatiently,
-  succeeds,
   sync,
   syncDirectory,
   temporaryPrefix,
@@ -27,6 +25,7 @@ import { compareNames, stepName, stepOf } from '../checkpoint/name.ts';
 import { checkpointNames } from '../checkpoint/read.ts';
 import { filesBelow } from '../disk/disk-space.ts';
 import { leaseName } from '../disk/lease.ts';
+import { move } from '../disk/move.ts';
 import { findBestCheckpoints } from '../run/best-checkpoints.ts';
 import {
   checkpointOf,
@@ -49,8 +48,13 @@ import { readBase } from './survey.ts';
 /** The files in a directory that a run may have written. Other folders, however large, are not read. */
 export async function listRunFiles(path: string): Promise<string[]> {
   const isSkipped = (name: string, file: string): boolean =>
-    isTemporary(name) || (name === file && !runEntries.includes(name));
-  return (await filesBelow(path, isSkipped)).filter((file) => roleOf(file) !== undefined);
+    isTemporary(name) || file === 'checkpoints' || (name === file && !runEntries.includes(name));
+  // checkpoints/ is read by its name, since it may be a link.
+  const files = [
+    ...(await filesBelow(path, isSkipped, 'checkpoints')),
+    ...(await filesBelow(path, isSkipped)),
+  ];
+  return files.filter((file) => roleOf(file) !== undefined);
 }
 
 /** Makes the directory what the decision says. `config` has the decision's record. Throws `disk`. */
@@ -169,12 +173,7 @@ async function moveAll(names: readonly string[], from: string, to: string): Prom
     await makeDirectory(dirname(target));
     // A mirror that was cut off during this same rollback has brought a part of its files.
     if (await exists(target)) await removeDirectory(target);
-    await onDisk(target, async () => {
-      if (await succeeds(renamePatiently(join(from, name), target), 'EXDEV')) return;
-      // checkpoints/ may be a link to another disk.
-      await cp(join(from, name), target, { recursive: true });
-      await removeDirectory(join(from, name));
-    });
+    await onDisk(target, () => move(join(from, name), target));
   }
   const folders = names.flatMap((name) => [dirname(join(to, name)), dirname(join(from, name))]);
   for (const folder of new Set(folders)) await onDisk(folder, () => syncDirectory(folder));

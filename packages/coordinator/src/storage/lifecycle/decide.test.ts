@@ -18,6 +18,7 @@ const begun: DirectoryState = {
   formerEnds: [],
   rollbacks: [],
   formerRollbacks: [],
+  linkedFolders: [],
   steps: 99,
   summaryStep: undefined,
 };

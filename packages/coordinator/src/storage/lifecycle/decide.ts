@@ -14,7 +14,12 @@ import {
   valuesAfter,
 } from '../../options/changes.ts';
 import { compareNames, findNameOfStep, missingStep, stepName, stepOf } from '../checkpoint/name.ts';
-import { checkMayRollBack, findUnmirroredRollbacks, type MirrorRequest } from './descent.ts';
+import {
+  checkMayRollBack,
+  checkOwnFolders,
+  findUnmirroredRollbacks,
+  type MirrorRequest,
+} from './descent.ts';
 import type { Rollback, RunRecord } from './record.ts';
 import type { BucketState, DirectoryState } from './state.ts';
 
@@ -92,6 +97,7 @@ export function decideResume(
     goesBack,
   });
   const rollback = start && planRollback(holdings, request, start.name, made.length > 0);
+  checkOwnFolders(directory.path, directory.linkedFolders, rollback?.setAside !== undefined);
   if (goesBack && rollback?.setAside !== undefined && bucket && mirror)
     checkMayRollBack(directory.path, mirror);
   const added = rollback === undefined ? [] : [rollback];

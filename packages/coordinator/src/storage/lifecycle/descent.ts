@@ -1,13 +1,16 @@
 /**
- * Decides whether a run directory may write to a bucket. Training is deterministic, so a directory
- * continues what a bucket holds if it has come at least as far, with the same changes and
- * rollbacks. Pure.
+ * Decides whether a run directory may write to a bucket or a linked folder, and whether a checkpoint
+ * is its own. Training is deterministic, so a directory continues what a bucket holds if it has come
+ * at least as far, with the same changes and rollbacks. Pure.
  */
+import { join } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
 import { commandFor, LockstepError, shellWord } from '@lockstep/shared';
-import type { OptionChange } from '../../options/changes.ts';
+import { describeChanges, type OptionChange } from '../../options/changes.ts';
 import { compareNames, findNameOfStep, stepName, stepOf } from '../checkpoint/name.ts';
-import type { BucketState, DirectoryState, Whereabouts } from './state.ts';
+import type { Latest } from '../checkpoint/read.ts';
+import { ownerName } from '../run/file-table.ts';
+import type { BucketState, DirectoryState, LinkedFolder, Whereabouts } from './state.ts';
 
 const otherWays = 'choose another --mirror-to, or --mirror-to none';
 
@@ -86,9 +89,62 @@ export function findUnmirroredRollbacks(directory: DirectoryState, bucket: Bucke
   const newest = valid.find((name) => !bucket.rescued.includes(name));
   if (newest !== undefined && compareNames(newest, reached.newest ?? stepName(0)) > 0)
     refuse(`has a later checkpoint than ${path}, ${newest}`);
-  const trained = (changes: readonly OptionChange[]): OptionChange[] =>
-    changes.filter(({ afterStep }) => afterStep < stepOf(valid[0]));
-  if (!isDeepStrictEqual(trained(bucket.changes), trained(reached.changes)))
-    refuse(`was trained to step ${stepOf(valid[0])} with other changes of options than ${path}`);
+  const step = stepOf(valid[0]);
+  if (!isDeepStrictEqual(changesBefore(step, bucket.changes), changesBefore(step, reached.changes)))
+    refuse(`was trained to step ${step} with other changes of options than ${path}`);
   return [...former, ...unmirrored.map(({ to }) => to)];
+}
+
+const changesBefore = (step: number, changes: readonly OptionChange[] = []): OptionChange[] =>
+  changes.filter(({ afterStep }) => afterStep < step);
+
+/** Throws `run-exists` if a checkpoint was written by another run, or by a trial in a copy of this one. */
+export function checkOwnCheckpoint(directory: DirectoryState, { path, checkpoint }: Latest): void {
+  const { runId = checkpoint.runId, linkedFolders } = directory;
+  if (checkpoint.runId !== runId)
+    throw new LockstepError(
+      'run-exists',
+      `${path} is a checkpoint of another run, ${checkpoint.runId}. Move it out of that folder. A new run can start from it with --init-from.`,
+    );
+  const { step } = checkpoint.cursor;
+  const trained = changesBefore(step, checkpoint.changes);
+  const recorded = changesBefore(step, directory.changes);
+  // A crash of 0.13.0 could leave a change in config.json alone. `steerRun` drops that one.
+  const isOwn =
+    linkedFolders.length > 0
+      ? isDeepStrictEqual(trained, recorded)
+      : trained.every((change) => recorded.some((each) => isDeepStrictEqual(each, change)));
+  if (isOwn) return;
+  const [has, wants] = [trained, recorded].map((each) => describeChanges(each) || 'no change');
+  throw new LockstepError(
+    'run-exists',
+    `${path} was trained with other changes of options (${has}) than ${directory.path} records (${wants}), so another directory has written it. Go back to one of this run's own checkpoints with --step, or move the other directory's out of that folder.`,
+  );
+}
+
+const ownCopy = (path: string, { name }: LinkedFolder): string =>
+  `replace ${join(path, name)} by a copy of the folder that it leads to`;
+
+/**
+ * Throws `run-exists` if a linked folder belongs to another directory, or if it may, and the command
+ * would take checkpoints out of it.
+ */
+export function checkOwnFolders(
+  path: string,
+  folders: readonly LinkedFolder[],
+  setsAside = false,
+): void {
+  for (const folder of folders) {
+    const { target, whereabouts } = folder;
+    if (whereabouts.kind === 'copy')
+      throw new LockstepError(
+        'run-exists',
+        `${path} shares the folder ${target} with ${whereabouts.original}, which owns it, so nothing is written there. To train in this directory, ${ownCopy(path, folder)}.`,
+      );
+    if (whereabouts.kind === 'elsewhere' && setsAside)
+      throw new LockstepError(
+        'run-exists',
+        `${path} was moved or copied, and going back would change ${target}, which a copy shares with its original. If it is the run itself, delete ${join(target, ownerName)}. For a trial in a copy, ${ownCopy(path, folder)}.`,
+      );
+  }
 }

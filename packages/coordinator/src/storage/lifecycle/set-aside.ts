@@ -8,6 +8,7 @@ import { bytesBelow } from '../disk/disk-space.ts';
 import { leaseName } from '../disk/lease.ts';
 import { checkpointOf, roleOf, setAsideFolder } from '../run/file-table.ts';
 import { listRunFiles, removeRunFiles } from './carry-out.ts';
+import { findLinkTarget } from './linked-folders.ts';
 import { parseRecord } from './record.ts';
 import { readBase } from './survey.ts';
 
@@ -41,8 +42,12 @@ export async function listSetAside(directory: string): Promise<SetAsidePart[]> {
   return [...runs, ...checkpoints];
 }
 
-/** A run stays for good once it is resumed, or if it has a checkpoint that somebody asked for. */
+/**
+ * A run stays for good once it is resumed, if it has a checkpoint that somebody asked for, or if
+ * somebody has put its checkpoints behind a link.
+ */
 async function isExpendable(path: string): Promise<boolean> {
+  if ((await findLinkTarget(path, 'checkpoints')) !== undefined) return false;
   const record = await readBase(path)
     .then(parseRecord)
     .catch(() => undefined);

@@ -13,6 +13,7 @@ export interface DirectoryState extends StoredState {
   readonly steps: number | undefined;
   /** The step that summary.json describes, if there is one. */
   readonly summaryStep: number | undefined;
+  readonly linkedFolders: readonly LinkedFolder[];
   /** The rollbacks by 0.13.0, which only events.jsonl records. */
   readonly formerRollbacks: readonly { readonly step: number; readonly term: number }[];
 }
@@ -25,9 +26,17 @@ export interface BucketState extends StoredState {
   readonly wentBackInTerm: number | undefined;
 }
 
+/** A folder of checkpoints that is a link or a mount, and so may be shared with another directory. */
+export interface LinkedFolder {
+  /** Its name in the run directory, and its real path. */
+  readonly name: string;
+  readonly target: string;
+  readonly whereabouts: Whereabouts;
+}
+
 /**
- * Whether a directory is the one that last wrote to its mirror. `elsewhere`: it is not, and that
- * one is not found, so the run was either moved or copied from another machine.
+ * Whether a directory is the one that last wrote to its mirror, or to a linked folder. `elsewhere`:
+ * it is not, and that one is not found, so the run was either moved or copied from another machine.
  */
 export type Whereabouts =
   | { readonly kind: 'home' | 'elsewhere' }

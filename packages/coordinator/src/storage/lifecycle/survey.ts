@@ -8,6 +8,7 @@ import { readSavedHistory } from '../run/history-file.ts';
 import { readEvents } from '../run/line-files.ts';
 import { readRunConfig, readSummary } from '../run/run-directory.ts';
 import type { Summary } from '../run/summary.ts';
+import { surveyLinkedFolders } from './linked-folders.ts';
 import { parseRecord } from './record.ts';
 import type { DirectoryState } from './state.ts';
 
@@ -36,6 +37,7 @@ export async function surveyDirectory(path: string): Promise<DirectoryState> {
     steps: base.file.steps as number | undefined,
     checkpoints: names.filter((name) => !unfinished || compareNames(name, unfinished.to) <= 0),
     summaryStep: summary?.steps,
+    linkedFolders: await surveyLinkedFolders(path),
     formerRollbacks: await readFormerRollbacks(path),
   };
 }

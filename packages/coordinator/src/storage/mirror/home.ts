@@ -1,5 +1,5 @@
 /** Tells the directory that a mirror belongs to from a copy of it, which has the same files. */
-import { readFile, stat } from 'node:fs/promises';
+import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
 import { objectIn } from '@lockstep/shared';
@@ -7,16 +7,8 @@ import { parseRecord } from '../lifecycle/record.ts';
 import type { DirectoryState, Whereabouts } from '../lifecycle/state.ts';
 import { readBase } from '../lifecycle/survey.ts';
 import { homeName } from '../run/file-table.ts';
-import { readEvents } from '../run/line-files.ts';
+import { findFormerHome, identifyDirectory } from '../run/place.ts';
 import { writeJson } from '../run/run-directory.ts';
-
-/** A directory keeps both numbers when it is renamed. That of its device may change with each boot. */
-export async function identifyDirectory(
-  path: string,
-): Promise<{ readonly device: string; readonly inode: string } | undefined> {
-  const found = await stat(path, { bigint: true }).catch(() => undefined);
-  return found && { device: String(found.dev), inode: String(found.ino) };
-}
 
 /** Records in a run directory that it is the one that writes to the mirror. */
 export async function markHome(path: string): Promise<void> {
@@ -35,14 +27,6 @@ export async function findWhereabouts(
   return {
     kind: (home === undefined ? isInPlace : home['inode'] === own?.inode) ? 'home' : 'elsewhere',
   };
-}
-
-/** A run of 0.13.0 or earlier has no such record, but its events have the paths of its checkpoints. */
-async function findFormerHome(path: string): Promise<string> {
-  let home = path;
-  for await (const event of readEvents(path, 'checkpoint'))
-    home = join(String(event['path']), '../..');
-  return home;
 }
 
 function isMirroredTo(path: string, runId: string | undefined, url: string): Promise<boolean> {

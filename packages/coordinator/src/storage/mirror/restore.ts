@@ -13,6 +13,7 @@ import {
 import { headerFileName } from '../checkpoint/header.ts';
 import { filesBelow } from '../disk/disk-space.ts';
 import { sha256OfFiles } from '../disk/hash-files.ts';
+import { move } from '../disk/move.ts';
 import { basesFolder, checkpointOf, roleOf } from '../run/file-table.ts';
 import { type Bucket, isArchived } from './bucket.ts';
 import { objectName } from './checkpoints.ts';
@@ -92,7 +93,7 @@ export async function completeRestore(
     const [from, to] = [join(downloadIn(directory), file), join(directory, file)];
     await makeDirectory(dirname(to));
     await onDisk(to, async () => {
-      if (!(await exists(to))) return renamePatiently(from, to);
+      if (!(await exists(to))) return move(from, to);
       const [own, mirrored] = await sha256OfFiles([to, from]);
       if (own === mirrored) return;
       // The run needs its own files under their names. Any other file keeps its place.
@@ -100,8 +101,8 @@ export async function completeRestore(
       const beside = isOfRun
         ? `${to}.local-${own!.slice(0, 8)}`
         : `${to}.mirrored-${mirrored!.slice(0, 8)}`;
-      await renamePatiently(isOfRun ? to : from, beside);
-      if (isOfRun) await renamePatiently(from, to);
+      await move(isOfRun ? to : from, beside);
+      if (isOfRun) await move(from, to);
       warn(
         `${to} was there already, and differs from the mirror's. ${isOfRun ? 'It' : "The mirror's"} is kept as ${beside}.`,
       );

@@ -13,6 +13,7 @@ import {
   isPreviewAfter,
   lineFiles,
   roleOf,
+  setAsideFolder,
   summaryName,
 } from '../run/file-table.ts';
 import { checkpointsWith, mirrorCheckpoints, objectName } from './checkpoints.ts';
@@ -42,6 +43,23 @@ const note = (name: string): NotedCheckpoint => ({
   timeMs: Date.now(),
 });
 
+/** All files but checkpoints and the copies of bases, which are uploaded in their own ways. */
+async function listMirroredFiles(
+  path: string,
+  bases: ReadonlyMap<string, string>,
+): Promise<string[]> {
+  const isLeftOut = (name: string, file: string): boolean =>
+    isTemporary(name) ||
+    ['checkpoints', setAsideFolder].includes(file) ||
+    isLocal(file) ||
+    bases.has(file);
+  // set-aside/ is read by its name, since it may be a link.
+  return [
+    ...(await filesBelow(path, isLeftOut)),
+    ...(await filesBelow(path, isLeftOut, setAsideFolder)),
+  ];
+}
+
 export function createUploads(
   { path, store, start, bucketEndsAt }: MirroredRun,
   contents: Contents,
@@ -61,15 +79,14 @@ export function createUploads(
   let rollbackTo = bucketEndsAt;
   let mirrored: NotedCheckpoint | undefined;
   let hasConfig = contents.listed(configName) !== undefined;
-  const isLeftOut = (name: string, file: string): boolean =>
-    isTemporary(name) || file === 'checkpoints' || isLocal(file) || baseFiles.has(file);
+  const listFiles = (): Promise<string[]> => listMirroredFiles(path, baseFiles);
 
   /** Uploads what a resume needs beside a checkpoint. */
   async function copyInputs(): Promise<void> {
     // A bucket without config.json would count as another run's.
     if (!hasConfig) await copy([configName]);
     hasConfig = true;
-    const names = await filesBelow(path, isLeftOut);
+    const names = await listFiles();
     if (rollbackTo !== undefined)
       await followRollback(rollbackTo, names, contents, copy, checkpoints);
     rollbackTo = undefined;
@@ -116,7 +133,7 @@ export function createUploads(
     async copyRest(whole = false): Promise<void> {
       const saved = mirrored;
       if (saved !== undefined) await checkpoints.uploadOlder(saved.name);
-      const names = await filesBelow(path, isLeftOut);
+      const names = await listFiles();
       const rest = names.filter((name) => roleOf(name) !== 'input' && roleOf(name) !== 'lines');
       await copy(rest, { whole });
       // A preview from after the checkpoint that the run resumed may not be drawn again.

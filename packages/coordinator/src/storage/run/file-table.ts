@@ -15,6 +15,8 @@ export const summaryName = 'summary.json';
 export const logName = 'coordinator.log';
 /** Says where the directory was when it last took charge of its mirror. */
 export const homeName = 'mirrored-from.json';
+/** In a folder that is a link or a mount, says which run directory may write there. */
+export const ownerName = '.owner.json';
 /** Says how far the mirror is. */
 export const mirrorStateName = 'mirror-state.json';
 /** The folder with copies of frozen bases, in a mirror and in a run that was restored from one. */
@@ -39,7 +41,15 @@ const fileTable = {
   result: [summaryName, /^(best-)?model\/[^/]+\/(model\.json|weights\.bin|state\.bin)$/],
   log: [logName],
   /** These belong to one process or place, or must not leave the machine. */
-  local: [leaseName, checkpointRequestName, secretName, homeName, mirrorStateName],
+  local: [
+    leaseName,
+    checkpointRequestName,
+    secretName,
+    homeName,
+    mirrorStateName,
+    `checkpoints/${ownerName}`,
+    `${setAsideFolder}/${ownerName}`,
+  ],
   setAside: [setAsideRun],
 } as const;
 
