@@ -4,6 +4,7 @@ import { join } from 'node:path';
 import { test } from 'node:test';
 import { root, start } from '../support/harness.ts';
 import { trainHere } from '../support/here.ts';
+import { assertFilesAreListed } from '../support/listed-files.ts';
 
 const example = (name: string): string => join(root, 'examples', name);
 
@@ -27,6 +28,7 @@ test('a recipe that generates numbers writes reproducible tables, in training an
     '600',
   ]);
   assert.deepEqual(await sampling.exited, { code: 0, signal: null }, sampling.output());
+  await assertFilesAreListed(run.directory);
   const drawn = await readFile(
     join(run.directory, 'samples/step-000002-seed-0/samples.csv'),
     'utf8',

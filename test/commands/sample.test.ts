@@ -14,6 +14,7 @@ import {
   temporaryDirectory,
 } from '../support/harness.ts';
 import { cacheIn, trainHere } from '../support/here.ts';
+import { assertFilesAreListed } from '../support/listed-files.ts';
 import { writeImages } from '../support/scenarios.ts';
 import { trainedRun, training } from './trained-run.ts';
 import { fewDigits } from '../support/few-digits.ts';
@@ -85,6 +86,7 @@ describe('sampling images', { concurrency: 1 }, () => {
     const args = ['--count', '64', '--test', '50', '--classifier', judge.directory];
     const scored = start(t, 'coordinator', ['evaluate', '--run-dir', run.directory, ...args]);
     assert.deepEqual(await scored.exited, ended, scored.output());
+    await assertFilesAreListed(run.directory);
     const path = join(run.directory, `evaluation/step-00000${steps}-seed-0`);
     const evaluation = JSON.parse(await readFile(join(path, 'evaluation.json'), 'utf8')) as {
       classifier: object;

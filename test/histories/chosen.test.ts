@@ -5,6 +5,7 @@ import { join } from 'node:path';
 import { after, describe, test, type TestContext } from 'node:test';
 import { type Finished, refusal, startRun, temporaryDirectory } from '../support/harness.ts';
 import { cacheIn, trainHere } from '../support/here.ts';
+import { assertFilesAreListed } from '../support/listed-files.ts';
 import { startObjectStore } from '../support/object-store.ts';
 import { spawnOne } from '../support/scenarios.ts';
 import { mountSmallDisk } from '../support/small-disk.ts';
@@ -70,6 +71,8 @@ describe('chosen histories', { concurrency: false }, () => {
     assert.deepEqual(filesIn(run), files);
     await train(run, ['--resume', '--step=2', '--mirror-to=none']);
     await train(run, ['--resume', '--steps=5']);
+    const aside = await train(join(run, 'set-aside/1-step-000004'), ['--resume']);
+    assert.match(aside.output(), /whose mirror is s3:..bucket.run, so it trains without a mirror/);
     assert.deepEqual(objectsIn(store), objects);
     await train(run, ['--resume', mirror]);
     assert.equal(savedSteps(objectsIn(store)).at(-1), 5);
@@ -162,7 +165,7 @@ describe('chosen histories', { concurrency: false }, () => {
     const { run: directory, tiny } = await setUp(t);
     await trainHere(t, {
       directory,
-      args: [...tiny, '--steps=4', '--checkpoint-every=2', '--tensorboard'],
+      args: [...tiny, '--steps=4', '--checkpoint-every=2', '--tensorboard', '--trace'],
     });
     fs.mkdirSync(join(directory, 'model/generator/converted'));
     fs.writeFileSync(join(directory, 'model/generator/converted/mine.onnx'), '');
@@ -178,6 +181,8 @@ describe('chosen histories', { concurrency: false }, () => {
         'tensorboard/events.out.tfevents.000002',
       ],
     );
+    fs.rmSync(join(directory, 'model/generator/converted'), { recursive: true });
+    await assertFilesAreListed(directory);
   });
 
   test("a new run does not replace somebody's model in its directory", async (t) => {

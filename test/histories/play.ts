@@ -12,6 +12,7 @@ import { readStatus } from '../../packages/coordinator/src/commands/status/read-
 import { readTrainedRun } from '../../packages/coordinator/src/commands/trained/trained-run.ts';
 import { temporaryDirectory } from '../support/harness.ts';
 import { trainHere } from '../support/here.ts';
+import { assertFilesAreListed } from '../support/listed-files.ts';
 import type { ObjectStore } from '../support/object-store.ts';
 import type { Command, History } from './draw.ts';
 import { filesIn, linkFolder, namesIn, objectsIn, only, readJson, savedSteps } from './stored.ts';
@@ -70,6 +71,7 @@ async function playCommands(world: World, history: History): Promise<void> {
       if (!restores) assert.deepEqual(filesIn(world.directory), files, 'a refusal changes no file');
       continue;
     }
+    await assertFilesAreListed(world.directory);
     const mayGoBack = repeated === undefined && flags.some((flag) => flag.startsWith('--step='));
     const now = filesIn(world.directory);
     const [had = 0, has = 0] = [files, now].map((each) => savedSteps(each).at(-1));

@@ -14,6 +14,7 @@ import {
 } from '../storage/lifecycle/descent.ts';
 import { readStart, type ResumedStart } from '../storage/lifecycle/read-start.ts';
 import type { RunRecord } from '../storage/lifecycle/record.ts';
+import { findFormerMirror } from '../storage/lifecycle/set-aside.ts';
 import type { DirectoryState } from '../storage/lifecycle/state.ts';
 import { surveyDirectory } from '../storage/lifecycle/survey.ts';
 import { openBucket } from '../storage/mirror/bucket.ts';
@@ -121,8 +122,15 @@ async function chooseMirror(
   { commandLine, options: { mirrorTo: url } }: PlannedRun,
   log: Logger,
 ): Promise<MirrorRequest | undefined> {
-  if (url === undefined) return undefined;
   const isTyped = commandLine.typed.mirrorTo !== undefined;
+  if (url === undefined) {
+    const former = isTyped ? undefined : await findFormerMirror(directory.path);
+    if (former !== undefined)
+      log.warn(
+        `${directory.path} was split from the run whose mirror is ${former}, so it trains without a mirror. --mirror-to with another prefix gives it its own.`,
+      );
+    return undefined;
+  }
   const mirror = { url, isTyped, whereabouts: await findWhereabouts(directory, url) };
   const warning = whyUnmirrored(directory.path, mirror);
   if (warning === undefined) return mirror;

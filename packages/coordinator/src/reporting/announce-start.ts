@@ -38,7 +38,7 @@ export function describeResume({ resumed, bucket }: PlannedStart, path: string):
     `The run would go on from ${start === undefined ? 'its beginning' : `${start.name} in ${where}`}.`,
     rollback?.setAside === undefined
       ? 'Nothing would be set aside.'
-      : `Its later checkpoints, losses, previews and results would be set aside in ${shortPath(join(path, setAsideFolder, rollback.setAside))}.`,
+      : `Its later checkpoints, losses, previews, samples, scores and results would be set aside in ${shortPath(join(path, setAsideFolder, rollback.setAside))}.`,
     ...(url === undefined
       ? []
       : [

@@ -1,6 +1,7 @@
 /** Removes the checkpoints that a run does not keep (`thinning.ts`). One call at a time. */
 import { join } from 'node:path';
 import { exists, type Logger, removeDirectory } from '@lockstep/shared';
+import { saveForeignFiles } from './foreign-files.ts';
 import { compareNames, keepFileName, stepName, stepOf } from './name.ts';
 import { checkpointNames, isUsable } from './read.ts';
 import { choosePruned } from './thinning.ts';
@@ -40,6 +41,7 @@ export function createPruner(
 
   async function remove(name: string): Promise<void> {
     if (pinned.includes(name)) return void overdue.add(name);
+    await saveForeignFiles(join(directory, name), log);
     await removeDirectory(join(directory, name));
     checked.delete(name);
     overdue.delete(name);

@@ -14,6 +14,7 @@ import {
 } from '@lockstep/shared';
 import { freeBytesAt } from '../disk/disk-space.ts';
 import { sha256OfFiles } from '../disk/hash-files.ts';
+import { saveForeignFiles } from './foreign-files.ts';
 import { type EncodedCheckpoint, encodeCheckpoint } from './format.ts';
 import { type Checkpoint, headerFileName, historyFileName } from './header.ts';
 import { checkpointName, keepFileName } from './name.ts';
@@ -112,6 +113,7 @@ export async function openCheckpointStore(
     const flatBytes = sizeOfFlats(encoded);
     const answered = requests;
     const isKept = answered > 0 || (await exists(join(path, keepFileName)));
+    await saveForeignFiles(path, surroundings.log);
     // Others may have filled the disk since the last checkpoint.
     if ((await freeBytes(directory)) < reservedCheckpoints * flatBytes)
       await pruner.prune(name, flatBytes, taking?.spare);

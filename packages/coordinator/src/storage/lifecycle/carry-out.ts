@@ -21,6 +21,7 @@ import {
 } from '@lockstep/shared';
 import { describeChanges } from '../../options/changes.ts';
 import type { ConfigFile } from '../../options/resolve-options.ts';
+import { saveForeignFiles } from '../checkpoint/foreign-files.ts';
 import { compareNames, stepName, stepOf } from '../checkpoint/name.ts';
 import { checkpointNames } from '../checkpoint/read.ts';
 import { filesBelow } from '../disk/disk-space.ts';
@@ -30,10 +31,11 @@ import { findBestCheckpoints } from '../run/best-checkpoints.ts';
 import {
   checkpointOf,
   configName,
+  describesStepAfter,
   type FileRole,
   isPreviewAfter,
+  listedFolders,
   roleOf,
-  runEntries,
   setAsideFolder,
   summaryName,
 } from '../run/file-table.ts';
@@ -48,7 +50,8 @@ import { readBase } from './survey.ts';
 /** The files in a directory that a run may have written. Other folders, however large, are not read. */
 export async function listRunFiles(path: string): Promise<string[]> {
   const isSkipped = (name: string, file: string): boolean =>
-    isTemporary(name) || file === 'checkpoints' || (name === file && !runEntries.includes(name));
+    isTemporary(name) ||
+    (name === file && !listedFolders.includes(name) && roleOf(file) === undefined);
   // checkpoints/ is read by its name, since it may be a link.
   const files = [
     ...(await filesBelow(path, isSkipped, 'checkpoints')),
@@ -65,8 +68,10 @@ export async function carryOut(
 ): Promise<void> {
   const { path } = directory;
   await completeRollback(directory);
-  for (const [name, files] of fetched)
+  for (const [name, files] of fetched) {
+    await saveForeignFiles(join(directory.checkpointsPath, name));
     await writeDirectoryAtomically(join(directory.checkpointsPath, name), files);
+  }
   if (rollback?.setAside !== undefined) await copyCommonFiles(directory, rollback);
   await directory.writeConfig(withAbout(config, { isRollingBack: rollback && true }));
   await completeRollback(directory);
@@ -122,7 +127,8 @@ async function copyCommonFiles(
 export function detachConfig(file: ConfigFile, path: string): ConfigFile {
   const privacySecret =
     file.epsilon === undefined ? undefined : (file.privacySecret ?? join(path, secretName));
-  return { ...file, mirrorTo: undefined, privacySecret };
+  const formerMirror = file.mirrorTo as string | undefined;
+  return withAbout({ ...file, mirrorTo: undefined, privacySecret }, { formerMirror });
 }
 
 /** Moves the files of the rollback that config.json records as under way, if there is one. */
@@ -142,17 +148,21 @@ async function completeRollback(directory: RunDirectory): Promise<void> {
       (name) => compareNames(name, to) > 0,
     );
     const results = files.filter((file) => hasRole(file, 'result'));
+    const described = files.filter((file) => describesStepAfter(file, step));
     await moveAll(
       [
         // The summary says that the other results are complete.
         ...sortFirst(results, summaryName),
         ...later.map((name) => `checkpoints/${name}`),
-        ...files.filter((file) => isPreviewAfter(file, step)),
+        ...described,
       ],
       path,
       target,
     );
-    await removeEmptyFolders(path, results);
+    await removeEmptyFolders(path, [
+      ...results,
+      ...described.filter((file) => hasRole(file, 'report')),
+    ]);
     await makeDirectory(directory.modelPath);
   }
   const reason = `Went back to step ${step}.`;
@@ -185,14 +195,18 @@ const hasRole = (file: string, ...roles: readonly FileRole[]): boolean =>
 const sortFirst = (files: readonly string[], first: string): string[] =>
   files.toSorted((one, other) => Number(other === first) - Number(one === first));
 
-/** Deletes those of a run's own files that `isChosen`. config.json goes last: it says what the others are. */
+/** Deletes those of a run's own files that `isChosen`, but no reports. config.json goes last: it says what the others are. */
 export async function removeRunFiles(
   path: string,
   isChosen: (file: string) => boolean,
 ): Promise<void> {
-  const files = (await listRunFiles(path)).filter(isChosen);
-  for (const name of new Set(files.flatMap((file) => checkpointOf(file) ?? [])))
+  const files = (await listRunFiles(path)).filter(
+    (file) => isChosen(file) && !hasRole(file, 'report'),
+  );
+  for (const name of new Set(files.flatMap((file) => checkpointOf(file) ?? []))) {
+    await saveForeignFiles(join(path, 'checkpoints', name));
     await removeDirectory(join(path, 'checkpoints', name));
+  }
   for (const file of sortFirst(files, configName).toReversed())
     await onDisk(path, () => rm(join(path, file), { force: true }));
   await removeEmptyFolders(path, files);

@@ -35,6 +35,8 @@ const aboutSchema = z.object({
   isRollingBack: z.boolean().default(false),
   /** Marks a run in set-aside/ that nobody has resumed, and that may therefore be pruned. */
   isSetAside: z.boolean().default(false),
+  /** The mirror of the run that this one was split from, until this one is resumed. */
+  formerMirror: z.string().optional(),
 });
 type About = z.infer<typeof aboutSchema>;
 

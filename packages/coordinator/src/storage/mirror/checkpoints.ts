@@ -12,7 +12,7 @@ import { headerFileName, historyFileName } from '../checkpoint/header.ts';
 import { compareNames, keepFileName } from '../checkpoint/name.ts';
 import { checkpointNames, isUsable, readHeader } from '../checkpoint/read.ts';
 import type { PruningStore } from '../checkpoint/store.ts';
-import { checkpointOf } from '../run/file-table.ts';
+import { checkpointOf, roleOf } from '../run/file-table.ts';
 import { type Contents, forEachConcurrently } from './contents.ts';
 
 /** An empty object of this name marks a checkpoint that its run directory could not take. */
@@ -38,12 +38,11 @@ type KnownFiles = Map<string, unknown>;
 export function mirrorCheckpoints(store: PinningStore, contents: Contents) {
   const known: KnownFiles = new Map();
   const upload = createUpload(store, contents, known);
-  const names = (): string[] => [
-    ...new Set(contents.names().flatMap((object) => checkpointOf(object) ?? [])),
-  ];
+  const own = (): string[] => contents.names().filter((object) => roleOf(object) === 'checkpoint');
+  const names = (): string[] => [...new Set(own().flatMap((object) => checkpointOf(object) ?? []))];
 
   async function remove(name: string): Promise<void> {
-    const objects = contents.names().filter((object) => checkpointOf(object) === name);
+    const objects = own().filter((object) => checkpointOf(object) === name);
     const header = objectName(name, headerFileName);
     known.delete(name);
     if (objects.includes(header)) await contents.remove(header);

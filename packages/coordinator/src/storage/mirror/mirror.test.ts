@@ -7,6 +7,7 @@ import { setImmediate as nextTurn } from 'node:timers/promises';
 import { scratchDirectory } from '../../../../shared/src/disk/testing.ts';
 import { withOwnCopies } from '../../planning/initial-weights/bases.ts';
 import { latestCheckpoint } from '../checkpoint/read.ts';
+import { filesBelow } from '../disk/disk-space.ts';
 import { trackContents } from './contents.ts';
 import { createCopy } from './copy.ts';
 import { readMirrorState } from './mirror-state.ts';
@@ -133,6 +134,41 @@ describe('mirror', () => {
       'what is given up is set aside in the bucket first',
     );
     await assert.rejects(openMirroredRun(stale, bucket), /has gone back/);
+  });
+
+  test('sets samples and scores aside with their steps, and never prunes them', async (t) => {
+    const [path, bucket] = [scratchDirectory(t), memoryBucket()];
+    const [kept, ...later] = [
+      'samples/step-000010-seed-0/0.png',
+      'evaluation/step-000020-seed-0-test/report.html',
+      'samples/step-000020-seed-1/0.png',
+    ];
+    const foreign = 'checkpoints/step-000020/notes.txt';
+    for (const attempt of [0, 1, 2]) {
+      const run = await openMirroredRun(path, bucket, {
+        spared: 10,
+        attempt,
+        backTo: attempt === 0 ? undefined : 10,
+      });
+      if (attempt === 0) await run.train(10);
+      await run.train(10);
+      for (const file of attempt === 0 ? [kept, ...later, foreign] : []) {
+        await mkdir(join(path, file, '..'), { recursive: true });
+        await writeFile(join(path, file), file);
+      }
+      await run.mirror.finish(false).then(run.kill);
+    }
+    const aside = 'set-aside/1-step-000020/';
+    const wanted = [kept, ...later.map((file) => aside + file)];
+    const isWatched = (file: string): boolean => /seed|1-step/.test(file);
+    assert.deepEqual(
+      (await filesBelow(path)).filter(isWatched),
+      [...wanted, `${aside}checkpoints/step-000020-files/notes.txt`].toSorted(),
+    );
+    assert.deepEqual(
+      [...bucket.objects.keys()].filter((name) => name.includes('seed')).toSorted(),
+      wanted,
+    );
   });
 
   test('keeps what a full disk gives up, and a rollback fetches it', async (t) => {

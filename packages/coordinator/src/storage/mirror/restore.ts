@@ -14,7 +14,7 @@ import { headerFileName } from '../checkpoint/header.ts';
 import { filesBelow } from '../disk/disk-space.ts';
 import { sha256OfFiles } from '../disk/hash-files.ts';
 import { move } from '../disk/move.ts';
-import { basesFolder, checkpointOf, roleOf } from '../run/file-table.ts';
+import { checkpointOf, roleOf } from '../run/file-table.ts';
 import { type Bucket, isArchived } from './bucket.ts';
 import { objectName } from './checkpoints.ts';
 import { forEachConcurrently } from './contents.ts';
@@ -32,8 +32,7 @@ export const isBeingRestored = (directory: string): Promise<boolean> =>
 /** Whether a run goes on to the same results without a file. */
 function isExpendable(file: string): boolean {
   const role = roleOf(file);
-  if (role === undefined) return !file.startsWith(`${basesFolder}/`);
-  return role === 'preview' || role === 'log' || role === 'setAside';
+  return role === undefined || ['preview', 'report', 'log', 'setAside'].includes(role);
 }
 
 /** Brings a run back from a bucket; false if that holds none. It replaces no file in the directory. */
@@ -97,7 +96,7 @@ export async function completeRestore(
       const [own, mirrored] = await sha256OfFiles([to, from]);
       if (own === mirrored) return;
       // The run needs its own files under their names. Any other file keeps its place.
-      const isOfRun = roleOf(file) !== undefined;
+      const isOfRun = ![undefined, 'report'].includes(roleOf(file));
       const beside = isOfRun
         ? `${to}.local-${own!.slice(0, 8)}`
         : `${to}.mirrored-${mirrored!.slice(0, 8)}`;

@@ -9,6 +9,7 @@ import type { ResumeDecision } from '../lifecycle/decide.ts';
 import {
   basesFolder,
   configName,
+  describesStepAfter,
   isLocal,
   isPreviewAfter,
   lineFiles,
@@ -178,6 +179,6 @@ async function followRollback(
     await removeWhere((name) => roleOf(name) === 'result');
   }
   await checkpoints.removeAfter(to);
-  await removeWhere((name) => isPreviewAfter(name, stepOf(to)));
+  await removeWhere((name) => describesStepAfter(name, stepOf(to)));
   await copy(lineFiles, { whole: true });
 }

@@ -35,11 +35,22 @@ const fileTable = {
   /** A checkpoint is of no use without these. */
   input: [configName, tokenizerName, tokenizerConfigName, /^recipe-copy\//],
   lines: lineFiles,
-  checkpoint: [/^checkpoints\/step-\d+(-round-\d+)?\//],
-  preview: [/^(grids|texts)\/step-\d{6,15}\.\w+$/],
+  checkpoint: [
+    /^checkpoints\/step-\d+(-round-\d+)?\/([^/]+\.bin|(checkpoint|history)\.json|keep|rescued)$/,
+  ],
+  preview: [/^(grids|texts)\/step-\d{6,15}\.(png|txt|csv|wav|gif)$/],
+  /** What `sample` and `evaluate` made of a checkpoint. Somebody asked for it, so it is never deleted. */
+  report: [/^(samples|evaluation)\/step-\d{6,15}-seed-\d+[^/]*\//],
   /** Written at the end of a run, the summary last. */
   result: [summaryName, /^(best-)?model\/[^/]+\/(model\.json|weights\.bin|state\.bin)$/],
-  log: [logName],
+  log: [
+    logName,
+    /^(coordinator\.log\.1|workers\/[^/]+\.log(\.1)?)$/,
+    /^trace(\.term-\d+)?\.json$/,
+    /^tensorboard\/events\.out\.tfevents\.\d+$/,
+    /^losses\.before-step-\d+(-\d+)?\.jsonl$/,
+  ],
+  base: [/^bases\/[^/]+$/],
   /** These belong to one process or place, or must not leave the machine. */
   local: [
     leaseName,
@@ -53,14 +64,15 @@ const fileTable = {
   setAside: [setAsideRun],
 } as const;
 
-/** The files and folders at the top of a run directory that the table covers, without set-aside/. */
-export const runEntries: readonly string[] = [
-  ...Object.values(fileTable)
-    .flat()
-    .filter((each) => typeof each === 'string'),
+/** The folders at the top of a run directory that the table covers, without checkpoints/ and set-aside/. */
+export const listedFolders: readonly string[] = [
   ...Object.values(previewFolders),
   recipeFolder,
-  'checkpoints',
+  basesFolder,
+  'samples',
+  'evaluation',
+  'workers',
+  'tensorboard',
   'model',
   'best-model',
 ];
@@ -84,9 +96,16 @@ export function previewPath(step: number, format: PreviewFormat, ending: string 
   return `${previewFolders[format]}/${stepName(step)}.${ending}`;
 }
 
+const stepIn = (path: string): number => Number(/\d+/.exec(path)![0]);
+
 /** Whether a file is the preview of a later step than `step`, or lies beside one. */
 export function isPreviewAfter(path: string, step: number): boolean {
-  return roleOf(path) === 'preview' && Number(/\d+/.exec(path)![0]) > step;
+  return roleOf(path) === 'preview' && stepIn(path) > step;
+}
+
+/** Whether a file is a preview, a sample or a score of a later step than `step`. */
+export function describesStepAfter(path: string, step: number): boolean {
+  return isPreviewAfter(path, step) || (roleOf(path) === 'report' && stepIn(path) > step);
 }
 
 /** The name of the checkpoint that a file belongs to, if any. */
