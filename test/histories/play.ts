@@ -18,8 +18,6 @@ import type { Command, History } from './draw.ts';
 import { filesIn, linkFolder, namesIn, objectsIn, only, readJson, savedSteps } from './stored.ts';
 import { writeTinyRun } from './tiny-run.ts';
 
-const mirrorFlag = '--mirror-to=s3://bucket/run';
-
 interface World {
   readonly t: TestContext;
   readonly store: ObjectStore;
@@ -36,7 +34,6 @@ export async function playHistory(
 ): Promise<void> {
   const folder = await temporaryDirectory(t);
   const world: World = { t, store, folder, directory: join(folder, 'run'), transcript: [] };
-  store.objects.clear();
   try {
     await playCommands(world, history);
     if (history.isMirrored) await disturbMirror(world, { before: 'older directory' });
@@ -62,7 +59,7 @@ async function playCommands(world: World, history: History): Promise<void> {
     const [files, objects] = [filesIn(world.directory), objectsIn(store)];
     const restores = isMirrorWhole && command.before === 'restore';
     if (restores) empty(world.directory);
-    const mirror = isMirrored && (restores || flags === first) ? [mirrorFlag] : [];
+    const mirror = isMirrored && (restores || flags === first) ? [`--mirror-to=${store.url}`] : [];
     const refusal = await type(world, world.directory, ['--resume', ...flags, ...mirror], command);
     if (refusal !== undefined) {
       assert.match(refusal.message, /already past step|cannot change when|would spend epsilon/);

@@ -16,6 +16,7 @@ import { scratchDirectory } from '../../../../shared/src/disk/testing.ts';
 import { clientVersion, openBucket } from './bucket.ts';
 import { trackContents } from './contents.ts';
 import { createCopy } from './copy.ts';
+import { watchPermissions } from './permissions.ts';
 import { restoreRun } from './restore.ts';
 import { openMirroredRun } from './testing.ts';
 
@@ -159,6 +160,21 @@ describe('object store client', () => {
     const bucket = await openBucket('s3://runs/mine');
     await assert.rejects(bucket.remove('a'), /Cannot delete s3:..runs.mine.a: .*s3:DeleteObject/);
     await assert.rejects(bucket.get('b'), /Cannot download s3:..runs.mine.b: .*is archived/);
+  });
+
+  test('refuses the start for an answer that no retry can change', async (t) => {
+    let status = 0;
+    await configure(
+      t,
+      createServer((_, response) =>
+        response.writeHead(status).end('<Error><Code>No</Code></Error>'),
+      ),
+    );
+    const { check } = watchPermissions(await openBucket('s3://runs/mine'), assert.fail);
+    for (status of [404, 405, 411, 501])
+      await assert.rejects(check(), /Cannot upload .* --mirror-to none/);
+    status = 409;
+    await check();
   });
 
   test('times out on a silent store, before or during its response', async (t) => {

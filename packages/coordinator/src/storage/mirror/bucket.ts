@@ -7,6 +7,7 @@ import { createHash } from 'node:crypto';
 import { Readable } from 'node:stream';
 import type * as Aws from '@aws-sdk/client-s3';
 import { LockstepError, readAt, withFile } from '@lockstep/shared';
+import { type AddressingStyle, readAddressingStyle, regionOfEnvironment } from './aws-settings.ts';
 
 export interface StoredObject {
   readonly name: string;
@@ -36,6 +37,7 @@ export interface Bucket {
    */
   holds(object: StoredObject, path: string, start: number): Promise<boolean>;
   get(name: string): Promise<Readable>;
+  /** Deletes an object, if it is there. */
   remove(name: string): Promise<void>;
 }
 
@@ -146,13 +148,13 @@ export async function openBucket(
           download(name, (await client.send(new aws.GetObjectCommand(at(name)))).Body as Readable),
         ),
       ),
-    remove: (name) =>
-      asking(
-        'delete',
-        name,
-        async () => void (await client.send(new aws.DeleteObjectCommand(at(name)))),
-      ),
+    remove: (name) => asking('delete', name, () => deleteObject(aws, client, at(name))),
   };
+}
+
+interface ObjectAddress {
+  readonly Bucket: string;
+  readonly Key: string;
 }
 
 interface Content {
@@ -178,7 +180,7 @@ const partLength = ({ start, end, partBytes }: Content): number =>
 
 const md5 = (bytes: Uint8Array): Buffer => createHash('md5').update(bytes).digest();
 
-/** A bucket with Object Lock demands a checksum, and this is the one that all stores know. */
+/** A bucket with Object Lock demands a checksum, and this is the one that most stores know. */
 const withChecksum = (Body: Uint8Array): { Body: Uint8Array; ContentMD5: string } => ({
   Body,
   ContentMD5: md5(Body).toString('base64'),
@@ -198,7 +200,7 @@ async function tagOf(content: Content): Promise<string> {
 async function upload(
   aws: typeof Aws,
   client: Aws.S3Client,
-  object: { readonly Bucket: string; readonly Key: string },
+  object: ObjectAddress,
   content: Content,
 ): Promise<void> {
   const { read, start, end, partBytes } = content;
@@ -228,6 +230,17 @@ async function upload(
   }
 }
 
+async function deleteObject(
+  aws: typeof Aws,
+  client: Aws.S3Client,
+  object: ObjectAddress,
+): Promise<void> {
+  await client.send(new aws.DeleteObjectCommand(object)).catch((error: Error) => {
+    // Google's store answers so for a missing object, where Amazon's reports success.
+    if (error.name !== 'NoSuchKey') throw error;
+  });
+}
+
 async function loadClient(url: string): Promise<typeof Aws> {
   try {
     return await import('@aws-sdk/client-s3');
@@ -247,7 +260,9 @@ async function createClient(
   silenceMs: number,
 ): Promise<Aws.S3Client> {
   // The default of Amazon's command line. Other stores know no regions.
-  const region = await new Client().config.region().catch(() => 'us-east-1');
+  const region =
+    regionOfEnvironment() ?? (await new Client().config.region().catch(() => 'us-east-1'));
+  const style = await readAddressingStyle();
   // By default a client waits for ever.
   const requestHandler = { connectionTimeout: silenceMs, socketTimeout: silenceMs };
   const client = new Client({
@@ -255,28 +270,14 @@ async function createClient(
     // A client's own provider reads its files once, and never recovers from a failed refresh.
     credentials: () => new Client({ region, requestHandler, ...rereadsFiles }).config.credentials(),
     followRegionRedirects: true,
+    forcePathStyle: style === 'path',
     maxAttempts: maximumAttempts,
     requestHandler,
     // Other stores know no trailing checksums.
     requestChecksumCalculation: 'WHEN_REQUIRED',
     responseChecksumValidation: 'WHEN_REQUIRED',
   });
-  // Other stores seldom have a host name for every bucket. Only the client knows which store is
-  // used, so its requests are changed.
-  client.middlewareStack.add(
-    (next) => (args) => {
-      const request = args.request as { hostname: string; path: string };
-      if (
-        request.hostname.startsWith(`${bucket}.`) &&
-        !/\.amazonaws\.\w+(\.cn)?$/.test(request.hostname)
-      ) {
-        request.hostname = request.hostname.slice(bucket.length + 1);
-        request.path = `/${bucket}${request.path}`;
-      }
-      return next(args);
-    },
-    { step: 'build', name: 'bucketInPath', priority: 'high' },
-  );
+  adaptToStore(client, bucket, style);
   // Runs for each attempt. Six silences would take minutes.
   const silences = new WeakMap<object, number>();
   client.middlewareStack.add(
@@ -290,6 +291,37 @@ async function createClient(
   );
   followRenewals(client);
   return client;
+}
+
+/** Changes each request for the kind of store that it goes to, which only the client knows. */
+function adaptToStore(
+  { middlewareStack }: Aws.S3Client,
+  bucket: string,
+  style: AddressingStyle,
+): void {
+  middlewareStack.add(
+    (next, context) => (args) => {
+      const request = args.request as {
+        hostname: string;
+        path: string;
+        headers: Record<string, string>;
+      };
+      // Other stores seldom have a host name for every bucket.
+      if (
+        style === 'auto' &&
+        request.hostname.startsWith(`${bucket}.`) &&
+        !/\.amazonaws\.\w+(\.cn)?$/.test(request.hostname)
+      ) {
+        request.hostname = request.hostname.slice(bucket.length + 1);
+        request.path = `/${bucket}${request.path}`;
+      }
+      // Directory buckets reject this checksum. The signature still has the content's SHA-256.
+      if (context.endpointV2?.properties?.['backend'] === 'S3Express')
+        delete request.headers['content-md5'];
+      return next(args);
+    },
+    { step: 'build', name: 'adaptToStore', priority: 'high' },
+  );
 }
 
 /**
@@ -314,10 +346,16 @@ function followRenewals({ config, middlewareStack }: Aws.S3Client): void {
   );
 }
 
-/** Whether the store has refused a request. Amazon answers an expired token with 400. */
+/** The statuses below 500 that may pass: a time-out, a conflict with another request, and throttling. */
+const passingStatuses = [408, 409, 429, 499];
+
+/** Whether the store has refused a request, or does not implement it. */
 function isRefusal(error: unknown): boolean {
-  const status = (error as Partial<Aws.S3ServiceException> | undefined)?.$metadata?.httpStatusCode;
-  return status === 400 || status === 401 || status === 403;
+  const { name, $metadata } = (error ?? {}) as Partial<Aws.S3ServiceException>;
+  const status = $metadata?.httpStatusCode ?? 0;
+  // Amazon answers an upload that has stalled with 400.
+  if (name === 'RequestTimeout' || passingStatuses.includes(status)) return false;
+  return (status >= 300 && status < 500) || status === 501 || status === 505;
 }
 
 /**
@@ -356,6 +394,6 @@ function adviceOn(errorName: string, operation: Operation): string {
     case 'ExpiredToken':
       return 'Renew the credentials. Their file is read again, but new environment variables need a restart.';
     default:
-      return "Check the bucket, the credentials (AWS_ACCESS_KEY_ID, or those of AWS_PROFILE) and, for a store that is not Amazon's, AWS_ENDPOINT_URL.";
+      return "Check the bucket, the credentials (AWS_ACCESS_KEY_ID, or those of AWS_PROFILE) and, for a store that is not Amazon's, AWS_ENDPOINT_URL, AWS_REGION and whether it needs 'aws configure set s3.addressing_style virtual'.";
   }
 }

@@ -1,0 +1,45 @@
+/** The life of a mirrored run, through the real client, on each dialect of store. */
+import assert from 'node:assert/strict';
+import { readFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import { describe, test } from 'node:test';
+import {
+  checkpointNames,
+  latestCheckpoint,
+} from '../../packages/coordinator/src/storage/checkpoint/read.ts';
+import { openBucket } from '../../packages/coordinator/src/storage/mirror/bucket.ts';
+import { restoreRun } from '../../packages/coordinator/src/storage/mirror/restore.ts';
+import { openMirroredRun } from '../../packages/coordinator/src/storage/mirror/testing.ts';
+import { scratchDirectory } from '../../packages/shared/src/disk/testing.ts';
+import { dialects, useObjectStore } from '../support/object-store.ts';
+
+/** Small enough that the header of a checkpoint goes up in parts. */
+const partBytes = 2000;
+
+describe('mirror', { concurrency: false }, () => {
+  for (const dialect of dialects) {
+    test(`recovers from a failed upload, goes back and is restored, on ${dialect.name}`, async (t) => {
+      const store = await useObjectStore(t, dialect, (request) =>
+        /^PUT .*step-000020\//.test(request),
+      );
+      const bucket = await openBucket(store.url, partBytes);
+      const [path, restored] = [scratchDirectory(t), scratchDirectory(t)];
+      const first = await openMirroredRun(path, bucket, { spared: 10 });
+      await first.mirror.checkPermissions();
+      for (const steps of [10, 10, 10]) await first.train(steps).then(first.mirror.settled);
+      await first.mirror.finish(true).then(first.kill);
+      assert.match(first.warnings.join('\n'), /^[^\n]*not up to date[^\n]*step-000020[^\n]*$/);
+      assert.doesNotMatch([...store.objects.keys()].join(), /checkpoints.step-000020|\.deleted/);
+
+      const back = await openMirroredRun(path, bucket, { spared: 10, backTo: 10 });
+      await back.train(5);
+      await back.mirror.finish(true).then(back.kill);
+      await restoreRun(restored, bucket);
+      const checkpoints = join(restored, 'checkpoints');
+      assert.deepEqual(await checkpointNames(checkpoints), ['step-000015', 'step-000010']);
+      assert.deepEqual((await latestCheckpoint(checkpoints)).skipped, []);
+      const losses = (directory: string) => readFile(join(directory, 'losses.jsonl'), 'utf8');
+      assert.equal(await losses(restored), await losses(path));
+    });
+  }
+});
