@@ -41,5 +41,25 @@ describe('mirror', { concurrency: false }, () => {
       const losses = (directory: string) => readFile(join(directory, 'losses.jsonl'), 'utf8');
       assert.equal(await losses(restored), await losses(path));
     });
+
+    test(`stops writing once another coordinator has taken over, on ${dialect.name}`, async (t) => {
+      const store = await useObjectStore(t, dialect);
+      const [bucket, restored] = [await openBucket(store.url), scratchDirectory(t)];
+      const first = await openMirroredRun(scratchDirectory(t), bucket);
+      await first.train(10).then(first.mirror.settled);
+      assert.equal(
+        await bucket.create('.claims/1', store.objects.get('run/.claims/1')!).catch(() => true),
+        dialect.conditions !== undefined,
+      );
+      await restoreRun(restored, bucket);
+      const second = await openMirroredRun(restored, bucket);
+      await second.train(5).then(second.mirror.settled).then(second.kill);
+      const objects = new Map(store.objects);
+      for (const steps of [10, 10]) await first.train(steps).then(first.mirror.settled);
+      await assert.rejects(first.mirror.finish(true), /over, .* another --mirror-to/);
+      await first.kill();
+      assert.deepEqual([store.objects, second.warnings], [objects, []]);
+      assert.match(first.warnings.join('\n'), /^Another coordinator \(process \d+ on .*$/);
+    });
   }
 });

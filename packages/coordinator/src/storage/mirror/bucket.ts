@@ -24,13 +24,15 @@ export interface StoredObject {
  */
 export interface Bucket {
   readonly url: string;
-  /** All files in the bucket, without the empty objects that consoles make for folders. */
-  list(): Promise<StoredObject[]>;
+  /** All files, or those in a `folder/`, without the empty objects that consoles make for folders. */
+  list(folder?: string): Promise<StoredObject[]>;
   /**
    * Uploads the bytes from `start` to `end` of an array, or of a file, which may be growing; fewer if
    * it ends before.
    */
   put(name: string, source: string | Uint8Array, start: number, end: number): Promise<void>;
+  /** Uploads a small object with If-None-Match; false if the store says that it exists. */
+  create(name: string, bytes: Uint8Array): Promise<boolean>;
   /**
    * Whether an object has the bytes of a file from `start` on, by its tag, without a request. False
    * also where tags are no hashes of the content, as with keys from KMS.
@@ -117,10 +119,13 @@ export async function openBucket(
   }
   return {
     url,
-    list: () =>
-      asking('list', '', async () => {
+    list: (folder = '') =>
+      asking('list', folder, async () => {
         const objects: StoredObject[] = [];
-        const pages = aws.paginateListObjectsV2({ client }, { Bucket: bucketName, Prefix: prefix });
+        const pages = aws.paginateListObjectsV2(
+          { client },
+          { Bucket: bucketName, Prefix: prefix + folder },
+        );
         for await (const { Contents = [] } of pages)
           for (const { Key, Size = 0, ETag = '', LastModified } of Contents)
             objects.push({
@@ -136,6 +141,8 @@ export async function openBucket(
         const content = { read, start, end: Math.min(end, size), partBytes };
         return asking('upload', name, () => upload(aws, client, at(name), content));
       }),
+    create: (name, bytes) =>
+      asking('upload', name, () => createObject(aws, client, at(name), bytes)),
     holds: ({ bytes, tag }, path, start) =>
       reading(
         path,
@@ -228,6 +235,20 @@ async function upload(
     await client.send(new aws.AbortMultipartUploadCommand({ ...object, UploadId })).catch(() => {});
     throw error;
   }
+}
+
+function createObject(
+  aws: typeof Aws,
+  client: Aws.S3Client,
+  object: ObjectAddress,
+  bytes: Uint8Array,
+): Promise<boolean> {
+  return client
+    .send(new aws.PutObjectCommand({ ...object, ...withChecksum(bytes), IfNoneMatch: '*' }))
+    .then(
+      () => true,
+      (error: unknown) => (statusOf(error) === 412 ? false : Promise.reject(error as Error)),
+    );
 }
 
 async function deleteObject(
@@ -346,15 +367,18 @@ function followRenewals({ config, middlewareStack }: Aws.S3Client): void {
   );
 }
 
+const statusOf = (error: unknown): number =>
+  (error as Partial<Aws.S3ServiceException> | undefined)?.$metadata?.httpStatusCode ?? 0;
+
 /** The statuses below 500 that may pass: a time-out, a conflict with another request, and throttling. */
 const passingStatuses = [408, 409, 429, 499];
 
 /** Whether the store has refused a request, or does not implement it. */
 function isRefusal(error: unknown): boolean {
-  const { name, $metadata } = (error ?? {}) as Partial<Aws.S3ServiceException>;
-  const status = $metadata?.httpStatusCode ?? 0;
+  const status = statusOf(error);
   // Amazon answers an upload that has stalled with 400.
-  if (name === 'RequestTimeout' || passingStatuses.includes(status)) return false;
+  if ((error as Error | undefined)?.name === 'RequestTimeout' || passingStatuses.includes(status))
+    return false;
   return (status >= 300 && status < 500) || status === 501 || status === 505;
 }
 

@@ -8,6 +8,8 @@ import type { StoredObject } from './bucket.ts';
 /** The object with which a coordinator tries its permissions. */
 export const probeName = '.write-test';
 export const markerFolder = '.deleted/';
+/** The folder with the claims of coordinators (`claim.ts`). */
+export const claimFolder = '.claims/';
 
 /** The names that count as deleted. */
 export function markedNames(listed: readonly StoredObject[]): Set<string> {
@@ -22,6 +24,10 @@ export function markedNames(listed: readonly StoredObject[]): Set<string> {
 export function liveObjects(listed: readonly StoredObject[]): StoredObject[] {
   const marked = markedNames(listed);
   return listed.filter(
-    ({ name }) => name !== probeName && !name.startsWith(markerFolder) && !marked.has(name),
+    ({ name }) =>
+      name !== probeName &&
+      !name.startsWith(markerFolder) &&
+      !name.startsWith(claimFolder) &&
+      !marked.has(name),
   );
 }

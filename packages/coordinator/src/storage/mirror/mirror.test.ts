@@ -54,7 +54,7 @@ describe('mirror', () => {
     await run.train(10);
     await run.mirror.settled();
     const header = bucket.requests.indexOf('put checkpoints/step-000010/checkpoint.json');
-    assert.equal(bucket.requests[0], 'put config.json');
+    assert.deepEqual(bucket.requests.slice(0, 2), ['create .claims/1', 'put config.json']);
     assert.deepEqual(bucket.requests.slice(header + 1).toSorted(), [
       'put coordinator.log',
       'put events.jsonl',
@@ -106,7 +106,10 @@ describe('mirror', () => {
       const run = await openMirroredRun(directory, bucket, { keep: 2 });
       await run.mirror.finish(false);
       await run.kill();
-      assert.match(bucket.requests.join(), /^put events\.jsonl\.from-\d+$/);
+      assert.match(
+        bucket.requests.join(),
+        /^create \.claims.\d,remove \.claims.\d,put events\.jsonl\.from-\d+$/,
+      );
     }
   });
 
@@ -252,6 +255,51 @@ describe('mirror', () => {
     );
   });
 
+  test('of two coordinators that start together, only one writes', async (t) => {
+    const bucket = memoryBucket();
+    const slow = stall(bucket, /^create/);
+    const runs = [
+      await openMirroredRun(scratchDirectory(t), bucket),
+      await openMirroredRun(scratchDirectory(t), bucket),
+    ];
+    while (bucket.requests.length < 2) await nextTurn();
+    slow.release();
+    for (const [index, run] of runs.entries())
+      await run
+        .train(10 + index)
+        .then(run.mirror.settled)
+        .then(run.kill);
+    assert.deepEqual([stepsIn(bucket), runs[0]!.warnings], [[10], []]);
+    assert.match(runs[1]!.warnings.join('\n'), /^Another coordinator .* over.*$/);
+  });
+
+  test('removes a checkpoint that the former coordinator uploaded during the takeover', async (t) => {
+    const [restored, bucket] = [scratchDirectory(t), memoryBucket()];
+    const first = await openMirroredRun(scratchDirectory(t), bucket);
+    await first.train(10).then(first.mirror.settled);
+    await restoreRun(restored, bucket);
+    const slow = stall(bucket, /^create/);
+    const second = await openMirroredRun(restored, bucket);
+    await first.train(90).then(first.mirror.settled).then(first.kill);
+    assert.deepEqual(stepsIn(bucket), [100]);
+    slow.release();
+    await second.mirror.settled().then(second.kill);
+    assert.deepEqual(stepsIn(bucket), [10]);
+  });
+
+  test('stops writing to a prefix that was emptied and given to another run', async (t) => {
+    const [path, bucket] = [scratchDirectory(t), memoryBucket()];
+    bucket.objects.set('.claims/7', Buffer.alloc(0));
+    const first = await openMirroredRun(path, bucket);
+    await first.mirror.settled();
+    bucket.objects.clear();
+    const second = await openMirroredRun(scratchDirectory(t), bucket);
+    await second.mirror.settled().then(second.kill);
+    await first.train(10).then(first.mirror.settled).then(first.kill);
+    assert.deepEqual([...bucket.objects.keys()], ['.claims/1']);
+    assert.match((await readMirrorState(path, bucket.url))!.error!.message, /^Another coordinator/);
+  });
+
   test('warns of a failing store, and catches up at the next checkpoint', async (t) => {
     const bucket = memoryBucket();
     const run = await openMirroredRun(scratchDirectory(t), bucket);
@@ -351,7 +399,7 @@ describe('mirror', () => {
       .train(1)
       .then(() => first.mirror.finish(false))
       .then(first.kill);
-    assert.deepEqual(bucket.requests.slice(0, 2), ['put config.json', 'put bases/abc.safetensors']);
+    assert.deepEqual(bucket.requests.slice(1, 3), ['put config.json', 'put bases/abc.safetensors']);
     await rm(file.path);
     await restoreRun(restored, bucket);
     const found = await withOwnCopies(bases, restored);

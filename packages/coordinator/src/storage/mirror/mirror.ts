@@ -19,6 +19,7 @@ import type { CheckpointFiles } from '../checkpoint/format.ts';
 import type { CheckpointStore } from '../checkpoint/store.ts';
 import { bytesBelow } from '../disk/disk-space.ts';
 import { type Bucket, NoAnswer, type StoredObject } from './bucket.ts';
+import { createClaim, Overtaken } from './claim.ts';
 import { trackContents } from './contents.ts';
 import { createLane } from './lane.ts';
 import { recordMirrorState } from './mirror-state.ts';
@@ -46,23 +47,28 @@ export function createMirror(
 ) {
   const { path } = run;
   const permissions = watchPermissions(bucket, log.warn);
-  const contents = trackContents(bucket, listed, permissions.noteRefusedDeletion);
+  const contents = trackContents(
+    bucket,
+    listed,
+    permissions.noteRefusedDeletion,
+    createClaim(bucket, listed, log),
+  );
   const uploads = createUploads(run, contents, bases);
   const state = recordMirrorState(path, bucket.url, () => newestInBucket(uploads, contents));
   let isStarted = false;
   let isFinishing = false;
   let warnedOf: unknown;
   const warn = (error: Error): void => {
-    // All three lanes fail together.
-    if (isFinishing || warnedOf === uploads.newest()) return;
-    warnedOf = uploads.newest();
-    log.warn(
-      `The --mirror-to copy of this run is not up to date: ${error.message} Training goes on; the next checkpoint tries again.`,
-    );
+    // All three lanes fail together, and a prefix is lost only once.
+    const occasion = error.cause instanceof Overtaken ? error : uploads.newest();
+    if (isFinishing || warnedOf === occasion) return;
+    warnedOf = occasion;
+    log.warn(describeFailure(error));
   };
   const laneOf = (upload: () => Promise<void>) => createLane(state.watch(upload), warn);
   const [lines, rest] = [laneOf(uploads.copyLines), laneOf(uploads.copyRest)];
   const first = laneOf(async () => {
+    if (uploads.newest() === undefined) return uploads.takeOver();
     await uploads.copyNewest();
     if (!isFinishing) for (const lane of [lines, rest]) lane.run();
   });
@@ -85,8 +91,7 @@ export function createMirror(
     contents.close();
     await state.end(failure);
     if (failure === undefined) return log.info(`The run is in ${bucket.url} as well.`);
-    const advice = `The run is complete in ${path}; --resume with this --run-dir completes its copy.`;
-    throw new LockstepError('disk', `${failure.message} ${advice}`, { cause: failure });
+    throw incompleteCopy(path, failure);
   }
   const write: CheckpointStore['write'] = async (next, taking) => {
     const written = await run.store.write(next, taking);
@@ -96,11 +101,11 @@ export function createMirror(
   };
 
   return {
-    /** Uploads what an earlier coordinator has left undone. Until then, the bucket is left alone. */
+    /** Claims the prefix, and uploads what an earlier coordinator has left undone. Until then, the bucket is left alone. */
     start(): void {
       isStarted = true;
       state.update();
-      if (uploads.newest() !== undefined) first.run();
+      first.run();
     },
     /** The run's store, which also has each checkpoint uploaded, while training goes on. */
     store: { ...run.store, write },
@@ -130,6 +135,20 @@ export function createMirror(
   };
 }
 
+const describeFailure = ({ message, cause }: Error): string =>
+  cause instanceof Overtaken
+    ? `${message} Training goes on without a mirror. Stop one of the two, or resume this one with another --mirror-to.`
+    : `The --mirror-to copy of this run is not up to date: ${message} Training goes on; the next checkpoint tries again.`;
+
+function incompleteCopy(path: string, failure: Error): LockstepError {
+  const way =
+    failure.cause instanceof Overtaken
+      ? 'and another --mirror-to gives it its own'
+      : 'completes its';
+  const advice = `The run is complete in ${path}; --resume with this --run-dir ${way} copy.`;
+  return new LockstepError('disk', `${failure.message} ${advice}`, { cause: failure });
+}
+
 /** Repeats `copy` while it fails. Resolves with the last error if it gives up. */
 async function tryWithin(
   limitMs: number,
@@ -137,10 +156,12 @@ async function tryWithin(
   { bucket, log, clock }: Pick<MirrorOptions, 'bucket' | 'log'> & { readonly clock: Clock },
 ): Promise<Error | void> {
   let isOverdue = false;
-  // A silent store has been waited for already, and is not tried again.
+  // A silent store has been waited for already, and a lost prefix stays lost.
   const copyOrGiveUp = (): Promise<Error | void> =>
     copy().catch((error: Error) =>
-      isOverdue || error.cause instanceof NoAnswer ? error : Promise.reject(error),
+      isOverdue || error.cause instanceof NoAnswer || error.cause instanceof Overtaken
+        ? error
+        : Promise.reject(error),
     );
   let timer: Timer | undefined;
   const overdue = new Promise<Error>((resolve) => {

@@ -36,8 +36,10 @@ export function memoryBucket() {
     sentBytes: 0,
     /** Stands between a request and its effect: it may delay, drop or fail it. */
     network: async (_request: string, arrive: () => void): Promise<void> => arrive(),
-    list: async () =>
-      [...objects].map(([name, bytes]) => ({ name, bytes: bytes.length, tag: sha256(bytes) })),
+    list: async (folder = '') =>
+      [...objects]
+        .filter(([name]) => name.startsWith(folder))
+        .map(([name, bytes]) => ({ name, bytes: bytes.length, tag: sha256(bytes) })),
     async put(
       name: string,
       source: string | Uint8Array,
@@ -50,6 +52,15 @@ export function memoryBucket() {
       bucket.requests.push(`put ${name}`);
       bucket.sentBytes += bytes.length;
       await bucket.network(`put ${name}`, () => objects.set(name, bytes));
+    },
+    async create(name: string, bytes: Uint8Array): Promise<boolean> {
+      bucket.requests.push(`create ${name}`);
+      let isNew = false;
+      await bucket.network(`create ${name}`, () => {
+        isNew = !objects.has(name);
+        if (isNew) objects.set(name, Buffer.from(bytes));
+      });
+      return isNew;
     },
     holds: async ({ bytes, tag }: { bytes: number; tag: string }, path: string, start: number) =>
       sha256((await readFile(path)).subarray(start, start + bytes)) === tag,

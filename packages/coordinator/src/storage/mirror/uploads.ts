@@ -2,7 +2,7 @@
 import { type BaseFile, isTemporary, onDisk, type RunBases } from '@lockstep/shared';
 import type { CheckpointFiles } from '../checkpoint/format.ts';
 import { headerFileName } from '../checkpoint/header.ts';
-import { compareNames, stepOf } from '../checkpoint/name.ts';
+import { compareNames, stepName, stepOf } from '../checkpoint/name.ts';
 import type { PruningStore } from '../checkpoint/store.ts';
 import { filesBelow } from '../disk/disk-space.ts';
 import type { ResumeDecision } from '../lifecycle/decide.ts';
@@ -20,6 +20,7 @@ import {
 import { checkpointsWith, mirrorCheckpoints, objectName } from './checkpoints.ts';
 import type { Contents } from './contents.ts';
 import { createCopy } from './copy.ts';
+import { claimFolder } from './markers.ts';
 
 export interface MirroredRun extends Partial<Pick<ResumeDecision, 'start' | 'bucketEndsAt'>> {
   readonly path: string;
@@ -53,6 +54,8 @@ async function listMirroredFiles(
     isTemporary(name) ||
     ['checkpoints', setAsideFolder].includes(file) ||
     isLocal(file) ||
+    // A restore by 0.14.0 downloads the claims too.
+    `${file}/` === claimFolder ||
     bases.has(file);
   // set-aside/ is read by its name, since it may be a link.
   return [
@@ -79,14 +82,22 @@ export function createUploads(
   /** Set until the bucket has gone back as the run has. */
   let rollbackTo = bucketEndsAt;
   let mirrored: NotedCheckpoint | undefined;
-  let hasConfig = contents.listed(configName) !== undefined;
+  let hasTakenOver = false;
+  const hadConfig = contents.listed(configName) !== undefined;
   const listFiles = (): Promise<string[]> => listMirroredFiles(path, baseFiles);
 
+  async function takeOver(): Promise<void> {
+    if (hasTakenOver) return;
+    // Checkpoints that a live coordinator has added meanwhile may not be this run's.
+    const isAhead = checkpointsWith(await contents.takeOver()).length > 0;
+    if (isAhead) rollbackTo ??= start?.name ?? stepName(0);
+    hasTakenOver = true;
+  }
   /** Uploads what a resume needs beside a checkpoint. */
   async function copyInputs(): Promise<void> {
+    await takeOver();
     // A bucket without config.json would count as another run's.
-    if (!hasConfig) await copy([configName]);
-    hasConfig = true;
+    if (!hadConfig) await copy([configName]);
     const names = await listFiles();
     if (rollbackTo !== undefined)
       await followRollback(rollbackTo, names, contents, copy, checkpoints);
@@ -102,6 +113,7 @@ export function createUploads(
   }
 
   return {
+    takeOver,
     /** The checkpoint that this process has last written or resumed. */
     newest: (): NotedCheckpoint | undefined => newest,
     noteWritten: (name: string): void => void (newest = note(name)),
