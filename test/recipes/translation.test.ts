@@ -24,6 +24,9 @@ import {
 } from '../support/image-pairs.ts';
 import { randomPixels, wasm } from '../support/numerics.ts';
 
+// Each call of a command listens for signals.
+process.setMaxListeners(20);
+
 const quiet = ['--backend', 'wasm', '--log-level', 'error'];
 
 describe('pix2pix', () => {
@@ -138,6 +141,54 @@ describe('pix2pix', () => {
       assert.equal(count, 2);
       assert.ok(scores.predict.output.mae < scores.predict.input.mae);
       assert.ok(scores.predict.output.psnr > scores.predict.input.psnr);
+    });
+    await t.test('takes no earlier results for inputs, unless they are the data', async () => {
+      const photos = join(folder, 'photos');
+      await cp(join(folder, 'new/odd.png'), join(photos, 'deep/odd.png'));
+      const translated = async (data: string, to: string): Promise<string[]> => {
+        await predict([
+          directory,
+          '--data',
+          join(photos, data),
+          '--to',
+          join(photos, to),
+          ...quiet,
+        ]);
+        const names = await readdir(join(photos, to), { recursive: true });
+        return names.filter((name) => name.endsWith('.png'));
+      };
+      for (const [data, to] of [
+        ['', 'first'],
+        ['', 'second'],
+        ['first', 'first/again'],
+        ['first', 'third'],
+      ])
+        assert.deepEqual(await translated(data!, to!), [join('deep', 'odd.png')], to);
+    });
+    await t.test('keeps the scores of each input, and advises --to if it cannot', async (t) => {
+      const places = ['indoor/set', 'outdoor/set'].map((name) => join(folder, name));
+      for (const place of places)
+        for (const side of ['A', 'B'])
+          await cp(join(folder, 'new/odd.png'), join(place, side, '0.png'));
+      for (const place of [...places, places[1]!])
+        await evaluate([directory, '--data', place, ...quiet]);
+      assert.match(
+        (await readdir(join(directory, 'evaluation'))).toSorted().join(),
+        /^[^,]*-set,[^,]*-set-2$/,
+      );
+
+      // A folder with the name of the file that is written first.
+      await writeFiles(folder, { 'blocked/.tmp-evaluation.json/file': '' });
+      const { mock } = t.mock.method(
+        process.stdout,
+        'write',
+        process.stdout.write.bind(process.stdout),
+      );
+      await assert.rejects(
+        evaluate([directory, '--to', join(folder, 'blocked'), '--backend', 'wasm']),
+        /scores cannot be saved in \S+blocked .* with --to/,
+      );
+      assert.match(mock.calls.map((call) => String(call.arguments[0])).join(), /PSNR/);
     });
     await t.test('refuses to overwrite its inputs, --reverse and sample', async () => {
       const data = join(folder, 'new');

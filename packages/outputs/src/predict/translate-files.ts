@@ -2,7 +2,13 @@
 import { readFile, realpath, stat } from 'node:fs/promises';
 import { extname, join, resolve, sep } from 'node:path';
 import { counted, listImages, type RasterImage, readImageFile } from '@lockstep/data';
-import { LockstepError, type Logger, openResultFiles, sha256 } from '@lockstep/shared';
+import {
+  LockstepError,
+  type Logger,
+  openResultFiles,
+  sha256,
+  silentLogger,
+} from '@lockstep/shared';
 import type { StoredRun } from '../common/stored-run.ts';
 import { alphaOf } from '../translation/transparency.ts';
 import { encodeResult, isJpeg, resemblesResult } from './encode-result.ts';
@@ -20,6 +26,33 @@ const formatOf = (name: string): string | undefined =>
   isJpeg(name) ? 'jpeg' : /\.png$/i.test(name) ? 'png' : undefined;
 const realPathOf = (path: string): Promise<string> => realpath(path).catch(() => resolve(path));
 
+type ListedImage = Awaited<ReturnType<typeof listImages>>[number];
+
+/**
+ * Leaves out the results of earlier calls: those of these same images, and those in subfolders. Data
+ * that has nothing but results of other images is meant for a second model, and stays whole.
+ */
+async function withoutResults(images: readonly ListedImage[], log: Logger): Promise<ListedImage[]> {
+  const { originOf } = openResultFiles({ flag: '--to', log });
+  const paths = new Set(await Promise.all(images.map(({ path }) => realPathOf(path))));
+  const inputs = new Map<ListedImage, string | undefined>();
+  for (const image of images) {
+    const origin = await originOf(image.path);
+    // Only translations have a source: what `sample` has made is an image like any other.
+    if (origin?.source !== undefined) inputs.set(image, origin.input);
+  }
+  const hasOthers = inputs.size < images.length;
+  const isResult = (image: ListedImage): boolean =>
+    inputs.has(image) &&
+    (paths.has(inputs.get(image) ?? '') || (hasOthers && image.name.includes('/')));
+  const results = images.filter(isResult);
+  if (results.length > 0)
+    log.info(
+      `Left out ${counted(results.length, 'result')} of earlier calls, such as ${results[0]!.path}. To translate those, give --data a folder that holds only them.`,
+    );
+  return images.filter((image) => !isResult(image));
+}
+
 /**
  * Lists the images of `data`, each with the file for its result below the folder `to`. For a single
  * image, `to` may be that file. Without `format`, PNG and JPEG keep their names, and other formats
@@ -29,6 +62,7 @@ export async function planImageFiles(
   data: string,
   to: string,
   format?: 'png' | 'jpeg',
+  log: Logger = silentLogger,
 ): Promise<ImageJob[]> {
   const all = await listImages(data);
   const isFolder = (await stat(to).catch(() => undefined))?.isDirectory();
@@ -41,10 +75,13 @@ export async function planImageFiles(
       `--to ${to} names a file, which can only be the .png or .jpg of a single image. Give --to a folder.`,
     );
   const [folder, source] = [await realPathOf(to), await realPathOf(data)];
-  // The results of an earlier call may lie in a folder below the inputs.
+  // `to` may lie below the inputs, with results that have no record.
   const isResult = (name: string): boolean =>
     folder.startsWith(source + sep) && join(source, name).startsWith(folder + sep);
-  const files = all.filter(({ name }) => !isResult(name));
+  const files = await withoutResults(
+    all.filter(({ name }) => !isResult(name)),
+    log,
+  );
   const taken = new Set(files.map(({ name }) => name.toLowerCase()));
   const jobs = files.map(({ name, path }) => {
     if (isOneFile) return { from: path, to };
@@ -126,7 +163,7 @@ export async function translateFiles(
     const { bytes, lost } = await encodeResult(to, output, alphaOf(image, { half, size }), file);
     for (const what of lost)
       sayOnce('warn', `Results do not keep ${what}.`, ` The first such image is ${from}.`);
-    await results.write(to, bytes, source);
+    await results.write(to, bytes, source, await realPathOf(from));
   }
   if (failed === jobs.length)
     throw new LockstepError('data-invalid', '--data has no image that can be read.');

@@ -5,8 +5,12 @@ import { join } from 'node:path';
 import { describe, test, type TestContext } from 'node:test';
 import { openResultFiles, resultRecordName } from './result-files.ts';
 
-const open = (resembles = false) =>
-  openResultFiles({ flag: '--to', log: { info() {} }, resemblesResult: async () => resembles });
+const open = (resembles = false, warn: (sentence: unknown) => void = () => {}) =>
+  openResultFiles({
+    flag: '--to',
+    log: { info() {}, warn },
+    resemblesResult: async () => resembles,
+  });
 
 async function setUp(t: TestContext): Promise<{ folder: string; path: string }> {
   const folder = await mkdtemp(join(tmpdir(), 'lockstep-results-'));
@@ -48,6 +52,19 @@ describe('openResultFiles', () => {
     const backups = join(folder, '.lockstep-replaced');
     const texts = (await readdir(backups)).map((name) => readFile(join(backups, name), 'utf8'));
     assert.deepEqual(await Promise.all(texts), ['old']);
+  });
+
+  test('warns when it replaces the result of another known input', async (t) => {
+    const { path } = await setUp(t);
+    const warnings: unknown[] = [];
+    const writes = [['one'], ['two', 'a'], ['three', 'a'], ['three', 'moved'], ['four', 'b']];
+    for (const [text, input] of writes)
+      await open(false, (each) => warnings.push(each)).write(path, text!, undefined, input);
+    assert.match(
+      warnings.join('\n'),
+      /^.*a.csv held the result of moved, which that of b .*--to\.$/,
+    );
+    assert.equal((await open().originOf(path))!.input, 'b');
   });
 
   test('knows the source of the content that a file has now', async (t) => {

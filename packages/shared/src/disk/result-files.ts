@@ -19,7 +19,7 @@ const backupFolderName = '.lockstep-replaced';
 interface ResultOptions {
   /** The flag that names the destination, such as `--to`. */
   readonly flag: string;
-  readonly log: Pick<Logger, 'info'>;
+  readonly log: Pick<Logger, 'info' | 'warn'>;
   /**
    * Whether a file without a record looks like a result, as of a release that kept no records. That
    * is a guess, so such a file is moved to a backup folder if the new result differs from it.
@@ -32,20 +32,29 @@ export interface ResultFiles {
   check(paths: Iterable<string>): Promise<void>;
   /** Whether the file is an unchanged result that was written with this `source`. */
   isUpToDate(path: string, source: string): Promise<boolean>;
+  /** What the record says of a file, if that is an unchanged result. */
+  originOf(path: string): Promise<ResultOrigin | undefined>;
   /**
-   * Writes a file atomically, and makes its folder. `source` identifies all that it was computed
-   * from. Throws as `check` does, or `disk`.
+   * Writes a file atomically, and makes its folder. Warns if that replaces the result of another
+   * `input`. Throws as `check` does, or `disk`.
    */
   write(
     path: string,
     content: Uint8Array | string | AsyncIterable<string>,
     source?: string,
+    input?: string,
   ): Promise<void>;
 }
 
-interface Entry {
+interface ResultOrigin {
+  /** Identifies all that the result was computed from, the model included. */
+  readonly source?: string | undefined;
+  /** Names the data that it was computed from, such as a real path. 0.14.0 recorded none. */
+  readonly input?: string | undefined;
+}
+
+interface Entry extends ResultOrigin {
   readonly sha256?: unknown;
-  readonly source?: unknown;
 }
 
 const refusals = {
@@ -55,10 +64,9 @@ const refusals = {
 } as const;
 type FileState = 'replaceable' | 'unrecorded' | keyof typeof refusals;
 
-export function openResultFiles({ flag, log, resemblesResult }: ResultOptions): ResultFiles {
+/** Reads the record of each folder once. */
+function openRecords() {
   const records = new Map<string, Promise<Map<unknown, Entry[]>>>();
-  let hasBackups = false;
-
   async function entriesOf(path: string): Promise<Entry[]> {
     const [folder, name] = [dirname(resolve(path)), basename(path)];
     if (!records.has(folder)) records.set(folder, readRecord(join(folder, resultRecordName)));
@@ -66,17 +74,40 @@ export function openResultFiles({ flag, log, resemblesResult }: ResultOptions): 
     if (!record.has(name)) record.set(name, []);
     return record.get(name)!;
   }
+  return {
+    entriesOf,
+    /** The last entry that has the file's present content. */
+    async entryOf(path: string): Promise<Entry | undefined> {
+      const entries = await entriesOf(path);
+      const sha256 = entries.length === 0 ? undefined : await hashFile(path);
+      return entries.findLast((entry) => entry.sha256 === sha256);
+    },
+    async append(path: string, entry: Entry): Promise<void> {
+      const entries = await entriesOf(path);
+      const [line, last] = [entry, entries.at(-1)].map((each) =>
+        JSON.stringify({ name: basename(path), ...each }),
+      );
+      if (line === last) return;
+      // The line break comes first, to end a line that a full disk has cut off.
+      await appendFile(join(dirname(path), resultRecordName), `\n${line}`);
+      entries.push(entry);
+    },
+  };
+}
+
+export function openResultFiles({ flag, log, resemblesResult }: ResultOptions): ResultFiles {
+  const { entriesOf, entryOf, append } = openRecords();
+  let hasBackups = false;
+  let hasWarned = false;
 
   async function stateOf(path: string): Promise<FileState> {
     const stats = await onDisk(path, () => ignoring(lstat(path), 'ENOENT'));
     if (stats?.isFile() === false) return 'special';
     // An empty file, as mktemp makes it, holds nothing to lose.
     if (stats === undefined || stats.size === 0) return 'replaceable';
-    const entries = await entriesOf(path);
-    if (entries.length === 0)
+    if ((await entriesOf(path)).length === 0)
       return (await onDisk(path, async () => resemblesResult?.(path))) ? 'unrecorded' : 'foreign';
-    const sha256 = await hashFile(path);
-    return entries.some((entry) => entry.sha256 === sha256) ? 'replaceable' : 'changed';
+    return (await entryOf(path)) === undefined ? 'changed' : 'replaceable';
   }
 
   async function check(paths: Iterable<string>): Promise<void> {
@@ -107,28 +138,31 @@ export function openResultFiles({ flag, log, resemblesResult }: ResultOptions): 
   }
 
   /** Checks the path again, since computing takes time, and records its next content. */
-  async function claim(path: string, sha256: string, source: string | undefined): Promise<void> {
+  async function claim(path: string, entry: Entry): Promise<void> {
     const state = await stateOf(path);
     if (state === 'unrecorded') {
       const former = (await hashFile(path))!;
-      if (former !== sha256) await backUp(path, former);
+      if (former !== entry.sha256) await backUp(path, former);
     } else if (state !== 'replaceable') await check([path]);
-    const entries = await entriesOf(path);
-    if (entries.some((entry) => entry.sha256 === sha256 && entry.source === source)) return;
-    // The line break comes first, to end a line that a full disk has cut off.
-    const line = `\n${JSON.stringify({ name: basename(path), sha256, source })}`;
-    await appendFile(join(dirname(path), resultRecordName), line);
-    entries.push({ sha256, source });
+    const replaced = hasWarned ? undefined : await entryOf(path);
+    if (replaced !== undefined && isOfOtherInput(replaced, entry)) {
+      log.warn(
+        `${path} held the result of ${replaced.input}, which that of ${entry.input} replaces. To keep the results of several inputs, give each its own ${flag}.`,
+      );
+      hasWarned = true;
+    }
+    await append(path, entry);
   }
 
   return {
     check,
+    originOf: entryOf,
     async isUpToDate(path, source) {
       const entries = (await entriesOf(path)).filter((entry) => entry.source === source);
       const sha256 = entries.length === 0 ? undefined : await hashFile(path);
       return entries.some((entry) => entry.sha256 === sha256);
     },
-    async write(path, content, source) {
+    async write(path, content, source, input) {
       const isWhole = typeof content === 'string' || content instanceof Uint8Array;
       async function* recorded(): AsyncGenerator<Uint8Array | string> {
         const hash = createHash('sha256');
@@ -136,13 +170,18 @@ export function openResultFiles({ flag, log, resemblesResult }: ResultOptions): 
           hash.update(piece);
           yield piece;
         }
-        await claim(path, hash.digest('hex'), source);
+        await claim(path, { sha256: hash.digest('hex'), source, input });
       }
       await makeDirectory(dirname(path));
       await writeFileAtomically(path, recorded());
     },
   };
 }
+
+const isOfOtherInput = (one: Entry, other: Entry): boolean =>
+  one.sha256 !== other.sha256 &&
+  one.input !== other.input &&
+  ![one.input, other.input].includes(undefined);
 
 /** The entries of a record, by the names of their files. */
 async function readRecord(path: string): Promise<Map<unknown, Entry[]>> {

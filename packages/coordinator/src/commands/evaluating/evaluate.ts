@@ -2,7 +2,7 @@
  * `coordinator evaluate`: writes the scores of what a model generates, as evaluation.json and
  * report.html. The same seed gives the same digits.
  */
-import { readFile } from 'node:fs/promises';
+import { readFile, realpath } from 'node:fs/promises';
 import { basename, join } from 'node:path';
 import { findOutputKind, refuseCommand, renderReport, type StoredRun } from '@lockstep/outputs';
 import {
@@ -11,6 +11,8 @@ import {
   type Logger,
   openResultFiles,
   type OptionTable,
+  type ResultFiles,
+  systemErrorCode,
   translationsOf,
   whole,
   type ValuesOf,
@@ -82,24 +84,49 @@ export async function evaluate(argv: readonly string[]): Promise<number> {
           'usage',
           `${flagOf(name)} is for models that translate files of images. Drop it.`,
         );
+    const files = openResultFiles({ flag: '--to', log, resemblesResult: resemblesEvaluation });
+    const input = await describeInput(isOnPairs ? options : {});
     // The scores of other pairs do not replace those of the test split.
     const suffix = isOnPairs && options.data !== undefined ? basename(options.data) : undefined;
-    const directory = directoryIn('evaluation', suffix);
-    const [scoresPath, reportPath] = [
-      join(directory, 'evaluation.json'),
-      join(directory, 'report.html'),
-    ];
-    const files = openResultFiles({ flag: '--to', log, resemblesResult: resemblesEvaluation });
+    const wanted = directoryIn('evaluation', suffix);
+    const directory = options.to === undefined ? await findOwnFolder(wanted, input, files) : wanted;
+    const [scoresPath, reportPath] = [join(directory, scoresName), join(directory, 'report.html')];
     await files.check([scoresPath, reportPath]);
     const { results, page, summary } = await (translates
       ? evaluateHere(run, flags, options, log)
       : (kind?.evaluate?.(context, flags) ?? refuseCommand(run, kind?.name)));
-    await files.write(scoresPath, `${JSON.stringify(results, undefined, 2)}\n`);
-    await files.write(reportPath, renderReport(page));
     for (const line of summary) log.info(line);
     if (page.notice !== undefined) log.warn(page.notice);
+    try {
+      await files.write(scoresPath, `${JSON.stringify(results, undefined, 2)}\n`, undefined, input);
+      await files.write(reportPath, renderReport(page), undefined, input);
+    } catch (error) {
+      const reason = systemErrorCode((error as Error).cause);
+      if (reason === undefined) throw error;
+      const sentence = `The scores cannot be saved in ${directory} (${reason}). Choose another folder with --to.`;
+      throw new LockstepError('disk', sentence, { cause: error });
+    }
     log.info(`Report: ${reportPath}`);
   });
+}
+
+const scoresName = 'evaluation.json';
+
+/** Names the data that is scored, with the flags that choose a part of it. */
+async function describeInput({ data, fields, splits }: Partial<EvaluateOptions>): Promise<string> {
+  return [
+    data === undefined ? "the run's data" : await realpath(data).catch(() => data),
+    ...(fields === undefined ? [] : [`--fields ${fields}`]),
+    ...(splits === undefined ? [] : [`--splits ${splits}`]),
+  ].join(' ');
+}
+
+/** The first of `wanted`, `wanted-2` and so on that holds no scores of another input. */
+async function findOwnFolder(wanted: string, input: string, files: ResultFiles): Promise<string> {
+  for (let number = 1; ; number += 1) {
+    const folder = number === 1 ? wanted : `${wanted}-${number}`;
+    if (((await files.originOf(join(folder, scoresName)))?.input ?? input) === input) return folder;
+  }
 }
 
 const withoutData = { data: undefined, ignoresData: true };

@@ -129,7 +129,8 @@ export async function predict(argv: readonly string[]): Promise<number> {
   if (to === undefined) await print(text);
   else {
     const path = resolve(to);
-    await results.write(path, text);
+    const input = (await realpath(data)) + (sheet === undefined ? '' : ` --sheet ${sheet}`);
+    await results.write(path, text, undefined, input);
     log.info(`The predictions are in ${path}.`);
   }
   return 0;
@@ -147,7 +148,7 @@ async function translate(
       'usage',
       `The recipe '${run.recipe.name}' predicts images, which are written to files: add --to FOLDER.`,
     );
-  const jobs = await planImageFiles(data!, to, format);
+  const jobs = await planImageFiles(data!, to, format, log);
   const tf = await loadTensorFlow({ backend });
   const translator = await loadTranslator(tf, run, translation, {
     size,
