@@ -137,7 +137,7 @@ export function createMirror(
 
 const describeFailure = ({ message, cause }: Error): string =>
   cause instanceof Overtaken
-    ? `${message} Training goes on without a mirror. Stop one of the two, or resume this one with another --mirror-to.`
+    ? `${message} Training goes on without a mirror. If the other replaces this one, stop this one. Otherwise resume it with another --mirror-to.`
     : `The --mirror-to copy of this run is not up to date: ${message} Training goes on; the next checkpoint tries again.`;
 
 function incompleteCopy(path: string, failure: Error): LockstepError {
