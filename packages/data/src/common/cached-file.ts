@@ -3,7 +3,9 @@
  * been read for a month.
  */
 import {
+  accessSync,
   closeSync,
+  constants,
   fsyncSync,
   ftruncateSync,
   openSync,
@@ -184,4 +186,50 @@ export function tidyCacheFolder(folder: string): void {
     if (Date.now() - (statSync(path, { throwIfNoEntry: false })?.mtimeMs ?? 0) > keptMs)
       rmSync(path, { force: true });
   }
+}
+
+/** The finished files of a cache folder, the least recently used first. */
+function listCached(folder: string): { path: string; size: number; mtimeMs: number }[] {
+  return readdirSync(folder)
+    .filter((name) => !name.includes('.'))
+    .flatMap((name) => {
+      const path = join(folder, name);
+      const stats = statSync(path, { throwIfNoEntry: false });
+      return stats?.isFile() === true ? { path, size: stats.size, mtimeMs: stats.mtimeMs } : [];
+    })
+    .toSorted((one, other) => one.mtimeMs - other.mtimeMs);
+}
+
+/** The size of the files that this user may replace in a cache folder. */
+export function bytesCached(folder: string): number {
+  try {
+    accessSync(folder, constants.W_OK);
+    return listCached(folder).reduce((sum, { size }) => sum + size, 0);
+  } catch {
+    return 0;
+  }
+}
+
+/**
+ * Makes the function that removes the least recently used files until it has freed so many bytes,
+ * and returns how many it did free. It spares what was used since this process began: otherwise data
+ * that is larger than the cache would push each of its files out before the next epoch reads it.
+ */
+export function createEvictor(folder: string): (bytes: number) => number {
+  const startMs = Date.now() - 1000 * process.uptime();
+  let oldestLast: string[] | undefined;
+  return (bytes) => {
+    oldestLast ??= listCached(folder)
+      .map(({ path }) => path)
+      .toReversed();
+    let freed = 0;
+    while (freed < bytes && oldestLast.length > 0) {
+      const path = oldestLast.pop()!;
+      const stats = statSync(path, { throwIfNoEntry: false });
+      if (stats === undefined || stats.mtimeMs >= startMs) continue;
+      rmSync(path, { force: true });
+      freed += stats.size;
+    }
+    return freed;
+  };
 }

@@ -204,22 +204,24 @@ function createImageReader(
 ): ImageReader {
   const [height, width, channels] = image.shape as [number, number, number];
   const variant = JSON.stringify([reading, image.shape, isCropped]);
-  const rasterOf = (id: number): DecodedImage =>
-    decode(files[id]!.path, readWhole(files[id]!.path));
   /** The image that `decodeAnew` holds. The cache keeps its callbacks, which must not hold one. */
   let current: DecodedImage | undefined;
-  const open = (id: number): CachedImage =>
-    cache.open(files[id]!.path, variant, (): PixelImage => {
+  const decoderOf =
+    (id: number) =>
+    (content: Buffer): PixelImage => {
       const pixels = new Uint8Array(fieldBytes(image));
-      scaleInto(current ?? rasterOf(id), image.shape, isCropped, pixels);
+      scaleInto(current ?? decode(files[id]!.path, content), image.shape, isCropped, pixels);
       return { width, height, channels, pixels };
-    });
+    };
+  const open = (id: number, content?: Buffer): CachedImage =>
+    cache.open(files[id]!.path, variant, decoderOf(id), content);
   return {
     read: (id) => open(id).read().pixels,
     decodeAnew(id) {
-      current = rasterOf(id);
+      const content = readWhole(files[id]!.path);
+      current = decode(files[id]!.path, content);
       try {
-        open(id);
+        open(id, content);
         return current.isAdjusted;
       } finally {
         current = undefined;

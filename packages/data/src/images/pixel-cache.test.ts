@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { mkdtemp, readdir, rm, truncate, writeFile } from 'node:fs/promises';
+import { mkdtemp, readdir, readFile, rm, truncate, utimes, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { describe, test, type TestContext } from 'node:test';
@@ -53,6 +53,52 @@ describe('createPixelCache', () => {
     assert.equal(decode.mock.callCount(), 5);
   });
 
+  test('shares a file among copies of an image', async (t) => {
+    const { path, decode, start } = await setUp(t);
+    await writeFile(`${path}-copy`, 'one');
+    for (const each of [path, `${path}-copy`]) (await start()).open(each, '', decode);
+    assert.equal(decode.mock.callCount(), 1);
+    assert.doesNotMatch((await start(async () => 0)).notes[0]!, /do not fit/);
+  });
+
+  test('gives the right pixels whichever bytes are damaged, and repairs the file', async (t) => {
+    const { path, folder, decode, start } = await setUp(t);
+    (await start()).open(path, '', decode);
+    const file = join(folder, (await readdir(folder))[0]!);
+    const whole = await readFile(file);
+    for (const [from, to] of [
+      [0, 1],
+      [16, whole.length],
+      [100_000, 100_002],
+      [whole.length - 9, whole.length - 7],
+    ]) {
+      const cache = await start();
+      await writeFile(file, Buffer.from(whole).fill(0, from, to));
+      assert.deepEqual(cache.open(path, '', decode).read(), image);
+      cache.open(path, '', decode);
+      assert.ok(whole.equals(await readFile(file)));
+    }
+  });
+
+  test('removes the least recently used files for room, but none of its own', async (t) => {
+    const { path, folder, decode, start } = await setUp(t);
+    const names: string[] = [];
+    for (const daysAgo of [2, 3, 1]) {
+      (await start()).open(path, `${daysAgo}`, decode);
+      names.push((await readdir(folder)).find((name) => !names.includes(name))!);
+      const time = new Date(Date.now() - daysAgo * 86_400_000);
+      await utimes(join(folder, names.at(-1)!), time, time);
+    }
+    const cache = await start(async () => 0);
+    const leftAfter = async (...variants: string[]) => {
+      for (const variant of variants) cache.open(path, variant, decode);
+      const now = await readdir(folder);
+      return [now.length, ...names.map((name) => now.includes(name))];
+    };
+    assert.deepEqual(await leftAfter('new'), [3, true, false, true]);
+    assert.deepEqual(await leftAfter('2', 'newer', 'too many'), [3, true, false, false]);
+  });
+
   test('writes nothing to a disk without room', async (t) => {
     const { path, folder, decode, start } = await setUp(t);
     assert.deepEqual((await start(async () => 1000)).open(path, '', decode).read(), image);
@@ -62,6 +108,6 @@ describe('createPixelCache', () => {
   test('works without a cache folder, and says so', async (t) => {
     const { path, decode, start } = await setUp(t, 'photo/pixels');
     assert.deepEqual((await start()).open(path, '', decode).read(), image);
-    assert.match((await start(roomInCache)).notes[0]!, /room for 0 bytes more.*XDG_CACHE_HOME/);
+    assert.match((await start(roomInCache)).notes[0]!, /room for 0 bytes\..*XDG_CACHE_HOME/);
   });
 });

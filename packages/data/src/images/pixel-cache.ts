@@ -1,17 +1,18 @@
 /**
  * Decoded images, so that a sample costs the same for any size of file. A small data set stays in
  * memory. Of a large one, each image gets a file in the user's cache, as far as the disk has room.
+ * That file is named after the image's content, so copies of the data share it.
  */
-import { statSync, utimesSync } from 'node:fs';
-import { join, resolve } from 'node:path';
+import { rmSync, utimesSync } from 'node:fs';
+import { join } from 'node:path';
 import { sha256 } from '@lockstep/shared';
 import { cacheFolder, roomInCache } from '../common/cache.ts';
-import { tidyCacheFolder, writeCached } from '../common/cached-file.ts';
-import { maximumResidentBytes, openByPosition, readPart } from '../common/data-file.ts';
+import { bytesCached, createEvictor, tidyCacheFolder, writeCached } from '../common/cached-file.ts';
+import { maximumResidentBytes, readWhole } from '../common/data-file.ts';
 import type { PixelImage } from '../common/dataset.ts';
-import { readingFrom } from '../common/refuse-data.ts';
 import { sized } from '../common/wording.ts';
 import type { Part } from './image-size.ts';
+import { encodePixelFile, fileBytesOf, readShape, readWindow, type Shape } from './pixel-file.ts';
 import { copyWindow } from './pixels.ts';
 
 interface CachedData {
@@ -22,7 +23,7 @@ interface CachedData {
   readonly bytes: number;
 }
 
-type Shape = Omit<PixelImage, 'pixels'>;
+type Decode = (content: Buffer) => PixelImage;
 
 export interface CachedImage extends Shape {
   /** Reads a window as `copyWindow` does, or else all pixels. Do not change them. */
@@ -32,17 +33,19 @@ export interface CachedImage extends Shape {
 export interface PixelCache {
   /** Sentences for the log about the disk that the cache takes. */
   readonly notes: readonly string[];
-  /** `variant` names all that `decode` does to the file at `path`. Throws what `decode` throws. */
-  open(path: string, variant: string, decode: () => PixelImage): CachedImage;
+  /**
+   * `variant` names all that `decode` does to the file at `path`. `content`: that file, if the caller
+   * has read it. Throws what `decode` throws.
+   */
+  open(path: string, variant: string, decode: Decode, content?: Buffer): CachedImage;
 }
 
 /** To be raised when the same image gives another cached file than before. */
-const formatVersion = 1;
+const formatVersion = 2;
 /** Smaller images decode about as fast as a file is written. */
 const leastPixelsOnDisk = 256 * 256;
-/** A file has its width, height and channels, and then vertical strips: a crop takes few reads. */
-const headerBytes = 12;
-const stripWidth = 128;
+/** How often a file that is being read is marked as used. */
+const markEveryMs = 600_000;
 
 export async function createPixelCache(
   { count, filePixels, bytes }: CachedData,
@@ -52,7 +55,7 @@ export async function createPixelCache(
   const known = new Map<string, CachedImage>();
   let keptBytes = 0;
   const room = usesDisk ? await roomOf(folder) : 0;
-  const write = createImageWriter(folder, room);
+  const writer = createImageWriter(folder, room);
 
   function keep(key: string, image: PixelImage): CachedImage {
     const kept = {
@@ -67,12 +70,15 @@ export async function createPixelCache(
   }
 
   function onDisk(key: string, file: string, shape: Shape, decode: () => PixelImage): CachedImage {
+    let markedMs = Date.now();
     const read = (window: Part = { ...shape, top: 0, left: 0 }): PixelImage => {
       try {
+        if (Date.now() - markedMs > markEveryMs) markedMs = markUsed(file);
         return readWindow(file, shape, window);
       } catch {
-        // Anybody may empty a cache. The next `open` writes the file again.
+        // Anybody may empty or damage a cache. The next `open` writes the file again.
         known.delete(key);
+        writer.discard(file, shape);
         return copyWindow(decode(), window);
       }
     };
@@ -81,99 +87,83 @@ export async function createPixelCache(
 
   return {
     notes: usesDisk ? [describeDisk(folder, bytes, room)] : [],
-    open(path, variant, decode) {
+    open(path, variant, decode, given) {
       const key = `${variant} ${path}`;
       if (known.has(key)) return known.get(key)!;
-      if (!usesDisk) return keep(key, decode());
-      // Unlike the time of modification, ctime also changes under cp -p and rsync.
-      const { size, mtimeMs, ctimeMs } = readingFrom(path, () => statSync(path));
-      const stamp = [formatVersion, variant, resolve(path), size, mtimeMs, ctimeMs];
-      const file = join(folder, sha256(stamp.join('\n')));
-      const stored = readShape(file);
-      if (stored !== undefined) return onDisk(key, file, stored, decode);
-      const { pixels, ...shape } = decode();
+      const content = given ?? readWhole(path);
+      if (!usesDisk) return keep(key, decode(content));
+      const file = join(folder, sha256([formatVersion, variant, sha256(content)].join('\n')));
+      const decodeAgain = rereading(path, decode);
+      const stored = findStored(file);
+      if (stored !== undefined) return onDisk(key, file, stored, decodeAgain);
+      const { pixels, ...shape } = decode(content);
       const image = { ...shape, pixels };
-      return write(file, image) ? onDisk(key, file, shape, decode) : keep(key, image);
+      return writer.write(file, image) ? onDisk(key, file, shape, decodeAgain) : keep(key, image);
     },
   };
 }
 
-/** Writes images until they have taken `roomBytes`, or one fails. Tells whether it wrote one. */
-function createImageWriter(
-  folder: string,
-  roomBytes: number,
-): (file: string, image: PixelImage) => boolean {
+/**
+ * Writes images into `roomBytes`, and then in place of the least recently used ones, until one
+ * fails.
+ */
+function createImageWriter(folder: string, roomBytes: number) {
+  const evict = createEvictor(folder);
   let room = roomBytes;
   let isTidy = false;
-  return (file, image) => {
+  let hasFailed = false;
+  /** Tells whether it wrote the file. */
+  function write(file: string, image: PixelImage): boolean {
+    const bytes = fileBytesOf(image);
     try {
       if (!isTidy) tidyCacheFolder(folder);
+      if (room < bytes && !hasFailed) room += evict(bytes - room);
     } catch {
       // The notes tell of a folder that cannot be written.
+      hasFailed = true;
     }
     isTidy = true;
-    if (room < image.pixels.length) return false;
-    const isWritten = writeCached(file, encode(image));
-    room = isWritten ? room - image.pixels.length : 0;
-    return isWritten;
-  };
+    if (hasFailed || room < bytes) return false;
+    room -= bytes;
+    hasFailed = !writeCached(file, [encodePixelFile(file, image)]);
+    return !hasFailed;
+  }
+  function discard(file: string, shape: Shape): void {
+    try {
+      rmSync(file);
+      room += fileBytesOf(shape);
+    } catch {
+      // It is gone, or else its checksums keep it from being used.
+    }
+  }
+  return { write, discard };
 }
 
-function describeDisk(folder: string, bytes: number, room: number): string {
+function describeDisk(folder: string, bytes: number, freeBytes: number): string {
   const need = `Decoded images take ${sized(bytes)} in ${folder}`;
+  // The files that are there are either these images, or give way to them.
+  const room = freeBytes >= bytes ? freeBytes : freeBytes + bytesCached(folder);
   return room >= bytes
     ? `${need}.`
-    : `${need}, which has room for ${sized(room)} more. Those that do not fit are decoded again when needed, which is slow. XDG_CACHE_HOME can name a folder on another disk.`;
+    : `${need}, which has room for ${sized(room)}. Those that do not fit are decoded again when needed, which is slow. XDG_CACHE_HOME can name a folder on another disk.`;
 }
 
-function* encode(image: PixelImage): Generator<Uint8Array> {
-  const { width, height, channels } = image;
-  yield new Uint8Array(Uint32Array.of(width, height, channels).buffer);
-  for (let left = 0; left < width; left += stripWidth)
-    yield copyWindow(image, { top: 0, left, height, width: Math.min(stripWidth, width - left) })
-      .pixels;
+/** Made apart from `open`, whose variables a closure there could keep in memory. */
+const rereading = (path: string, decode: Decode) => (): PixelImage => decode(readWhole(path));
+
+/** Returns the time of this use. */
+function markUsed(file: string): number {
+  const now = new Date();
+  utimesSync(file, now, now);
+  return now.getTime();
 }
 
-/** Also marks the file as used. Undefined if it is missing or incomplete. */
-function readShape(file: string): Shape | undefined {
+/** Also marks the file as used. Undefined if it is missing, or its header is damaged. */
+function findStored(file: string): Shape | undefined {
   try {
-    utimesSync(file, new Date(), new Date());
-    const header = readPart(file, Buffer.alloc(headerBytes), 0);
-    const [width, height, channels] = [0, 4, 8].map((at) => header.readUInt32LE(at)) as [
-      number,
-      number,
-      number,
-    ];
-    const isWhole = statSync(file).size === headerBytes + width * height * channels;
-    return isWhole ? { width, height, channels } : undefined;
+    markUsed(file);
+    return readShape(file);
   } catch {
     return undefined;
   }
-}
-
-function readWindow(path: string, shape: Shape, window: Part): PixelImage {
-  const { channels } = shape;
-  const { top, left } = window;
-  const height = Math.min(window.height, shape.height - top);
-  const width = Math.min(window.width, shape.width - left);
-  const inside = { width, height, channels, pixels: new Uint8Array(height * width * channels) };
-  const rows = Buffer.allocUnsafe(height * stripWidth * channels);
-  const file = openByPosition(path, headerBytes + shape.height * shape.width * channels, path);
-  try {
-    for (let start = left - (left % stripWidth); start < left + width; start += stripWidth) {
-      const rowBytes = Math.min(stripWidth, shape.width - start) * channels;
-      const position = headerBytes + start * shape.height * channels + top * rowBytes;
-      file.read(position, rows.subarray(0, height * rowBytes));
-      const first = Math.max(left, start);
-      const length = (Math.min(left + width, start + stripWidth) - first) * channels;
-      for (let y = 0; y < height; y += 1) {
-        const from = y * rowBytes + (first - start) * channels;
-        rows.copy(inside.pixels, (y * width + first - left) * channels, from, from + length);
-      }
-    }
-  } finally {
-    file.close();
-  }
-  const isPadded = height < window.height || width < window.width;
-  return isPadded ? copyWindow(inside, { ...window, top: 0, left: 0 }) : inside;
 }

@@ -82,7 +82,8 @@ export async function openPairs(spec: PairsSpec, source: PairSource): Promise<Da
   };
 }
 
-type ReadImage = (side: 0 | 1, index: number) => CachedImage;
+/** `content`: the image's file, if the caller has read it. */
+type ReadImage = (side: 0 | 1, index: number, content?: Buffer) => CachedImage;
 
 async function createImageReader(
   { fields, trimsTargets }: PairsSpec,
@@ -109,16 +110,17 @@ async function createImageReader(
     filePixels: first.pixels + second.pixels,
     bytes: first.bytes + second.bytes,
   });
-  const open: ReadImage = (side, index) => {
+  const decoderOf = (path: string, side: 0 | 1) => (content: Buffer) => {
+    const { channels, half, size } = side === 0 ? first : second;
+    return toPixels(decode(path, content), channels, { half, size });
+  };
+  const open: ReadImage = (side, index, content) => {
     const { path } = set.files[side][index]!;
-    const { channels, half, size, variant } = side === 0 ? first : second;
-    return cache.open(path, variant, () =>
-      toPixels(decode(path, readWhole(path)), channels, { half, size }),
-    );
+    return cache.open(path, (side === 0 ? first : second).variant, decoderOf(path, side), content);
   };
   const scale = fields[1].shape[0] / fields[0].shape[0];
-  const readImage: ReadImage = (side, index) => {
-    const image = open(side, index);
+  const readImage: ReadImage = (side, index, content) => {
+    const image = open(side, index, content);
     if (side === 0 || trimsTargets !== true) return image;
     const input = open(0, index);
     const size = { width: scale * input.width, height: scale * input.height };
@@ -144,8 +146,9 @@ function hashImages(
   let [done, toldAt] = [0, performance.now()];
   mapBoth(set.files, (files, side) =>
     files.forEach(({ name, path }, index) => {
-      hash.update(`${name}\n`).update(readWhole(path));
-      collecting(problems, () => readImage(side, index));
+      const content = readWhole(path);
+      hash.update(`${name}\n`).update(content);
+      collecting(problems, () => readImage(side, index, content));
       done += 1;
       if (performance.now() - toldAt < progressMs) return;
       toldAt = performance.now();
