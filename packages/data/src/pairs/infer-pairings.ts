@@ -45,11 +45,34 @@ const usualWords = [
   [0.5, /\boriginals?\b/i],
 ] as const;
 
+const splitWords = (name: string): string[] =>
+  name.replaceAll(/([a-z])([A-Z])/g, '$1 $2').match(/[a-z]+/gi) ?? [];
+
 /** Below 0 for the usual names of inputs, above 0 for those of targets. */
 export function roleOf(name: string): number {
-  const words = name.replaceAll(/([a-z])([A-Z])/g, '$1 $2').replaceAll(/[_\d]/g, ' ');
+  const words = splitWords(name).join(' ');
   const sum = usualWords.reduce((all, [role, usual]) => all + (usual.test(words) ? role : 0), 0);
   return Math.min(1, sum);
+}
+
+const degree = /^(low|high)$/i;
+/** What a target has more of than its input. */
+const merit = /^(res|resolution|quality|light)$/i;
+
+/**
+ * As `roleOf`, but `low` and `high` count only alone or beside a merit: a target has high resolution,
+ * but low noise. `within`: the file name that `name` is a word of.
+ */
+function sureRoleOf(name: string, within = name): number {
+  const words = splitWords(within).filter(({ length }) => length > 1);
+  const at = words.findIndex((word) => degree.test(word));
+  const beside = [words[at + 1], words[at - 1]].find((word) => word !== undefined);
+  const isSure = beside === undefined || merit.test(beside);
+  return roleOf(
+    splitWords(name)
+      .filter((word) => isSure || !degree.test(word))
+      .join(' '),
+  );
 }
 
 /** The most folders, and the most words, that are tried as sides. */
@@ -198,16 +221,28 @@ const commonStart = (texts: readonly string[]): string =>
  * How surely the names say that the first side is the input; below 0 for the second. `names`: the
  * recipe's fields. A side such as X4 takes its role from the folders above it.
  */
-export function directionOf({ sides, files }: Pairing, names: Both<string>): number {
+export function directionOf(
+  { sides, files }: Pairing,
+  names: Both<string>,
+  rate: typeof sureRoleOf = roleOf,
+): number {
   const [first, second] = mapBoth(sides, ({ folder, word = folder }, side) => {
     if (names.includes(word)) return 2 * (2 * names.indexOf(word) - 1);
     const others = foldersOf(files[1 - side]![0]!);
     const isOwn = (name: string): boolean =>
       !others.includes(name) && files[side].every((file) => foldersOf(file).includes(name));
-    return roleOf(word) || roleOf(foldersOf(files[side][0]!).filter(isOwn).join(' '));
+    const file = files[side][0]!;
+    return (
+      rate(word, folder === '' ? stemOf(file) : word) ||
+      rate(foldersOf(file).filter(isOwn).join(' '))
+    );
   });
   return second - first;
 }
+
+/** Whether the names leave no doubt that the first side is the input. */
+export const isDirectionSure = (pairing: Pairing, names: Both<string>): boolean =>
+  directionOf(pairing, names, sureRoleOf) >= 1;
 
 /**
  * Sorts pairings, the likeliest first, and drops those that a better one explains: a part of it, or

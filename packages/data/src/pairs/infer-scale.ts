@@ -1,5 +1,5 @@
 /** Finds how many times as large targets are as their inputs, and the pairs that do not fit. Pure. */
-import { grouped } from '../common/file-list.ts';
+import { grouped, type ListedFile, matching } from '../common/file-list.ts';
 import type { Extent } from '../images/formats/format.ts';
 import type { Both } from './match-pairs.ts';
 
@@ -41,4 +41,39 @@ export function fitSizes(pairs: readonly Both<Extent>[], areScaled: boolean): Si
     areScaled ? !isTurned(pair) : scale !== undefined && scaleOf(pair) === scale;
   const misfits = pairs.flatMap((pair, row) => (fits(pair) ? [] : row));
   return { scale, misfits, isUsable: misfits.length <= mostMisfits * pairs.length };
+}
+
+interface ScaleChoice {
+  readonly scale: number;
+  /** The value of `--include` that reads the pairs of this scale, and no others. */
+  readonly pattern: string;
+  readonly count: number;
+}
+
+/** The folders of a file, and the numbered words in its name, such as `x4` or `SRF_4`, as patterns. */
+function patternsOf({ name }: ListedFile): string[] {
+  const parts = name.split('/');
+  const numbered = [...parts.pop()!.matchAll(/[a-z]+[ _-]?\d+/gi)].map(([word]) => `*${word}*`);
+  return [...parts, ...numbered];
+}
+
+/** For pairs of several scales, as benchmarks have them: those scales that their paths tell apart. */
+export function findScaleChoices(
+  files: Both<readonly ListedFile[]>,
+  pairs: readonly Both<Extent>[],
+): ScaleChoice[] {
+  const choices = [...grouped([...pairs.keys()], (row) => scaleOf(pairs[row]!))].flatMap(
+    ([scale, rows]) => {
+      if (scale === undefined) return [];
+      const own = new Set(rows);
+      const pattern = patternsOf(files[0][rows[0]!]!).find((each) => {
+        const isIncluded = matching(each);
+        return files.every((side) =>
+          side.every(({ name }, row) => isIncluded(name) === own.has(row)),
+        );
+      });
+      return pattern === undefined ? [] : { scale, pattern, count: rows.length };
+    },
+  );
+  return choices.toSorted((one, other) => one.scale - other.scale);
 }

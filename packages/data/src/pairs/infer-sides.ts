@@ -9,6 +9,7 @@ import {
   countOf,
   createPairingTrial,
   directionOf,
+  isDirectionSure,
   listFolders,
   listPairings,
   listWords,
@@ -18,7 +19,7 @@ import {
   type TryPairing,
   withAffixes,
 } from './infer-pairings.ts';
-import { areProportional, fitSizes, isTurned } from './infer-scale.ts';
+import { areProportional, findScaleChoices, fitSizes, isTurned } from './infer-scale.ts';
 import {
   type Both,
   fieldsFor,
@@ -145,12 +146,11 @@ function asDomains(selectors: Both<Selector>, { files, tryPairing, matching }: S
 
 function asSides(pairing: Pairing, { training, matching, names, fields }: Search): Sides {
   const { sides } = pairing;
-  const direction = directionOf(pairing, names);
   return {
     sides,
     isPaired:
       matching === undefined ? matchedShare(training, sides) >= most : matching === 'paired',
-    isOrderGuessed: fields === undefined && direction < 1,
+    isOrderGuessed: fields === undefined && !isDirectionSure(pairing, names),
   };
 }
 
@@ -358,12 +358,29 @@ export function findMisfits(
   );
   const advice = isTurned(extents[row]!)
     ? 'One of the two is turned, perhaps by an EXIF tag that the other lacks: rotate it'
-    : fitsInSize(swapped(files), search)
-      ? `Give the smaller images as the input: --fields ${shellWord(fieldsFor(search.names, swapped(sides)))}`
-      : extents.every(areProportional)
-        ? 'For a model that does not enlarge, scale both to one size with --picture-size 256'
-        : 'Their proportions differ, so crop both to the same view';
+    : adviseOnSizes(files, sides, search);
   return refuseData(
     `${input}, but its target ${target}, and ${misfits.length} of ${counted(extents.length, 'pair')} do not fit. Each target must have the size of its input, or all the same whole multiple of it. ${advice}.`,
   );
+}
+
+function adviseOnSizes(
+  files: PairSet['files'],
+  sides: PairLayout['sides'],
+  search: SidesSearch,
+): string {
+  const extents = extentsOf(files, search);
+  if (fitsInSize(swapped(files), search))
+    return `Give the smaller images as the input: --fields ${shellWord(fieldsFor(search.names, swapped(sides)))}`;
+  const scales = findScaleChoices(files, extents).map(
+    ({ pattern, scale, count }) =>
+      `--include ${shellWord(pattern)} (${counted(count, 'pair')} with the factor ${scale})`,
+  );
+  if (scales.length > 0) return `Choose one scale: ${scales.join('; or ')}`;
+  if (!extents.every(areProportional))
+    return 'Their proportions differ, so crop both to the same view';
+  const { scale = 1 } = fitSizes(extents, false);
+  return scale > 1
+    ? 'Put the pairs of each factor into a folder of their own, and give one of these as --data'
+    : 'For a model that does not enlarge, scale both to one size with --picture-size 256';
 }

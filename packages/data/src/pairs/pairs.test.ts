@@ -118,6 +118,41 @@ describe('paired folders of images', () => {
     assert.match(decision(dataset, 'pairs')!.summary, /--fields A=night,B=day$/);
   });
 
+  test('is sure of low and high only alone, or beside a merit', async () => {
+    const patterns = {
+      sure: ['@/#.png', '@_res/#.png', '@Light/#.png', '#_@.png', 'img_#_@_res.png'],
+      guessed: ['@_noise/#.png', 'iso-@/#.png', '@_blur/#.png', '#_@_noise.png'],
+    };
+    for (const [kind, names] of Object.entries(patterns))
+      for (const name of names) {
+        const dataset = await open(
+          filesOf([name.replace('@', 'low')], [name.replace('@', 'high')]),
+        );
+        assert.equal(decision(dataset, 'pairs')!.isWarning, kind === 'guessed', name);
+      }
+  });
+
+  for (const layout of ['SRF_@/img_#_SRF_@_%.png', 'x@/%/#.png', 'img_#_SRF_@_%.png'])
+    test(`offers each scale of ${layout}, and each offer works`, async () => {
+      const filesAt = (scale: number) => {
+        const [inputs, targets] = ['LR', 'HR'].map((side) => [
+          layout.replaceAll('@', `${scale}`).replace('%', side),
+        ]);
+        return filesOf(inputs!, targets!, 6, 16 * scale);
+      };
+      const files = { ...filesAt(2), ...filesAt(3), ...filesAt(4) };
+      const message = await open(files).then(String, (error: Error) => error.message);
+      const offers = [
+        ...message.matchAll(/--include '?([^' ]+)'? \(6 pairs with the factor (\d)/g),
+      ];
+      assert.equal(offers.length, 3, message);
+      for (const [, include, scale] of offers) {
+        const dataset = await open(files, { ...paired, include });
+        assertPaired(dataset, 6);
+        assert.equal(dataset.fields[1]!.shape[0], 8 * Number(scale));
+      }
+    });
+
   test('names and leaves out a file without a partner', async () => {
     const dataset = await open({ ...filesOf(['A/#.png'], ['B/#.png']), 'B/alone.png': image(0) });
     assertPaired(dataset, 3);
