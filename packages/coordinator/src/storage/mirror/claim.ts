@@ -21,11 +21,26 @@ const numbersIn = (objects: readonly StoredObject[]): number[] =>
     .map(({ name }) => Number(name.slice(claimFolder.length)))
     .filter(Number.isSafeInteger);
 
+/** Makes the function that lists the claims. A policy may allow listing nothing but the whole prefix. */
+function createListing(bucket: Bucket, log: Pick<Logger, 'warn'>): () => Promise<number[]> {
+  let hasWarned = false;
+  return () =>
+    bucket.list(claimFolder).then(numbersIn, (error: unknown) => {
+      if (!isRefused(error)) throw error;
+      if (!hasWarned)
+        log.warn(
+          `${error.message} Until that works, this coordinator would not notice a second one.`,
+        );
+      hasWarned = true;
+      return [];
+    });
+}
+
 /** `surveyed`: what the bucket held when this coordinator decided that it may write there. */
 export function createClaim(
   bucket: Bucket,
   surveyed: readonly StoredObject[],
-  log: Pick<Logger, 'info'>,
+  log: Pick<Logger, 'info' | 'warn'>,
 ) {
   const former = numbersIn(surveyed);
   const own = former.reduce((highest, number) => Math.max(highest, number), 0) + 1;
@@ -36,6 +51,7 @@ export function createClaim(
   });
   let loss: LockstepError | undefined;
   let looking: Promise<number[]> | undefined;
+  const listClaims = createListing(bucket, log);
 
   /** The text of a claim; empty for a key that may not read. */
   const read = (number: number): Promise<string> =>
@@ -57,10 +73,7 @@ export function createClaim(
   async function confirm(): Promise<boolean> {
     if (loss !== undefined) throw loss;
     // Uploads that begin together share one request.
-    looking ??= bucket
-      .list(claimFolder)
-      .then(numbersIn)
-      .finally(() => (looking = undefined));
+    looking ??= listClaims().finally(() => (looking = undefined));
     const numbers = await looking;
     const isTaken = numbers.includes(own);
     // A lower number is later too, if somebody has emptied the prefix.

@@ -300,6 +300,16 @@ describe('mirror', () => {
     assert.match((await readMirrorState(path, bucket.url))!.error!.message, /^Another coordinator/);
   });
 
+  test('works, with one warning, if the claims may not be listed', async (t) => {
+    const bucket = memoryBucket();
+    const { list } = bucket;
+    bucket.list = (folder) => (folder ? Promise.reject(refusalOf(`list ${folder}`)) : list());
+    const run = await openMirroredRun(scratchDirectory(t), bucket);
+    await run.train(10).then(run.mirror.settled).then(run.kill);
+    assert.deepEqual(stepsIn(bucket), [10]);
+    assert.match(run.warnings.join('\n'), /^Cannot list .claims.*would not notice a second one\.$/);
+  });
+
   test('warns of a failing store, and catches up at the next checkpoint', async (t) => {
     const bucket = memoryBucket();
     const run = await openMirroredRun(scratchDirectory(t), bucket);
