@@ -142,6 +142,7 @@ describe('refusal of a worker with other bits', () => {
       cpu,
       /does not work on the worker's machine/,
     ],
+    ['release', { backend: 'wasm' }, cpu, /Upgrade the worker's machine/],
     ['kind of device', cpu, gpu, /needs such a GPU/],
     ['card', { ...gpu, device: '2 x H100 (GPU 1)' }, gpu, /on H100, .* on A100, .*one model/],
     [

@@ -36,6 +36,9 @@ function findRemedy(worker: Candidate, run: Hardware): string {
     own !== undefined && other !== undefined && own !== other;
   const isOnGpus = deviceKindOf(run.backend) === 'gpu';
   const anew = 'a new run with --backend jit on all workers has the same bits on every processor.';
+  // Such a worker may not have the run's backend at all.
+  if (worker.version === undefined && run.version !== undefined)
+    return `Upgrade the worker's machine to the Lockstep of the run.`;
   if (worker.backend !== run.backend) {
     if (isOnGpus)
       return `The worker needs such a GPU, and 'lockstep-native --cuda': 'coordinator doctor' on its machine says what is missing.`;
