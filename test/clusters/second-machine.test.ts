@@ -169,7 +169,16 @@ describe('a second machine', { concurrency: false, skip: needsHosts }, () => {
 
   test('a worker finds a coordinator that has moved', { skip: longOnly }, async (t) => {
     const [first, second, third] = (await startHosts(t, 3, gigabit)) as [Host, Host, Host];
-    const args = [...quick, ...endless, '--workers', '1', '--insecure', '--resume'];
+    const args = [
+      ...quick,
+      ...endless,
+      '--workers',
+      '1',
+      '--insecure',
+      '--recipe',
+      tinyRecipe,
+      '--resume',
+    ];
     const setName = await ownNames(t, third);
     await setName(first.address);
     const before = await startRun(t, { args, bind, enter: first.enter });

@@ -15,15 +15,19 @@ import { fewDigits } from '../support/few-digits.ts';
 import { longOnly } from '../support/form.ts';
 import {
   filesOf,
+  launch,
   root,
   type RunArguments,
   startRun,
+  startWorker,
   temporaryDirectory,
+  tinyRecipe,
+  within,
 } from '../support/harness.ts';
 import { cacheIn, trainHere } from '../support/here.ts';
 import { tinyTranslation, writeImagePairs } from '../support/image-pairs.ts';
 import { startObjectStore } from '../support/object-store.ts';
-import { eventsNamed } from '../support/scenarios.ts';
+import { eventsNamed, quick, steps, undisturbed } from '../support/scenarios.ts';
 import { nativeStore, requireBuild } from '../support/tensorflow.ts';
 import { tinyStylegan } from '../support/tiny-stylegan.ts';
 import { buildRelease, lastRelease, releases } from './releases.ts';
@@ -105,6 +109,18 @@ async function assertKeepsRollback(t: TestContext, bin: string): Promise<void> {
   );
 }
 
+/** A worker of the release shares a mesh with one of today's, under today's coordinator. */
+async function assertWorkerJoins(t: TestContext, bin: string): Promise<void> {
+  const args = [...quick, ...words(`--workers 2 --topology mesh --steps ${steps}`)];
+  const run = await startRun(t, { args, timeoutMs });
+  const flags = ['--connect', await run.endpoint(), '--backend', 'wasm', '--recipe', tinyRecipe];
+  const old = launch(t, [process.execPath, join(bin, '../../../worker/bin/worker.js'), ...flags]);
+  await startWorker(t, run);
+  assert.deepEqual((await run.completed()).weightsSha256, (await undisturbed(t)).weightsSha256);
+  assert.equal((await within(old, 'its end', old.exited)).code, 0);
+  assert.doesNotMatch(old.output(), /Ignored/);
+}
+
 describe('runs of releases', () => {
   for (const release of releases)
     test(`the stored run of ${release.version} resumes to its weights`, async (t) => {
@@ -134,6 +150,8 @@ describe('runs of releases', () => {
       if (bin === undefined) return;
       if (release === releases[0])
         await suite.test('a mirrored run that has gone back', (t) => assertKeepsRollback(t, bin));
+      if (release === lastRelease)
+        await suite.test("its worker joins today's run", (t) => assertWorkerJoins(t, bin));
       for (const { recipe, flags, backends } of nativeRuns)
         for (const backend of ['tensorflow', 'cuda']) {
           const isOnGpu = backend === 'cuda';

@@ -365,6 +365,10 @@ const coveredElsewhere: Record<string, TestReference> = {
   },
   'coordinator --spawn --recipe examples/conv-wgan-gp.ts': ownLayers,
   'coordinator export --format onnx --to digits': ownLayers,
+  'coordinator doctor --connect tcp://HOST:5555': {
+    file: 'test/clusters/second-machine.test.ts',
+    name: 'doctor --connect names each mistake',
+  },
   'npm run docs': { file: '.ci/run', name: 'npm run build --prefix site' },
   'npm run test:gpu': {
     file: 'test/gpu/gpu.test.ts',
