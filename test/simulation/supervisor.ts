@@ -207,8 +207,8 @@ function headEnded(world: World, process: Process, end: End): void {
       'it has not waited for as long as it should',
     );
   }
-  // The cursor is checkpointed, in the middle of a step too, if there was a model yet.
-  if (end === 'stopped' && !world.settings.isPool && head.runtime?.model() !== undefined)
+  // The cursor is checkpointed, in the middle of a step too, if the run had chosen its workers.
+  if (end === 'stopped' && !world.settings.isPool && head.runtime?.state.fingerprint !== undefined)
     assert.equal(newestRound(world.disk), head.nextRound, 'of the round it stopped at');
   process.kill();
   Object.assign(head, { process: undefined, runtime: undefined });
