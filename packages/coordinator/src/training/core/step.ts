@@ -3,10 +3,9 @@
  * state, and `proceed` decides what to do next.
  *
  * Workers join and leave in `membership.ts`, and a new run chooses among them in `election.ts`.
- * They get shards in `assign.ts`, usually those that
- * `ahead.ts` has announced, and their results arrive in `answers.ts`. A round ends in `rounds.ts`,
- * and the run in `end.ts`. If `lending.ts` chooses replicas, rounds run in `loan.ts`, and
- * `loan-end.ts` takes the model back.
+ * They get shards in `assign.ts`, usually those that `ahead.ts` has announced, and their results
+ * arrive in `answers.ts`. A round ends in `rounds.ts`, and the run in `end.ts`. If `lending.ts`
+ * chooses replicas, rounds run in `loan.ts`, and `loan-end.ts` takes the model back.
  */
 import type { Failure } from '@lockstep/shared';
 import { assign, beginTask } from './assign.ts';
