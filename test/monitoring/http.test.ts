@@ -64,6 +64,8 @@ describe("coordinator's HTTP endpoints", { concurrency: false }, () => {
     const endpoint = await run.endpoint();
 
     assert.equal((await get(`${url}/healthz`)).code, 200);
+    // The addresses are logged while the state is still `starting`.
+    await eventually(run, 'the wait for workers', () => run.output().includes('Waiting for'));
     const waiting = await get(`${url}/readyz`);
     assert.equal(waiting.code, 503);
     const command =
