@@ -76,7 +76,15 @@ const programs = {
     'list-cuda-devices': 'machine/list-cuda-devices',
   },
   compiler: { index: 'index' },
-  data: { index: 'index' },
+  data: {
+    index: 'index',
+    core: 'core',
+    chats: 'chats/index',
+    inputs: 'inputs/index',
+    media: 'media/index',
+    pairs: 'pairs/index',
+    tables: 'tables/index',
+  },
   models: { index: 'index', authoring: 'recipes/authoring' },
   tensorflow: {
     index: 'index',
@@ -84,7 +92,13 @@ const programs = {
     'train-one-step': 'installer/train-one-step',
     trial: 'machine-code/trial',
   },
-  outputs: { index: 'index', export: 'export/index', predict: 'predict/index' },
+  outputs: {
+    index: 'index',
+    core: 'core',
+    export: 'export/index',
+    predict: 'predict',
+    'quality-features': 'image/quality-features',
+  },
   coordinator: {
     index: 'index',
     node: 'node',

@@ -9,6 +9,7 @@ import { describe, test, type TestContext } from 'node:test';
 import {
   type CommandContext,
   findOutputKind,
+  loadOutputKind,
   type OutputKind,
   outputKinds,
   playableTypes,
@@ -47,6 +48,7 @@ const recipes: Readonly<Record<string, string>> = {
   music: 'music',
   sound: 'sound',
   video: 'video',
+  'translated images': 'pix2pix',
 };
 
 /** Appends the seventh kind to the list for one test. Returns the flags of a run of it. */
@@ -112,7 +114,7 @@ async function openContext(
 }
 
 async function checkPreviews(kind: OutputKind, { model, log }: CommandContext): Promise<void> {
-  const { request, format, render } = await kind.createPreviewer(model, log);
+  const { request, format, render } = (await kind.createPreviewer(model, log))!;
   const preview = async (sampleSeed: number) =>
     render((await model.generate({ ...request, sampleSeed })).values);
   const { bytes, attachment } = await preview(0);
@@ -165,14 +167,28 @@ async function checkEvaluation(kind: OutputKind, context: CommandContext): Promi
 }
 
 describe('kinds of output', () => {
-  for (const kind of [...outputKinds, series as OutputKind])
+  // These predict from given samples. test/recipes/translation.test.ts has their files and scores.
+  const predicting = outputKinds.filter(({ evaluatesInProcess }) => evaluatesInProcess);
+  for (const kind of predicting)
+    test(`${kind.name}: is selected for its recipe, and refers sample to predict`, async (t) => {
+      const { context } = await openContext(t, kind);
+      assert.equal(await loadOutputKind(context.model.recipe), kind);
+      await assert.rejects(kind.planSamples(context, {}), { code: 'usage', message: / predict / });
+    });
+
+  const generating = outputKinds.filter((kind) => !predicting.includes(kind));
+  for (const kind of [...generating, series as OutputKind])
     test(kind.name, async (t) => {
       const { context, printed } = await openContext(t, kind);
-      await t.test('is selected for its recipe, but not for one that generates nothing', () => {
-        const { generate: _, ...withoutGenerate } = context.model.recipe;
-        assert.equal(findOutputKind(context.model.recipe), kind);
-        assert.equal(findOutputKind(withoutGenerate), undefined);
-      });
+      await t.test(
+        'is selected for its recipe, but not for one that generates nothing',
+        async () => {
+          const { generate: _, ...withoutGenerate } = context.model.recipe;
+          assert.equal(findOutputKind(context.model.recipe), kind);
+          assert.equal(await loadOutputKind(context.model.recipe), kind);
+          assert.equal(findOutputKind(withoutGenerate), undefined);
+        },
+      );
       await t.test('renders previews that depend on the samples alone', () =>
         checkPreviews(kind, context),
       );

@@ -9,6 +9,7 @@ import { dirname, join } from 'node:path';
 import { describe, test } from 'node:test';
 import { fileURLToPath } from 'node:url';
 import { portablePath } from '@lockstep/shared';
+import { kindsOfData } from './kinds-of-data.ts';
 
 const packages = fileURLToPath(new URL('../../packages', import.meta.url));
 
@@ -28,10 +29,12 @@ const rooms: Readonly<Record<string, readonly string[]>> = {
   worker: ['backend', 'team', 'wire', 'compute', 'mesh', 'networks', 'metrics', 'core', 'options'],
   outputs: [
     'export',
-    'predict',
     'translation',
+    'predict',
+    'tiles',
     'image',
     'text',
+    'chat',
     'table',
     'music',
     'sound',
@@ -44,20 +47,22 @@ const rooms: Readonly<Record<string, readonly string[]>> = {
   compiler: ['passes', 'targets', 'forms', 'operators', 'graph'],
   models: ['export', 'recipes', 'bases', 'hub', 'formats', 'families', 'layers', 'inference'],
   data: [
-    'columns',
+    'inputs',
     'legacy',
+    'tables',
+    'chats',
+    'pairs',
     'loading',
     'archives',
-    'pairs',
-    'chats',
     'text',
     'media',
     'images',
     'labels',
     'layouts',
-    'tables',
+    'rows',
     'pixels',
     'arrays',
+    'specs',
     'common',
   ],
   shared: ['protocol', 'text', 'optimizer', 'recipe', 'disk', 'numbers', 'machine', 'program'],
@@ -91,6 +96,45 @@ function importsOf(name: string): Import[] {
   });
 }
 
+let importsOfAll: Import[] | undefined;
+
+/** Imports within and between packages, by paths below `packages/`. */
+function allImports(): Import[] {
+  if (importsOfAll !== undefined) return importsOfAll;
+  const entries = new Map(
+    Object.keys(rooms).flatMap((name) => {
+      const { exports = {} } = JSON.parse(
+        readFileSync(join(packages, name, 'package.json'), 'utf8'),
+      ) as { exports?: Record<string, { source?: string }> };
+      return Object.entries(exports).map(([path, { source = '' }]) => [
+        `@lockstep/${name}${path.slice(1)}`,
+        name + source.slice(1),
+      ]);
+    }),
+  );
+  return (importsOfAll = Object.keys(rooms).flatMap((name) =>
+    sourcesOf(name).flatMap((file) => {
+      const from = `${name}/src/${file}`;
+      const source = readFileSync(join(packages, from), 'utf8');
+      return [...source.matchAll(/(?:\bfrom|\bimport\(?)\s*'((?:\.|@lockstep)[^']+)'/g)].map(
+        ([, path]) => ({
+          from,
+          to: entries.get(path!) ?? portablePath(join(dirname(from), path!)),
+        }),
+      );
+    }),
+  ));
+}
+
+/** Whether a file has no code of its own. */
+const listsExports = (file: string): boolean =>
+  !/^(import|(export )?(async )?(const|function)) /m.test(
+    readFileSync(join(packages, file), 'utf8'),
+  );
+
+/** The list of the readers names the kinds of data, which lie above the room of their interface. */
+const listOfReaders = 'loading/readers.ts';
+
 const isEntry = (file: string): boolean => !file.includes('/');
 const roomOf = (file: string): string => file.split('/')[0]!;
 
@@ -108,14 +152,17 @@ const shown = (imports: readonly Import[]): string =>
 const isGuess = (file: string): boolean => /(^|\/)infer-[^/]+$/.test(file);
 const isLegacy = (file: string): boolean => roomOf(file) === 'legacy';
 
-/** The rows for which `predict` answers are in a file of which no spec knows. */
-const readerOfNewRows = 'loading/new-samples.ts';
+/**
+ * The files that join a kind's guesses and its reader, and those that read what a trained model is
+ * asked about, of which no spec knows.
+ */
+const joinsGuesses = /(^|\/)reader\.ts$|^loading\/readers\/|^inputs\/|^pairs\/load-test-pairs/;
 
 /** Imports by which a reader reaches a guess, or anything but an entry a former release's rule. */
 const guessesReached = (imports: readonly Import[]): Import[] =>
   imports.filter(({ from, to }) => {
     if (isEntry(from) || isLegacy(from)) return false;
-    const mayGuess = isGuess(from) || (from === readerOfNewRows && roomOf(to) === 'tables');
+    const mayGuess = isGuess(from) || joinsGuesses.test(from);
     return isLegacy(to) || (isGuess(to) && !mayGuess);
   });
 
@@ -132,7 +179,7 @@ describe('import layering', () => {
         ),
       ];
       assert.deepEqual(found.toSorted(), floors.toSorted(), 'rooms');
-      const between = imports.filter(({ from }) => !isEntry(from));
+      const between = imports.filter(({ from }) => !isEntry(from) && from !== listOfReaders);
       assert.equal(shown(upward(floors, between)), '');
     });
   }
@@ -145,16 +192,45 @@ describe('import layering', () => {
 
   test('training loads no code that exports or predicts', () => {
     const isForTrained = (file: string): boolean => ['export', 'predict'].includes(roomOf(file));
-    const fromEntries = importsOf('outputs').filter(({ from }) => isEntry(from));
+    const fromEntries = importsOf('outputs').filter(
+      ({ from }) => isEntry(from) && from !== 'predict.ts',
+    );
     assert.equal(shown(fromEntries.filter(({ to }) => isForTrained(to))), '');
     const importers = programs.flatMap((name) =>
       sourcesOf(name)
         .filter((file) =>
-          readFileSync(join(packages, name, 'src', file), 'utf8').includes("'@lockstep/outputs/"),
+          /'@lockstep\/outputs\/(export|predict)'/.test(
+            readFileSync(join(packages, name, 'src', file), 'utf8'),
+          ),
         )
         .map((file) => `${name}/${roomOf(file)}`),
     );
     assert.deepEqual(new Set(importers), new Set(['coordinator/commands', 'coordinator/index.ts']));
+  });
+
+  for (const [kind, { folders, importers }] of Object.entries(kindsOfData))
+    test(`only the listed files import the code for ${kind}`, () => {
+      const isOwn = (file: string): boolean => folders.some((folder) => file.startsWith(folder));
+      const found = allImports()
+        .filter(({ from, to }) => isOwn(to) && !isOwn(from))
+        .map(({ from }) => from)
+        .filter((from) => !from.includes('/legacy/') && !listsExports(from));
+      assert.deepEqual([...new Set(found)].toSorted(), importers);
+    });
+
+  test('no source imports the whole of the package data', () => {
+    assert.equal(shown(allImports().filter(({ to }) => to === 'data/src/index.ts')), '');
+  });
+
+  test('a worker computes the features of images without the package data', () => {
+    const reached = new Set(['outputs/src/image/quality-features.ts']);
+    for (const file of reached)
+      for (const { from, to } of allImports()) if (from === file) reached.add(to);
+    assert.ok(reached.size > 3, 'imports were found');
+    assert.deepEqual(
+      [...reached].filter((file) => file.startsWith('data/')),
+      [],
+    );
   });
 
   test('data readers import neither inference nor legacy code', () => {

@@ -7,7 +7,9 @@ import { Agent, get } from 'node:http';
 import { text } from 'node:stream/consumers';
 import { describe, test } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { type Run, start, startRun } from '../support/harness.ts';
+import { kindsOfData } from '../repository/kinds-of-data.ts';
+import { type Run, start, startRun, within } from '../support/harness.ts';
+import { recordLoadedSources } from '../support/loaded-sources.ts';
 import { batchSize, flags, hashesOf, steps, stored } from '../support/main-job.ts';
 import { eventsNamed } from '../support/scenarios.ts';
 
@@ -42,13 +44,26 @@ function readMetric(metrics: string, name: string, label = ''): number {
   return Number(found[1]);
 }
 
+const isForOtherData = (file: string): boolean =>
+  !file.startsWith('models/') &&
+  (/\/(media|sound|video)\//.test(file) ||
+    Object.values(kindsOfData).some(({ folders }) =>
+      folders.some((each) => file.startsWith(each)),
+    ));
+
 describe('the default GAN on four workers', () => {
   test('trains on jit to the stored weight hashes, and its metrics match its files', async (t) => {
-    const run = await startRun(t, { args: [...flags, '--workers', '4'], timeoutMs: 240_000 });
+    const [ofCoordinator, ofWorker] = [await recordLoadedSources(t), await recordLoadedSources(t)];
+    const run = await startRun(t, {
+      args: [...flags, '--workers', '4'],
+      timeoutMs: 240_000,
+      environment: ofCoordinator.environment,
+    });
     const scrape = await connectScraper(run);
     await scrape();
     const workerFlags = ['--connect', await run.endpoint()];
-    for (let worker = 0; worker < 4; worker += 1) start(t, 'worker', workerFlags);
+    const first = start(t, 'worker', workerFlags, ofWorker.environment);
+    for (let worker = 1; worker < 4; worker += 1) start(t, 'worker', workerFlags);
     const [summary, metrics] = await Promise.all([run.completed(), scrapeToEnd(run, scrape)]);
 
     assert.deepEqual(await hashesOf(run), stored);
@@ -69,5 +84,20 @@ describe('the default GAN on four workers', () => {
       { discriminator: lossOf('discriminator'), generator: lossOf('generator') },
       lastLine['loss'],
     );
+
+    await t.test('the coordinator loads no code for tables, chats, pairs or media', () => {
+      const loaded = ofCoordinator.list();
+      assert.ok(loaded.includes('data/src/arrays/idx-dataset.ts'));
+      assert.deepEqual(loaded.filter(isForOtherData), []);
+    });
+    await t.test('nor does a worker, which loads nothing of the package data', async () => {
+      await within(first, 'its end', first.exited);
+      const loaded = ofWorker.list();
+      assert.ok(loaded.includes('models/src/families/gan/conv-gan.ts'));
+      assert.deepEqual(
+        loaded.filter((file) => file.startsWith('data/') || isForOtherData(file)),
+        [],
+      );
+    });
   });
 });

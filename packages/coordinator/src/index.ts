@@ -48,7 +48,7 @@ export {
   LockstepError,
   portableLog,
 } from '@lockstep/shared';
-export { type PictureSpec, readPicture } from '@lockstep/data';
+export { type PictureSpec, readPicture } from '@lockstep/data/core';
 export {
   type AdaptedLlama,
   adaptLlama,

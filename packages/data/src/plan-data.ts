@@ -2,25 +2,23 @@
  * Where a spec comes from: a new run infers it, a stored run has it, and that of a former release
  * is upgraded. This is the only place that chooses among the three.
  */
-import type { DataRequest } from './common/data-request.ts';
 import type { Dataset } from './common/dataset.ts';
+import type { DataRequest } from './common/data-request.ts';
 import { createListings, type Listings } from './common/listings.ts';
+import { tableRulesOf } from './legacy/known-data.ts';
 import type { StoredData } from './legacy/stored-data.ts';
-import { tableRulesOf } from './legacy/tables.ts';
-import { upgradeSpec } from './legacy/upgrade-spec.ts';
-import { type DataPlan, findFiles, planOf } from './loading/find-files.ts';
+import { findFiles, planOf } from './loading/find-files.ts';
+import type { DataPlan } from './loading/found.ts';
 import {
   findGuessed,
   inferFilesAt,
   inferReader,
   inferSpec,
-  readerKindOf,
+  withTestFiles,
 } from './loading/infer-spec.ts';
-import { withReplacedAnnotations } from './loading/infer-survey.ts';
-import { withTestFiles } from './loading/infer-test-files.ts';
 import { openDataset } from './loading/open-dataset.ts';
+import { readerKindOf, readers } from './loading/readers.ts';
 import type { DatasetSpec } from './loading/spec.ts';
-import { suggestPairRecipes } from './pairs/infer-pairs.ts';
 import type { OpenOptions } from './text/token-file.ts';
 
 export interface PlanRequest extends DataRequest {
@@ -37,25 +35,36 @@ export async function planData(
   listings: Listings = createListings(),
 ): Promise<DataRequest & DataPlan> {
   if ('found' in request) return request;
-  const spec =
-    stored === undefined
-      ? await inferSpec(request, listings)
-      : stored.spec === undefined
-        ? await upgradeSpec(stored, request, listings)
-        : await withReplacedAnnotations(stored.spec, request.path, listings);
+  const spec = await (stored === undefined
+    ? inferSpec(request, listings)
+    : specOfRun(stored, request, listings));
   const found = await findFiles(spec, request, listings);
   const plan =
     found === undefined
       ? await relocate(spec, request, listings)
       : planOf(spec, found, request, listings);
-  const advised = stored === undefined ? withSuggestions(plan) : plan;
+  const advised = stored === undefined ? await withSuggestions(plan) : plan;
   return { ...request, ...(await withTestFiles(advised, request, tableRulesOf(stored))) };
 }
 
+async function specOfRun(
+  stored: StoredData,
+  request: DataRequest,
+  listings: Listings,
+): Promise<DatasetSpec> {
+  const { spec } = stored;
+  if (spec === undefined)
+    return (await import('./legacy/upgrade-spec.ts')).upgradeSpec(stored, request, listings);
+  if (spec.files.kind !== 'samples' || request.path === undefined) return spec;
+  const { withReplacedAnnotations } = await import('./loading/infer-survey.ts');
+  return { ...spec, files: await withReplacedAnnotations(spec.files, request.path, listings) };
+}
+
 /** Tells a new run of images that another recipe would read them as pairs. */
-function withSuggestions(plan: DataPlan): DataPlan {
+async function withSuggestions(plan: DataPlan): Promise<DataPlan> {
   const { found } = plan;
   if (!('trainingHeaders' in found)) return plan;
+  const { suggestPairRecipes } = await import('./pairs/infer-pairs.ts');
   const decisions = [...found.decisions, ...suggestPairRecipes(found)];
   return { ...plan, found: { ...found, decisions } };
 }
@@ -76,9 +85,8 @@ async function relocate(
   const request = { ...original, fields, holdOut, groupBy, isPrivate };
   const guessed = await inferFilesAt(request, listings);
   const found = await findGuessed(guessed, request, listings);
-  const kind = spec.reader.kind === 'pixel-table' ? 'table' : spec.reader.kind;
   const reader =
-    readerKindOf(guessed.files, request) === kind
+    readers[readerKindOf(guessed.files, request)] === readers[spec.reader.kind]
       ? spec.reader
       : await inferReader(guessed, found, request, listings);
   return planOf({ ...spec, files: guessed.files, reader }, found, original, listings);

@@ -8,7 +8,7 @@ import { readField } from './common/reading.ts';
 import { sentenceOf } from './common/understanding.ts';
 import { newestReading } from './legacy/former-rules.ts';
 import { fromStored, type StoredData, toStored } from './legacy/stored-data.ts';
-import type { DataPlan } from './loading/find-files.ts';
+import type { DataPlan } from './loading/found.ts';
 import { loadDataset, planData, type PlanRequest } from './plan-data.ts';
 
 export function npy(type: string, shape: readonly number[], elements: NodeJS.TypedArray): Buffer {

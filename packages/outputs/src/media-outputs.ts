@@ -1,5 +1,5 @@
 /** The list of the outputs of media. The page beside an exported model runs them in browsers. */
-import type { RecipeMedium } from '@lockstep/data';
+import type { RecipeMedium } from '@lockstep/data/media';
 import type { MediaOutput, RecipeMedia } from './media/media-output.ts';
 import { music } from './music/index.ts';
 import { sound } from './sound/index.ts';

@@ -3,7 +3,7 @@
  * the recipe's for the kind of device.
  */
 import { constants } from 'node:buffer';
-import { batchBytes } from '@lockstep/data';
+import { batchBytes } from '@lockstep/data/core';
 import {
   dataInputsOf,
   type DeviceKind,

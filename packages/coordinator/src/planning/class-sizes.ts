@@ -1,5 +1,5 @@
 /** What the log and `inspect` say about the number of samples in each class. Pure. */
-import { counted, type Decision } from '@lockstep/data';
+import { counted, type Decision } from '@lockstep/data/core';
 import { type ClassSpec, type DataClass, listClasses, nameFirst } from '@lockstep/shared';
 
 /** A rule of thumb: with fewer images of a class, a model memorizes them or ignores the class. */

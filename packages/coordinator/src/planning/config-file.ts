@@ -2,9 +2,9 @@
  * config.json: every option as it was resolved, so that --config gives the same run, and `about`:
  * what the run was made with. Pure.
  */
-import { translationRowNames } from '@lockstep/outputs';
+import { translationRowNames } from '@lockstep/outputs/core';
 import { resolve } from 'node:path';
-import { toStored } from '@lockstep/data';
+import { toStored } from '@lockstep/data/core';
 import { rowNames, version } from '@lockstep/shared';
 import { fixedOptions, type Options } from '../options/option-table.ts';
 import { type Base, type ConfigFile, fileOptions } from '../options/resolve-options.ts';

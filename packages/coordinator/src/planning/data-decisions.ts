@@ -1,4 +1,9 @@
-import { type DataDecisions, type Decision, newestReading, type StoredData } from '@lockstep/data';
+import {
+  type DataDecisions,
+  type Decision,
+  newestReading,
+  type StoredData,
+} from '@lockstep/data/core';
 import { maximumDataSpecBytes } from '@lockstep/shared';
 
 /**

@@ -11,7 +11,7 @@ import {
   silentLogger,
 } from '@lockstep/shared';
 import { isLlamaFamily, isRemote, defaultRecipes } from '@lockstep/models';
-import { type Dataset, describeData } from '@lockstep/data';
+import { type Dataset, describeData } from '@lockstep/data/core';
 import { type DataFlags, requestOf, tableChoicesOf } from '../training/data/open-data.ts';
 import { readWeights } from './initial-weights/read.ts';
 import type { InitSource } from './initial-weights/source.ts';

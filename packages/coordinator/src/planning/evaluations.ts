@@ -1,5 +1,5 @@
 /** Refuses flags for evaluations that do not suit the recipe. */
-import { hasTestSplit, planData } from '@lockstep/data';
+import { hasTestSplit, planData } from '@lockstep/data/core';
 import {
   canScoreQuality,
   judgedMetric,

@@ -2,7 +2,7 @@
  * Plans a run in stages. Each stage is a file in `stages/` that takes its own flags and the results
  * of earlier stages. None imports another, or changes an earlier result.
  */
-import { createListings, type Listings } from '@lockstep/data';
+import { createListings, type Listings } from '@lockstep/data/core';
 import { LockstepError } from '@lockstep/shared';
 import type { Options } from '../options/option-table.ts';
 import { hasLargeBase } from '../machine/backend-order.ts';

@@ -6,7 +6,7 @@ import type {
   PlanRequest,
   Decision,
   StoredTokenizer,
-} from '@lockstep/data';
+} from '@lockstep/data/core';
 import type { LoadedRecipe, RecipeDefinition } from '@lockstep/models';
 import type {
   DeviceKind,

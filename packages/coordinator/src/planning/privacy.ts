@@ -1,5 +1,5 @@
 /** The guarantee of a private run (`--epsilon`): its delta, and what it does not cover. */
-import { wasIndependent } from '@lockstep/data';
+import { wasIndependent } from '@lockstep/data/core';
 import { LockstepError, manualPage } from '@lockstep/shared';
 import type { Options } from '../options/option-table.ts';
 import { epsilonAfter } from '../training/privacy/spent.ts';

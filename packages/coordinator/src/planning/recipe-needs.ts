@@ -1,4 +1,4 @@
-import type { DataRequest } from '@lockstep/data';
+import type { DataRequest } from '@lockstep/data/core';
 import { impliedNeeds, type RecipeDefinition } from '@lockstep/models';
 import { LockstepError, type Needs, type PretrainedBase, type Settings } from '@lockstep/shared';
 

@@ -1,6 +1,6 @@
 /** Finds the tokenizer of a run. */
 import { dirname, join } from 'node:path';
-import { readTokenizer, type StoredTokenizer } from '@lockstep/data';
+import { readTokenizer, type StoredTokenizer } from '@lockstep/data/core';
 import { fetchConfig, fetchTokenizer, ggufAt, isRemote, unpackTokenizer } from '@lockstep/models';
 import { exists, isDirectory, type Logger, tokenizerName } from '@lockstep/shared';
 import type { Options } from '../options/option-table.ts';

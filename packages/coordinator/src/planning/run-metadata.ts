@@ -1,5 +1,5 @@
 /** `about` in config.json: what a run was made with, beside its options. Pure. */
-import { type StoredData, fromStored } from '@lockstep/data';
+import { type StoredData, fromStored } from '@lockstep/data/core';
 import {
   argumentsSchema,
   type Privacy,

@@ -1,5 +1,5 @@
 /** Finds tokens of a chat template that a base has never trained, so that a recipe trains them. */
-import { chatFormatOf, type StoredTokenizer } from '@lockstep/data';
+import type { StoredTokenizer } from '@lockstep/data/core';
 import { untrainedTokens } from '@lockstep/models';
 import type { Logger, Needs, RecipeArguments, RunBases } from '@lockstep/shared';
 import { type BaseSources, findBases } from './initial-weights/bases.ts';
@@ -27,6 +27,7 @@ export async function planTokenRows(
   const bases = await findBases(sources, undefined, log);
   const [base] = Object.values(bases ?? {});
   if (base === undefined) return {};
+  const { chatFormatOf } = await import('@lockstep/data/chats');
   const format = await chatFormatOf(tokenizer);
   const ids = await untrainedTokens(
     args.base.config,

@@ -10,19 +10,16 @@ import {
   type Settings,
 } from '@lockstep/shared';
 import {
-  choicesAsIn,
+  type DataRequest,
+  type Dataset,
   type DatasetSpec,
   holdsArrays,
   inputsOfImages,
-  knownTableOf,
-  type DataRequest,
-  type Dataset,
   type Listings,
-  mediumNamed,
-  mediumOf,
   loadDataset,
+  mediumFormatOf,
   planData,
-} from '@lockstep/data';
+} from '@lockstep/data/core';
 import type { Options } from '../options/option-table.ts';
 import { namesSet } from '../options/settings.ts';
 import { type DataFlags, requestOf, tableChoicesOf } from '../training/data/open-data.ts';
@@ -79,11 +76,13 @@ export function createTrainingSplit(
       'largestImage' | 'earlierImages' | 'medium' | 'pairs' | 'findsClasses' | 'draftInputs'
     > = {},
   ): Promise<Dataset> => {
-    if (reading.medium !== undefined && options.data === undefined)
+    if (reading.medium !== undefined && options.data === undefined) {
+      const { kind, nouns } = await loadMedium(reading.medium.kind!);
       throw new LockstepError(
         'usage',
-        `The recipe learns ${reading.medium.kind}: give --data a folder of ${mediumNamed(reading.medium.kind!).nouns.source}s.`,
+        `The recipe learns ${kind}: give --data a folder of ${nouns.source}s.`,
       );
+    }
     if (reading.pairs !== undefined && options.data === undefined)
       throw new LockstepError(
         'usage',
@@ -124,7 +123,7 @@ export function createTrainingSplit(
       const reading = {
         largestImage: readSide(needs.largestSide, settings),
         earlierImages: before?.about.given?.data.image,
-        medium: chooseMedium(needs, settings, earlier),
+        medium: await chooseMedium(needs, settings, earlier),
         pairs: neededPairs(needs, settings),
         findsClasses: needsClasses(needs, settings),
         draftInputs,
@@ -132,7 +131,15 @@ export function createTrainingSplit(
       // Arrays may have been opened with other images and classes, to choose or to draft a recipe.
       if (spec !== undefined && holdsArrays(spec)) close();
       const first = await open(sized, needs, reading);
-      const choices = before === undefined ? {} : tableOptionsAsIn(before, first, spec!, sized);
+      const choices =
+        before === undefined
+          ? {}
+          : (await import('./tables/earlier-table.ts')).tableOptionsAsIn(
+              before,
+              first,
+              spec!,
+              sized,
+            );
       const filledIn = { ...choices, pictureSize: first.pictureSize ?? sized.pictureSize };
       if (Object.keys(choices).length === 0) return { dataset: first, filledIn };
       log.info(describeInherited(before!, choices));
@@ -145,44 +152,23 @@ export function createTrainingSplit(
   };
 }
 
-/**
- * The options that give a table the target and the types that an earlier run's had, except those
- * that flags give.
- */
-function tableOptionsAsIn(
-  { about }: EarlierRun,
-  table: Dataset,
-  { reader }: DatasetSpec,
-  options: DataFlags,
-): { target?: string; columns?: string } {
-  if (reader.kind !== 'table') return {};
-  if (
-    tableChoicesOf(options).target !== undefined &&
-    table.fields.find(({ isTarget }) => isTarget)?.name !== about.given?.target?.field
-  )
-    return {};
-  const { target, columns } = choicesAsIn(knownTableOf(about.data), reader);
-  // In a private run, how a row is read may not depend on the other rows.
-  const keepsTypes =
-    columns !== undefined && options.columns === undefined && options.epsilon === undefined;
-  return { ...(target !== undefined && { target }), ...(keepsTypes && { columns }) };
-}
+const loadMedium = async (kind: string) => (await import('@lockstep/data/media')).mediumNamed(kind);
 
 /**
  * The medium that a recipe needs. It keeps the format of an earlier run, unless a setting that
  * decides it has changed.
  */
-function chooseMedium(
+async function chooseMedium(
   { medium: kind }: Needs,
   settings: Settings,
   earlier: EarlierRun | undefined,
-): DataRequest['medium'] {
+): Promise<DataRequest['medium']> {
   if (kind === undefined) return undefined;
   const before = earlier?.about.given;
-  const format = before && mediumOf(before)?.format;
+  const format = before && mediumFormatOf(before);
   const isKept =
     format?.kind === kind &&
-    Object.keys(mediumNamed(kind).settings).every(
+    Object.keys((await loadMedium(kind)).settings).every(
       (name) => settings[name] === before!.settings[name],
     );
   return { kind, settings, format: isKept ? format : undefined };

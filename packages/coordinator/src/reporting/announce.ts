@@ -16,7 +16,7 @@ import {
   type Recipe,
   splitEndpoint,
 } from '@lockstep/shared';
-import type { DatasetInfo } from '@lockstep/data';
+import type { DatasetInfo } from '@lockstep/data/core';
 import { describeRemoteWorker } from '../machine/worker-command.ts';
 import { type Options, optionTable } from '../options/option-table.ts';
 import { shortPath } from '../options/short-path.ts';

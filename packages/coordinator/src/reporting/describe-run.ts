@@ -1,4 +1,4 @@
-import type { RunDescription } from '@lockstep/outputs';
+import type { RunDescription } from '@lockstep/outputs/core';
 import type { PreparedRun } from '../planning/plan.ts';
 
 /** Describes the run in the directory `path` to a kind of output. */

@@ -2,7 +2,7 @@
  * Writes the previews of what the model generates during training, in order. A failure is logged,
  * and training goes on.
  */
-import type { Previewer } from '@lockstep/outputs';
+import type { Previewer } from '@lockstep/outputs/core';
 import type { Logger } from '@lockstep/shared';
 import { shortPath } from '../options/short-path.ts';
 import type { RunDirectory } from '../storage/run/run-directory.ts';

@@ -1,5 +1,5 @@
 /** The text of the progress line, and when the log gets one. */
-import type { ThroughputUnit } from '@lockstep/outputs';
+import type { ThroughputUnit } from '@lockstep/outputs/core';
 import type { Rate } from './run-events.ts';
 import type { Point } from './throughput.ts';
 import { formatDuration } from './format-duration.ts';

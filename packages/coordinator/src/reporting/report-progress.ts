@@ -1,5 +1,5 @@
 /** The progress line, and the log's sentences about workers that the run waits for. */
-import { throughputUnit } from '@lockstep/outputs';
+import { throughputUnit } from '@lockstep/outputs/core';
 import {
   type Clock,
   type Logger,
@@ -8,7 +8,7 @@ import {
   runsInStep,
   type Timer,
 } from '@lockstep/shared';
-import type { DatasetInfo } from '@lockstep/data';
+import type { DatasetInfo } from '@lockstep/data/core';
 import { countSamples } from '../training/core/cursor.ts';
 import { describe, preparingWorkers } from '../training/core/describe.ts';
 import type { Plan } from '../training/core/plan.ts';

@@ -1,5 +1,5 @@
 /** Everything that happens in a run. Callbacks listen to these events (`callback.ts`). */
-import type { Previewer } from '@lockstep/outputs';
+import type { Previewer } from '@lockstep/outputs/core';
 import type { EventLine, LossLine } from '../storage/run/line-files.ts';
 import type { CommittedRound } from '../training/arithmetic/round.ts';
 import type { TrainingEvent } from '../training/training-events.ts';

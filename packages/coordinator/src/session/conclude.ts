@@ -1,6 +1,6 @@
 /** The end of a training: its last checkpoint, its exports and summary, or its error. */
 import { isDeepStrictEqual } from 'node:util';
-import { throughputUnit } from '@lockstep/outputs';
+import { throughputUnit } from '@lockstep/outputs/core';
 import {
   fromReason,
   LockstepError,

@@ -1,5 +1,5 @@
 /** What a session is to do: a training (`train-job.ts`) or a pool (`pool/pool-job.ts`). */
-import type { DatasetInfo } from '@lockstep/data';
+import type { DatasetInfo } from '@lockstep/data/core';
 import type { Carriers, Recipe } from '@lockstep/shared';
 import type { Addresses } from '../reporting/announce.ts';
 import type { RecorderOptions } from '../reporting/recorder.ts';

@@ -1,6 +1,6 @@
 /** A training as the job of a session: its data, its files, and what the state machine is to do. */
 import { join } from 'node:path';
-import { createPreviewer, type Previewer } from '@lockstep/outputs';
+import { createPreviewer, type Previewer } from '@lockstep/outputs/core';
 import {
   durationMs,
   evaluationName,

@@ -4,7 +4,7 @@
  */
 import { formatOf } from '../images/images.ts';
 import { media } from '../media/kinds.ts';
-import { openParquet, type ParquetColumn } from '../tables/parquet.ts';
+import { openParquet, type ParquetColumn } from '../rows/parquet.ts';
 import type { Target } from './target.ts';
 
 /** The bytes of a binary cell, or of Hugging Face's `{ bytes, path }`. */

@@ -1,10 +1,10 @@
 /** Joins arrays that hold a class each into the fields `image` and `label`. */
-import type { DataFile } from '../common/data-file.ts';
 import { type Dataset, distinguished, type Field, fieldBytes } from '../common/dataset.ts';
+import type { DataFile } from '../common/data-file.ts';
 import { checkedField, type Column, fileDataset } from '../common/file-dataset.ts';
 import { refuseData, shortList } from '../common/refuse-data.ts';
 import { counted } from '../common/wording.ts';
-import type { ClassArrays } from './spec.ts';
+import type { ClassArrays } from '../specs/arrays.ts';
 
 export interface CountedColumn extends Column {
   readonly count: number;

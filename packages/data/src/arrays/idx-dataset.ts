@@ -6,13 +6,13 @@ import { readdir, stat } from 'node:fs/promises';
 import { createRequire } from 'node:module';
 import { dirname, join } from 'node:path';
 import { adviceToRead } from '../common/cache.ts';
-import type { DataFile } from '../common/data-file.ts';
 import type { Dataset, Field, Split } from '../common/dataset.ts';
+import type { DataFile } from '../common/data-file.ts';
 import { type Column, fileDataset, withFiles } from '../common/file-dataset.ts';
 import { refuseData } from '../common/refuse-data.ts';
+import type { ArraysSpec } from '../specs/arrays.ts';
 import { readIdxHeader } from './idx.ts';
 import { withTransposedImages } from './orientation.ts';
-import type { ArraysSpec } from './spec.ts';
 
 const prefixes: Readonly<Record<Split, readonly string[]>> = {
   train: ['train'],

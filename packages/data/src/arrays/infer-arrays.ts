@@ -1,7 +1,7 @@
 /** Decides how files of arrays are read. */
 import { basename } from 'node:path';
+import type { ArraysSpec } from '../specs/arrays.ts';
 import { idxSetsAmong } from './idx-dataset.ts';
-import type { ArraysSpec } from './spec.ts';
 
 /** `paths`: the files of the training split. */
 export function inferArrays(paths: readonly string[]): ArraysSpec {

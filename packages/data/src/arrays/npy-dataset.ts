@@ -7,7 +7,6 @@ import { buffer } from 'node:stream/consumers';
 import type { Entry, ZipFile } from 'yauzl';
 import { elementCount, LockstepError } from '@lockstep/shared';
 import { adviceToRead } from '../common/cache.ts';
-import { type DataFile, maximumResidentBytes, partOf, residentFile } from '../common/data-file.ts';
 import {
   type Dataset,
   distinguished,
@@ -16,16 +15,17 @@ import {
   type StringArray,
   type UnusableField,
 } from '../common/dataset.ts';
+import { type DataFile, maximumResidentBytes, partOf, residentFile } from '../common/data-file.ts';
 import { fileDataset, withFiles } from '../common/file-dataset.ts';
 import { isNpy } from '../common/file-kinds.ts';
 import { refuseData, shortList } from '../common/refuse-data.ts';
 import { type Part, partFor, partIn, partOfArray } from '../common/split-names.ts';
 import type { Decision } from '../common/understanding.ts';
+import type { ArraysSpec } from '../specs/arrays.ts';
 import { type CountedColumn, joinClasses } from './class-arrays.ts';
 import { inRowOrder } from './fortran-order.ts';
 import { NoSamples, readNpyHeader } from './npy.ts';
 import { openNpyStrings } from './npy-strings.ts';
-import type { ArraysSpec } from './spec.ts';
 
 interface NamedArray {
   readonly name: string;

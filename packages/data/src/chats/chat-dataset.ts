@@ -2,14 +2,16 @@
  * Chats and plain texts as a data set of packed rows, for fine-tuning a pretrained language model.
  */
 import { createHash } from 'node:crypto';
-import { type DataSpecs, nameFirst } from '@lockstep/shared';
-import type { ReadOptions } from '../common/data-request.ts';
+import { nameFirst } from '@lockstep/shared';
 import type { ChatFacts, Dataset, Field } from '../common/dataset.ts';
+import { packedFields } from '../common/data-kind.ts';
+import type { ReadOptions } from '../common/data-request.ts';
 import { checkedField } from '../common/file-dataset.ts';
 import { expectedTrainingCount } from '../common/private-reading.ts';
 import { numbersIn } from '../common/reading.ts';
 import { refuseData } from '../common/refuse-data.ts';
-import type { TextFiles } from '../text/spec.ts';
+import type { ChatsSpec } from '../specs/chats.ts';
+import type { TextFiles } from '../specs/text.ts';
 import type { OpenOptions } from '../text/token-file.ts';
 import { splitChats } from './chat-splits.ts';
 import {
@@ -26,7 +28,6 @@ import {
   pack,
   type PackedRow,
   type PackedField,
-  packedFields,
   pairFields,
   roomOf,
   type RowSize,
@@ -34,14 +35,8 @@ import {
 import type { Chat, Examples } from './read-examples.ts';
 import { decisionsOf } from './remarks.ts';
 import { marked, type Sequence } from './sequences.ts';
-import type { ChatsSpec } from './spec.ts';
 
 const shownPrompts = 3;
-
-/** Whether a recipe reads packed rows. */
-export function readsPackedRows(recipe: DataSpecs | undefined): boolean {
-  return packedFields.every((name) => name === 'indices' || recipe?.data?.[name] !== undefined);
-}
 
 /** Opens a split, in rows of the recipe's size, or else of the spec's. Throws `data-invalid`. */
 export async function openChats(

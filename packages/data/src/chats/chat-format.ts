@@ -2,51 +2,20 @@
  * How a model wants chats written: its chat template, and the tokens that begin a text and end a
  * turn.
  */
-import { dirname, join } from 'node:path';
-import { decodeText, exists, type Tokenizer } from '@lockstep/shared';
-import { textEndings } from '../text/tokenizer-file.ts';
-import { readWhole } from '../common/data-file.ts';
+import { dirname } from 'node:path';
+import type { Tokenizer } from '@lockstep/shared';
 import { refuseData } from '../common/refuse-data.ts';
+import type { ChatRules } from '../specs/chats.ts';
 import { type StoredTokenizer, tokenizerOf } from '../text/stored-tokenizer.ts';
+import {
+  readTokenizerConfig,
+  type Templates,
+  type TokenizerConfig,
+} from '../text/tokenizer-config.ts';
+import { textEndings } from '../text/tokenizer-file.ts';
 import type { Conversation, Message } from './conversation.ts';
 import { type CompiledTemplate, compileTemplate } from './jinja.ts';
-import { type ChatRules, newRules, type ThoughtTags, defaultTags } from './rules.ts';
-
-export const tokenizerConfigName = 'tokenizer_config.json';
-
-type Token = string | { readonly content: string } | null | undefined;
-
-export interface TokenizerConfig {
-  readonly chat_template?: string | Templates | null;
-  readonly bos_token?: Token;
-  readonly eos_token?: Token;
-}
-
-/**
- * Reads the tokenizer_config.json beside a tokenizer, with the template of chat_template.jinja if
- * there is one. Throws `data-invalid`.
- */
-export async function readTokenizerConfig({
-  path,
-}: Pick<StoredTokenizer, 'path'>): Promise<TokenizerConfig> {
-  const read = async (name: string): Promise<string | undefined> => {
-    const file = join(dirname(path), name);
-    return (await exists(file)) ? decodeText(readWhole(file, '--init-from')) : undefined;
-  };
-  const json = (await read(tokenizerConfigName)) ?? '{}';
-  const template = await read('chat_template.jinja');
-  try {
-    return {
-      ...(JSON.parse(json) as object),
-      ...(template === undefined ? {} : { chat_template: template }),
-    };
-  } catch (cause) {
-    return refuseData(
-      `${join(dirname(path), tokenizerConfigName)} is not JSON: ${(cause as Error).message}. Download it again.`,
-      cause,
-    );
-  }
-}
+import { newRules, type ThoughtTags, defaultTags } from './rules.ts';
 
 export interface ChatFormat {
   readonly tokenizer: Tokenizer;
@@ -243,8 +212,6 @@ function writesResults(render: ChatFormat['render']): boolean {
   const messages = [question, answer, { role: 'tool', content: 'the result' } as const];
   return attempt(() => render({ messages }, true, ''))?.includes('the result') === true;
 }
-
-type Templates = readonly { readonly name: string; readonly template: string }[];
 
 function templatesOf({ chat_template: template }: TokenizerConfig): Templates {
   return typeof template === 'string'

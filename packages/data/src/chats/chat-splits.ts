@@ -5,9 +5,9 @@ import { decisionOnGroups, heldOutGroups, noGroups } from '../common/groups.ts';
 import { hashOfContent, heldOutByContent } from '../common/private-reading.ts';
 import { refuseData } from '../common/refuse-data.ts';
 import type { Decision } from '../common/understanding.ts';
+import type { ChatsSpec } from '../specs/chats.ts';
 import type { Chat } from './read-examples.ts';
 import type { Sequence } from './sequences.ts';
-import type { ChatsSpec } from './spec.ts';
 
 /**
  * The test split, if it has no files of its own: this part of the chats, at most so many, and none

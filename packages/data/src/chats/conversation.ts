@@ -4,10 +4,11 @@
  */
 import { shellWord } from '@lockstep/shared';
 import { refuseData } from '../common/refuse-data.ts';
+import type { ChatRules } from '../specs/chats.ts';
 import { conversationNames } from '../text/texts-of-files.ts';
-import { isObject, type Json, jsonText, presentIn } from './exact-json.ts';
-import { type ChatRules, newRules } from './rules.ts';
 import { answerNames, canonicalRecord, severalRejected, taskNames } from './canonical-record.ts';
+import { isObject, type Json, jsonText, presentIn } from './exact-json.ts';
+import { newRules } from './rules.ts';
 
 export interface ToolCall {
   readonly type: 'function';

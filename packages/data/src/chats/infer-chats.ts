@@ -1,9 +1,10 @@
 /** Infers the spec of chats from their training split: the size of rows, and the groups. */
 import type { DataRequest } from '../common/data-request.ts';
 import { fewestGuessedGroups, noGroups } from '../common/groups.ts';
-import type { TableRules } from '../tables/infer-rules.ts';
+import type { TableRules } from '../rows/infer-rules.ts';
+import type { ChatRules, ChatsSpec } from '../specs/chats.ts';
+import type { TextFiles } from '../specs/text.ts';
 import { inferFormats } from '../text/infer-text.ts';
-import type { TextFiles } from '../text/spec.ts';
 import { byPrompt, type Grouping, keysOf, splitChats } from './chat-splits.ts';
 import {
   commonSystemPrompt,
@@ -16,8 +17,7 @@ import {
 } from './load-chats.ts';
 import { pairFields, predictionsFor, roomOf } from './packing.ts';
 import type { Chat, Examples } from './read-examples.ts';
-import { type ChatRules, newRules } from './rules.ts';
-import type { ChatsSpec } from './spec.ts';
+import { newRules } from './rules.ts';
 
 /**
  * The longest rows that are chosen, for chats and for plain text, which loses nothing by being cut.

@@ -2,13 +2,13 @@
 import type { ReadingRecipe, ReadOptions } from '../common/data-request.ts';
 import { refuseData } from '../common/refuse-data.ts';
 import type { Decision } from '../common/understanding.ts';
-import { type TextFiles, withFormats } from '../text/spec.ts';
+import type { ChatsSpec } from '../specs/chats.ts';
+import { type TextFiles, withFormats } from '../specs/text.ts';
 import { groupFieldOf } from './chat-splits.ts';
 import { cutToFit, roomOf, type RowSize } from './packing.ts';
 import { type Chat, type Examples, readExamples } from './read-examples.ts';
 import { decisionsOf } from './remarks.ts';
 import type { Sequence } from './sequences.ts';
-import type { ChatsSpec } from './spec.ts';
 
 export interface LoadedChats extends Examples {
   /** The file or folder, for messages. */

@@ -4,6 +4,7 @@
  * each row, as segment 0, and is computed once. So is the prompt of a pair, which is a segment that
  * both of its answers see.
  */
+import { packedFields } from '../common/data-kind.ts';
 import type { Sequence } from './sequences.ts';
 
 export interface RowSize {
@@ -13,15 +14,6 @@ export interface RowSize {
   readonly predictions: number;
 }
 
-/** The fields of a row. */
-export const packedFields = [
-  'tokens',
-  'positions',
-  'segments',
-  'indices',
-  'targets',
-  'mask',
-] as const;
 /**
  * Rows of pairs also have the segment of each token's prompt, and the answer of each target: 2k for
  * pair k's chosen, 2k + 1 for its rejected.

@@ -1,12 +1,13 @@
 /** Reads files of chats and of plain text, and turns them into tokens. */
 import { stat } from 'node:fs/promises';
-import { refuseData } from '../common/refuse-data.ts';
 import { hasRecords } from '../common/file-kinds.ts';
+import { refuseData } from '../common/refuse-data.ts';
 import { readText } from '../common/text-reader.ts';
-import { recordsOf } from '../tables/records.ts';
-import type { TextFile } from '../text/spec.ts';
+import { recordsOf } from '../rows/records.ts';
+import type { TextFile } from '../specs/text.ts';
 import { readTokenizer } from '../text/stored-tokenizer.ts';
-import { type ChatFormat, chatFormatOf, readTokenizerConfig } from './chat-format.ts';
+import { readTokenizerConfig } from '../text/tokenizer-config.ts';
+import { type ChatFormat, chatFormatOf } from './chat-format.ts';
 import {
   type Conversation,
   type Example,

@@ -2,10 +2,11 @@
  * Finds the reasoning of an answer, wherever the data has it, and puts it where the chat template
  * takes it.
  */
+import type { ChatRules } from '../specs/chats.ts';
 import type { ChatFormat } from './chat-format.ts';
 import type { Message } from './conversation.ts';
 import type { Remark } from './remarks.ts';
-import { type ChatRules, type ThoughtTags, defaultTags } from './rules.ts';
+import { type ThoughtTags, defaultTags } from './rules.ts';
 
 export const [thinkStart, thinkEnd] = defaultTags;
 

@@ -1,9 +1,10 @@
 /** The facts that other programs need to write prompts as training did. */
-import { type ChatFormat, templateNamed, type TokenizerConfig } from './chat-format.ts';
+import type { KnownChats } from '../specs/chats.ts';
+import type { TokenizerConfig } from '../text/tokenizer-config.ts';
+import { type ChatFormat, templateNamed } from './chat-format.ts';
 import type { Conversation } from './conversation.ts';
 import { withReasoningPlaced } from './reasoning.ts';
 import { type ThoughtTags, defaultTags } from './rules.ts';
-import type { KnownChats } from './spec.ts';
 import { callsAsTextInJinja, resultsAsTextInJinja, withCallsPlaced } from './tool-calls.ts';
 
 export interface ServedChat {

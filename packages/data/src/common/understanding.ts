@@ -32,3 +32,6 @@ export interface DataDecisions {
 /** A decision as a line of the log. */
 export const sentenceOf = ({ summary, option }: Decision): string =>
   option === undefined ? summary : `${summary.replace(/\.$/, '')} (${option}).`;
+
+/** The topic of the decision on a format of media. Only the data set that chooses one has it. */
+export const formatTopic = 'format';

@@ -4,9 +4,9 @@ import { grouped, type ListedFile } from '../common/file-list.ts';
 import type { Listings } from '../common/listings.ts';
 import { collecting } from '../common/unusable-files.ts';
 import type { SampleSet } from '../layouts/sample-set.ts';
+import type { ImagesSpec } from '../specs/images.ts';
 import type { Extent } from './formats/format.ts';
 import { type FileHeader, isAnimated, imageHeader, storedHeader, wholeHeader } from './images.ts';
-import type { ImagesSpec } from './spec.ts';
 
 /** The facts about all images that a reader needs before it decodes one. Plain JSON. */
 export interface HeaderSummary {

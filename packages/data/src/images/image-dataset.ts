@@ -3,8 +3,8 @@
  * classes and captions.
  */
 import { createHash } from 'node:crypto';
-import { readWhole } from '../common/data-file.ts';
 import { type Dataset, type Field, fieldBytes, type PixelImage } from '../common/dataset.ts';
+import { readWhole } from '../common/data-file.ts';
 import { checkedField } from '../common/file-dataset.ts';
 import type { Listings } from '../common/listings.ts';
 import { shortList } from '../common/refuse-data.ts';
@@ -17,14 +17,14 @@ import {
 } from '../common/unusable-files.ts';
 import { counted } from '../common/wording.ts';
 import { type SampleSet, type SampleSets, withoutFiles } from '../layouts/sample-set.ts';
+import type { ImagesSpec } from '../specs/images.ts';
 import { withCaptions } from './caption-field.ts';
 import { type HeaderSummary, readHeaders, summarizeHeaders } from './headers.ts';
-import { withLabels } from './label-field.ts';
-import { commonSize } from './image-size.ts';
 import { createDecoder, type DecodedImage, type DecodeImage, formatWithEnding } from './images.ts';
+import { commonSize } from './image-size.ts';
+import { withLabels } from './label-field.ts';
 import { type CachedImage, createPixelCache, type PixelCache } from './pixel-cache.ts';
 import { scaleInto } from './resize.ts';
-import type { ImagesSpec } from './spec.ts';
 
 /** The images of both splits that a spec reads. Plain JSON. */
 export interface ImageSets extends SampleSets {

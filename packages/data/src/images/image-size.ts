@@ -1,8 +1,8 @@
 /** The size to which images are scaled: that of `--picture-size`, of the recipe, or their own. */
 import { dataInputs, type DataSpecs, type RealSpec } from '@lockstep/shared';
 import { refuseData } from '../common/refuse-data.ts';
+import type { ImageSize } from '../specs/images.ts';
 import type { Extent } from './formats/format.ts';
-import type { ImageSize } from './spec.ts';
 
 /** The part of an image that is scaled, in pixels. */
 export interface Part extends Extent {

@@ -5,11 +5,11 @@ import { inferUnusable } from '../common/infer-unusable.ts';
 import type { Listings } from '../common/listings.ts';
 import { type CheckedSplit, collecting, type UnusableFiles } from '../common/unusable-files.ts';
 import type { SampleSets } from '../layouts/sample-set.ts';
+import type { ImageSize, ImagesSpec } from '../specs/images.ts';
 import type { Extent } from './formats/format.ts';
 import { type ImageFile, readHeaders } from './headers.ts';
-import { sizeGiven } from './image-size.ts';
 import { createDecoder } from './images.ts';
-import type { ImageSize, ImagesSpec } from './spec.ts';
+import { sizeGiven } from './image-size.ts';
 
 /** Throws `data-invalid` if many images cannot be used. */
 export async function inferImages(

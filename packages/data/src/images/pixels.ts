@@ -1,9 +1,9 @@
 /** Images as bytes with one or three channels, and windows of them. Also runs in browsers. */
 import type { PixelImage } from '../common/dataset.ts';
+import type { ImageSize } from '../specs/images.ts';
 import type { RasterImage } from './formats/format.ts';
 import type { Part } from './image-size.ts';
 import { scaleInto, toGrey } from './resize.ts';
-import type { ImageSize } from './spec.ts';
 
 interface Choice {
   /** Takes one half of an image that holds two side by side. */

@@ -7,7 +7,7 @@ import { shortList } from '../common/refuse-data.ts';
 import { selectSamples } from '../common/selection.ts';
 import type { Decision } from '../common/understanding.ts';
 import { counted, present } from '../common/wording.ts';
-import type { LabelSource, LabelsSpec } from './spec.ts';
+import type { LabelSource, LabelsSpec } from '../specs/labels.ts';
 
 /** The topic of the warning about arrays that could be labels, and are not read. */
 export const leftOutLabelsTopic = 'labels left out';

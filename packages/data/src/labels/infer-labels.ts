@@ -1,12 +1,12 @@
 /** Finds the labels beside images in arrays or a table of pixels, and the classes that they have. */
 import { elementCount, maximumClassNameCharacters, shellWord } from '@lockstep/shared';
-import type { DataRequest } from '../common/data-request.ts';
 import type { Dataset, Field } from '../common/dataset.ts';
+import type { DataRequest } from '../common/data-request.ts';
 import { type LabelValue, readLabelValues } from '../common/label-values.ts';
 import { asRefusal, refuseData, shortList } from '../common/refuse-data.ts';
 import { named } from '../common/samples.ts';
 import { imageCandidates } from '../pixels/image-shape.ts';
-import type { LabelSource, LabelsSpec } from './spec.ts';
+import type { LabelSource, LabelsSpec } from '../specs/labels.ts';
 
 /**
  * What Hugging Face, Keras, scikit-learn, torchvision and `numpy.savez(path, x, y)` call labels. Of

@@ -10,8 +10,8 @@ import type { ListedFile } from '../common/file-list.ts';
 import { refuseData } from '../common/refuse-data.ts';
 import { areLinesOfJson, readText } from '../common/text-reader.ts';
 import { sized } from '../common/wording.ts';
-import { recordsOf } from '../tables/records.ts';
-import type { Dialect } from './spec.ts';
+import { recordsOf } from '../rows/records.ts';
+import type { Dialect } from '../specs/layouts.ts';
 
 export type Row = Readonly<Record<string, unknown>>;
 

@@ -8,6 +8,7 @@ import { isAbout, isImage } from '../common/file-kinds.ts';
 import { baseOf, folderOf, grouped, type ListedFile, withoutEnding } from '../common/file-list.ts';
 import { asRefusal } from '../common/refuse-data.ts';
 import { partIn } from '../common/split-names.ts';
+import type { Columns, Conventions } from '../specs/layouts.ts';
 import {
   type DialectOf,
   hasDialect,
@@ -19,7 +20,6 @@ import {
   wholeText,
 } from './annotation-rows.ts';
 import { createMatcher, type MatchFile } from './file-matcher.ts';
-import type { Columns, Conventions } from './spec.ts';
 
 export interface Annotation {
   /** The name of the table, or a pattern for sidecars: `*.txt`. */

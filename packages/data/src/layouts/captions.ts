@@ -1,9 +1,9 @@
 /** Reads the captions of images: from a column, a text beside each image, or their names. */
 import type { ListedFile } from '../common/file-list.ts';
+import type { CaptionSource } from '../specs/layouts.ts';
 import { valuesIn } from './annotations.ts';
 import { describeColumns } from './columns.ts';
 import { wordsOfName } from './file-names.ts';
-import type { CaptionSource } from './spec.ts';
 import type { Samples } from './splits.ts';
 
 /** The captions of each sample that has any. */

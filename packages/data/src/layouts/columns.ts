@@ -3,8 +3,8 @@ import { nameFirst } from '@lockstep/shared';
 import { baseOf, grouped, matching } from '../common/file-list.ts';
 import { refuseData, shortList } from '../common/refuse-data.ts';
 import { shownName } from '../common/wording.ts';
+import type { Columns } from '../specs/layouts.ts';
 import { type Annotation, lettersOf, oneHotColumn } from './annotations.ts';
-import type { Columns } from './spec.ts';
 
 /**
  * All columns, those of one name together: `caption_0` and `caption_1`, in the tables of all

@@ -11,8 +11,8 @@ import {
   type ListedFile,
   withoutEnding,
 } from '../common/file-list.ts';
+import type { CompanionNames, Conventions } from '../specs/layouts.ts';
 import type { SampleKind } from './sample-kind.ts';
-import type { CompanionNames, Conventions } from './spec.ts';
 
 /** Matches any further name after the key of a sample in WebDataset: `1.seg`. */
 const further = /^(.+?)\.[a-z]\w*$/i;

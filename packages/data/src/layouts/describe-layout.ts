@@ -5,18 +5,18 @@ import { labelsTopic } from '../common/label-values.ts';
 import { shortList } from '../common/refuse-data.ts';
 import type { Decision } from '../common/understanding.ts';
 import { counted, fileGroups, present, shownName, someFiles } from '../common/wording.ts';
-import { textsOf } from './annotation-rows.ts';
+import type { CaptionSource, LabelSource, LayoutSpec, SplitSource } from '../specs/layouts.ts';
 import { type Annotation, type Annotations, areBoxes } from './annotations.ts';
+import { textsOf } from './annotation-rows.ts';
 import { describeCaptions } from './captions.ts';
+import type { FileInventory } from './file-inventory.ts';
 import { describeLabels } from './labels.ts';
 import type { Layout } from './layout.ts';
 import { onGroups } from './sample-groups.ts';
 import type { SampleKind } from './sample-kind.ts';
 import type { SampleSet } from './sample-set.ts';
-import type { CaptionSource, LabelSource, LayoutSpec, SplitSource } from './spec.ts';
-import { partOfList, tellsSplits } from './split-columns.ts';
 import { describeSplit, type Samples } from './splits.ts';
-import type { FileInventory } from './file-inventory.ts';
+import { partOfList, tellsSplits } from './split-columns.ts';
 
 /** `readsCaptions`: whether the recipe may read captions. */
 export function describeLayout(

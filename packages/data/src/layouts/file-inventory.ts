@@ -1,11 +1,11 @@
 /** Sorts the files of a folder into samples, what belongs to them, and what describes them. */
 import { type FileList, filesOf, type ListedFile } from '../common/file-list.ts';
-import type { DialectOf } from './annotation-rows.ts';
+import type { Conventions } from '../specs/layouts.ts';
 import { type Annotations, findAnnotations } from './annotations.ts';
+import type { DialectOf } from './annotation-rows.ts';
 import { findCompanions } from './companions.ts';
 import { createFoldersOf } from './folder-names.ts';
 import type { SampleKind } from './sample-kind.ts';
-import type { Conventions } from './spec.ts';
 import type { Samples } from './splits.ts';
 
 export interface FileInventory {

@@ -6,7 +6,7 @@ import { posix } from 'node:path';
 import { isImage } from '../common/file-kinds.ts';
 import { baseOf, folderOf, grouped, type ListedFile, withoutEnding } from '../common/file-list.ts';
 import { partIn } from '../common/split-names.ts';
-import type { Conventions } from './spec.ts';
+import type { Conventions } from '../specs/layouts.ts';
 
 /**
  * `table`: the name of the file that has the cell. Undefined unless exactly one sample fits best.

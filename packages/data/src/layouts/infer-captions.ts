@@ -6,10 +6,10 @@ import { join } from 'node:path';
 import { shellWord } from '@lockstep/shared';
 import { baseOf } from '../common/file-list.ts';
 import { refuseData } from '../common/refuse-data.ts';
+import { captionKeywords, type CaptionSource, type Columns } from '../specs/layouts.ts';
 import { type Annotations, areBoxes, lettersOf, valuesIn } from './annotations.ts';
 import { captionsOf } from './captions.ts';
 import { allColumns, columnsCalled, columnsNamed } from './columns.ts';
-import { captionKeywords, type CaptionSource, type Columns } from './spec.ts';
 import type { Samples } from './splits.ts';
 
 const captionColumns = [

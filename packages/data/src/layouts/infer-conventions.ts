@@ -1,4 +1,4 @@
-import { type Conventions, firstCompanionNames } from './spec.ts';
+import { type Conventions, firstCompanionNames } from '../specs/layouts.ts';
 
 /** The conventions of new runs. Each run stores them, so a change here affects no stored run. */
 export const allConventions: Conventions = {

@@ -3,9 +3,9 @@ import { extname } from 'node:path';
 import { isImage } from '../common/file-kinds.ts';
 import type { ListedFile } from '../common/file-list.ts';
 import { startOfText } from '../common/text-reader.ts';
-import { inferRecordFormat } from '../tables/infer-format.ts';
+import { inferRecordFormat } from '../rows/infer-format.ts';
+import type { Dialect } from '../specs/layouts.ts';
 import { rowOfLine } from './annotation-rows.ts';
-import type { Dialect } from './spec.ts';
 
 /**
  * A list without a row of names is recognised by its first cell: that names a sample, or has one of

@@ -3,6 +3,12 @@ import { join } from 'node:path';
 import { shellWord } from '@lockstep/shared';
 import { baseOf, folderOf, type ListedFile, withoutEnding } from '../common/file-list.ts';
 import { refuseData, shortList } from '../common/refuse-data.ts';
+import {
+  type Columns,
+  labelKeywords,
+  type LabelSource,
+  type LayoutSpec,
+} from '../specs/layouts.ts';
 import { type Annotation, oneHotColumn, valuesIn } from './annotations.ts';
 import { allColumns, columnsCalled, columnsNamed } from './columns.ts';
 import {
@@ -14,9 +20,8 @@ import {
   testLabelsOf,
 } from './labels.ts';
 import { createClassIndex } from './sample-set.ts';
-import { type Columns, labelKeywords, type LabelSource, type LayoutSpec } from './spec.ts';
-import { tellsSplits } from './split-columns.ts';
 import type { Samples } from './splits.ts';
+import { tellsSplits } from './split-columns.ts';
 
 const labelColumns = [
   'label',

@@ -6,6 +6,8 @@ import type { DataChoices } from '../common/data-request.ts';
 import { checkReadable } from '../common/file-list.ts';
 import { noGroups } from '../common/groups.ts';
 import { refuseData } from '../common/refuse-data.ts';
+import type { CaptionSource, LayoutSpec } from '../specs/layouts.ts';
+import type { FileInventory } from './file-inventory.ts';
 import { wordsOfName } from './file-names.ts';
 import {
   areCaptions,
@@ -25,9 +27,7 @@ import {
 import { guessSplits, type SplitChoice, splitsNamed } from './infer-splits.ts';
 import { classesOf, type LabelMap, labelsOf } from './labels.ts';
 import { readTestSplit, shareHeldOut } from './layout.ts';
-import type { CaptionSource, LayoutSpec } from './spec.ts';
 import { describeSplit, type Samples, splitOf, trainingSplitOf } from './splits.ts';
-import type { FileInventory } from './file-inventory.ts';
 
 /** `readsCaptions`: whether the recipe may read captions. Throws `data-invalid`. */
 export function inferLayout(

@@ -7,11 +7,11 @@ import type { FolderMeaning } from '../common/data-request.ts';
 import { baseOf, bytesOf, grouped, matching, withoutEnding } from '../common/file-list.ts';
 import { refuseData } from '../common/refuse-data.ts';
 import { type Part, partIn, partOfFolder } from '../common/split-names.ts';
+import type { Columns, SplitSource } from '../specs/layouts.ts';
 import { type Annotation, valuesIn } from './annotations.ts';
 import { allColumns, columnsCalled, columnsNamed } from './columns.ts';
-import type { Columns, SplitSource } from './spec.ts';
-import { codesOf, partOfList, splitColumns } from './split-columns.ts';
 import { type Samples, samplesIn } from './splits.ts';
+import { codesOf, partOfList, splitColumns } from './split-columns.ts';
 
 export interface SplitChoice {
   readonly train: SplitSource;

@@ -1,10 +1,10 @@
 /** Reads the class of each sample: from its folders, a column, or its name. */
 import { baseOf, type ListedFile, withoutEnding } from '../common/file-list.ts';
+import type { Columns, LabelSource, LayoutSpec } from '../specs/layouts.ts';
 import { valuesIn } from './annotations.ts';
 import { describeColumns } from './columns.ts';
 import { wordsOfName } from './file-names.ts';
 import { createClassIndex } from './sample-set.ts';
-import type { Columns, LabelSource, LayoutSpec } from './spec.ts';
 import type { Samples } from './splits.ts';
 
 export type LabelMap = ReadonlyMap<ListedFile, string>;

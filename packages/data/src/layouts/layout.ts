@@ -3,13 +3,13 @@ import { join } from 'node:path';
 import { checkReadable, folderOf, type ListedFile } from '../common/file-list.ts';
 import { shortList } from '../common/refuse-data.ts';
 import { present } from '../common/wording.ts';
+import type { LayoutSpec, SplitSource } from '../specs/layouts.ts';
 import { captionsOf } from './captions.ts';
+import type { FileInventory } from './file-inventory.ts';
 import { classesOf, type LabelMap, labelsOf, testLabelsOf } from './labels.ts';
 import { type Grouping, groupingOf } from './sample-groups.ts';
 import { createClassIndex, type SampleSet } from './sample-set.ts';
-import type { LayoutSpec, SplitSource } from './spec.ts';
 import { type Samples, splitOf, trainingSplitOf } from './splits.ts';
-import type { FileInventory } from './file-inventory.ts';
 
 /** A split as its layout gives it. */
 export interface LaidOutSplit {

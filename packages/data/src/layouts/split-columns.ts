@@ -1,8 +1,8 @@
 /** Recognises the columns and lists of annotations that name splits. */
 import { baseOf, withoutEnding } from '../common/file-list.ts';
 import { type Part, partIn } from '../common/split-names.ts';
+import type { Columns } from '../specs/layouts.ts';
 import { lettersOf } from './annotations.ts';
-import type { Columns } from './spec.ts';
 
 export const splitColumns = ['split', 'partition', 'subset', 'set', 'dataset'];
 

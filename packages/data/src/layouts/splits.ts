@@ -1,9 +1,9 @@
 /** Finds the samples of a split: by their folders, by a list of their names, or by a column. */
 import type { ListedFile } from '../common/file-list.ts';
+import type { SplitSource } from '../specs/layouts.ts';
 import { type Annotation, valuesIn } from './annotations.ts';
 import { describeColumns } from './columns.ts';
 import type { SampleKind } from './sample-kind.ts';
-import type { SplitSource } from './spec.ts';
 
 export interface Samples {
   readonly path: string;

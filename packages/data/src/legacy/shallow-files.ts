@@ -8,8 +8,9 @@ import type { Folder } from '../common/folder.ts';
 import { readsCaptions } from '../images/caption-field.ts';
 import { findInFolder, findTexts, isArrays } from '../loading/infer-format.ts';
 import type { Search } from '../loading/infer-search.ts';
-import { type GuessedFiles, nameSplits } from '../loading/infer-splits.ts';
+import { nameSplits } from '../loading/infer-splits.ts';
 import { listData } from '../loading/list-data.ts';
+import type { GuessedFiles } from '../loading/reader.ts';
 import { type FormerRun, keeps } from './former-rules.ts';
 import { formerImages } from './shallow-images.ts';
 

@@ -12,10 +12,10 @@ import { wordsOfName } from '../layouts/file-names.ts';
 import { areCaptions } from '../layouts/infer-captions.ts';
 import { createClassIndex } from '../layouts/sample-set.ts';
 import type { ListedSplit } from '../loading/spec.ts';
-import { inferRecordFormat } from '../tables/infer-format.ts';
-import { recordsOf } from '../tables/records.ts';
+import { inferRecordFormat } from '../rows/infer-format.ts';
+import { recordsOf } from '../rows/records.ts';
 import { type FormerRun, keeps } from './former-rules.ts';
-import { tableRulesOf } from './tables.ts';
+import { tableRulesOf } from './known-data.ts';
 
 const holdsImages = ({ files }: Folder): boolean => files.some(isImage);
 const withoutEnding = (name: string): string => name.slice(0, name.length - extname(name).length);

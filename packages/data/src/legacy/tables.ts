@@ -1,45 +1,13 @@
 /** Makes the spec of a table from what a former release has stored, and the rules that it had. */
 import { z } from 'zod';
 import { asRefusal } from '../common/refuse-data.ts';
-import { sniffTable } from '../tables/infer-format.ts';
-import type { TableRules } from '../tables/infer-rules.ts';
+import { sniffTable } from '../rows/infer-format.ts';
+import { readTable } from '../rows/read-table.ts';
+import type { TableFiles, TableSpec } from '../specs/tables.ts';
 import { inferColumns, inferPixels, type TableRequest } from '../tables/infer-table.ts';
-import { readTable } from '../tables/read-table.ts';
-import { type KnownTable, type TableFiles, tableLayout, type TableSpec } from '../tables/spec.ts';
-import { tableSchema } from '../tables/table-schema.ts';
-import { type FormerRun, keeps, storedValue } from './former-rules.ts';
-import { asStored, type StoredData } from './stored-data.ts';
-
-export function tableRulesOf(run: StoredData | undefined): TableRules {
-  return {
-    findsTablesInText: !keeps(run, 'missesTablesInText'),
-    findsSpaces: !keeps(run, 'missesSpaces'),
-    findsNumberedNames: !keeps(run, 'takesNamesForData'),
-    findsSparseUnits: !keeps(run, 'missesSparseUnits'),
-    findsRepeatedWords: !keeps(run, 'takesWordsForNames'),
-    keepsRowsWhole: !keeps(run, 'cutsRows'),
-    // Runs of 0.9.0 have the edition of new runs, and differ from them by having no spec.
-    findsLongRows: run === undefined || run.spec !== undefined,
-    checksPixelNames: !keeps(run, 'takesAllForPixels'),
-    findsLastLabel: !keeps(run, 'missesLastLabel'),
-    readsPixelNames: run === undefined || run.spec !== undefined,
-    stripsUnits: !keeps(run, 'takesUnitsForWords'),
-    findsCodes: !keeps(run, 'roundsCodes'),
-    dropsTotals: !keeps(run, 'learnsTotals'),
-  };
-}
-
-/** What a run of any release knows of its table without the files. Empty for other data. */
-export function knownTableOf(run: StoredData | undefined): KnownTable {
-  const reader = run?.spec?.reader;
-  if (reader?.kind === 'pixel-table') return { ...reader, pixels: run?.spec?.pixels?.[0] };
-  if (reader !== undefined) return reader.kind === 'table' ? reader : {};
-  return {
-    schema: storedValue(run, 'columns', tableSchema),
-    layout: storedValue(run, 'table layout', tableLayout),
-    isLabelLast: run?.decisions.some(({ topic }) => topic === 'pixel label'),
-  };
-}
+import { type FormerRun, storedValue } from './former-rules.ts';
+import { knownTableOf, tableRulesOf } from './known-data.ts';
+import { asStored } from './stored-data.ts';
 
 /**
  * What the run has not stored is inferred by its rules. So is what no longer fits the file, which

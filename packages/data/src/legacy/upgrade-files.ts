@@ -4,8 +4,17 @@ import type { DataRequest } from '../common/data-request.ts';
 import { noGroups } from '../common/groups.ts';
 import type { Listings } from '../common/listings.ts';
 import { checkPath } from '../common/refuse-data.ts';
+import type { FileInventory } from '../layouts/file-inventory.ts';
 import { guessTestLabels } from '../layouts/infer-labels.ts';
 import { classesOf, labelsOf } from '../layouts/labels.ts';
+import { splitOf, trainingSplitOf } from '../layouts/splits.ts';
+import { inferFiles, inferLayoutOf, inferSelection } from '../loading/infer-files.ts';
+import { type Search, searchFor, type SearchRules } from '../loading/infer-search.ts';
+import { inferOneFile, inferSplits } from '../loading/infer-splits.ts';
+import { inferSurvey } from '../loading/infer-survey.ts';
+import { isPlainFile } from '../loading/list-data.ts';
+import type { GuessedFiles } from '../loading/reader.ts';
+import type { Candidates, SampleFiles } from '../loading/spec.ts';
 import {
   captionSourceSchema,
   type Conventions,
@@ -13,17 +22,9 @@ import {
   labelSourceSchema,
   type LayoutSpec,
   splitsSchema,
-} from '../layouts/spec.ts';
-import { splitOf, trainingSplitOf } from '../layouts/splits.ts';
-import type { FileInventory } from '../layouts/file-inventory.ts';
-import { inferSurvey } from '../loading/infer-survey.ts';
+} from '../specs/layouts.ts';
 import { type FormerRun, keeps, storedValue } from './former-rules.ts';
-import { tableRulesOf } from './tables.ts';
-import { inferFiles, inferLayoutOf, inferSelection } from '../loading/infer-files.ts';
-import { type Search, searchFor, type SearchRules } from '../loading/infer-search.ts';
-import { type GuessedFiles, inferOneFile, inferSplits } from '../loading/infer-splits.ts';
-import { isPlainFile } from '../loading/list-data.ts';
-import type { Candidates, SampleFiles } from '../loading/spec.ts';
+import { tableRulesOf } from './known-data.ts';
 import { findShallowly } from './shallow-files.ts';
 import { formerGroupBy } from './stored-data.ts';
 

@@ -2,20 +2,21 @@
  * Makes the spec of a run that 0.9.0 or an earlier release began. These stored some of their
  * decisions, or none, so the rest is inferred by the rules of their time.
  */
-import type { ArraysSpec } from '../arrays/spec.ts';
 import { classOrderTopic } from '../common/class-order.ts';
 import type { DataRequest } from '../common/data-request.ts';
 import type { Listings } from '../common/listings.ts';
 import { unusableSchema } from '../common/unusable-files.ts';
 import { sizeGiven } from '../images/image-size.ts';
-import type { Found } from '../loading/find-files.ts';
-import { textsOfSplit } from '../loading/find-splits.ts';
+import { textsOfSplit } from '../loading/found.ts';
 import { searchFor } from '../loading/infer-search.ts';
-import { findGuessed, readerKindOf, specOfFlags, tableFilesOf } from '../loading/infer-spec.ts';
-import type { GuessedFiles } from '../loading/infer-splits.ts';
+import { findGuessed, specOfFlags } from '../loading/infer-spec.ts';
+import type { GuessedFiles } from '../loading/reader.ts';
+import { type Found, readerKindOf } from '../loading/readers.ts';
 import { type DatasetSpec, datasetSpecSchema, type ReaderSpec } from '../loading/spec.ts';
 import { inferFormat } from '../media/infer-media.ts';
 import { mediumNamed } from '../media/recipe-medium.ts';
+import type { ArraysSpec } from '../specs/arrays.ts';
+import { tableFilesOf } from '../tables/reader.ts';
 import { type FormerRun, keeps, storedValue } from './former-rules.ts';
 import { wasIndependent } from './stored-data.ts';
 import { upgradeTable } from './tables.ts';

@@ -1,31 +1,25 @@
 /** Finds the texts, tables or arrays that a spec names. Their files hold many samples each. */
 import { existsSync } from 'node:fs';
 import { basename, dirname, extname, join } from 'node:path';
-import type { Split } from '../common/dataset.ts';
 import type { Listings } from '../common/listings.ts';
-import { refuseData, shortList } from '../common/refuse-data.ts';
+import { shortList } from '../common/refuse-data.ts';
 import { partOfFile, testFileBeside, testNamesFor } from '../common/split-names.ts';
-import type { Decision } from '../common/understanding.ts';
-import type { TextFiles } from '../text/spec.ts';
+import { hasTrainingAlone } from './array-formats.ts';
 import { expandNames } from './compact-names.ts';
 import { describeFiles } from './describe-files.ts';
+import type { FoundSplits, SplitFiles } from './found.ts';
 import { isPlainFile, listData, pathOfName } from './list-data.ts';
-import { hasTrainingAlone } from './readers.ts';
-import type { Format, NamedSplit, NamedSplits } from './spec.ts';
+import type { Format, NamedSplit, NamedSplits, OneFile } from './spec.ts';
 
-/** A split of a spec, with paths in place of its names. Plain JSON. */
-export interface SplitFiles extends Omit<NamedSplit, 'names'> {
-  readonly paths: readonly string[];
-}
-
-export interface FoundSplits {
-  readonly kind: 'splits';
-  readonly train: SplitFiles;
-  /** `refusal`: why there is no test split. That matters only to whoever opens it. */
-  readonly test: SplitFiles | { readonly refusal: string };
-  /** Sentences for the log on the splits of texts. */
-  readonly notes: readonly string[];
-  readonly decisions: readonly Decision[];
+/** Undefined unless `--data` names a file with the ending that the spec has. */
+export async function findOneFile(
+  { format, ending }: OneFile,
+  path: string,
+  listings: Listings,
+): Promise<FoundSplits | undefined> {
+  return (await isPlainFile(path, false)) && extname(path).toLowerCase() === ending
+    ? findBeside(format, path, listings)
+    : undefined;
 }
 
 /** Finds the splits if `--data` names a file: `test.csv` beside `train.csv` is its test split. */
@@ -98,18 +92,4 @@ function describeTextSplits(
   const split = `The test split is ${shortList(test.map((each) => join(folder, each)))}.`;
   const rest = `Beside the splits, ${folder} has texts that are not read: ${shortList(unread)}. If all are to be read, give --folders classes.`;
   return unread.length === 0 ? [split] : [split, rest];
-}
-
-/** Throws `data-invalid` if there is no such split. */
-export function filesOfSplit(found: FoundSplits, split: Split): SplitFiles {
-  const files = found[split];
-  return 'refusal' in files ? refuseData(files.refusal) : files;
-}
-
-/** A split of texts, as their readers take it. */
-export function textsOfSplit(found: FoundSplits, split: Split): TextFiles {
-  const { paths, location, isOfSplit } = filesOfSplit(found, split);
-  const texts = paths.length === 1 ? 'the text' : `${paths.length} texts`;
-  const source = location === undefined ? `the text ${paths[0]}` : `${texts} in ${location}`;
-  return { source, paths, isOfSplit, notes: found.notes };
 }

@@ -1,13 +1,13 @@
 /** Finds how the arrays of a data set become images with classes. */
-import type { DataRequest } from '../common/data-request.ts';
 import type { Dataset } from '../common/dataset.ts';
+import type { DataRequest } from '../common/data-request.ts';
 import type { Listings } from '../common/listings.ts';
 import { inferLabels } from '../labels/infer-labels.ts';
 import { findAlikeImages } from '../pixels/infer-class-arrays.ts';
 import { inferPixels, inputsOf } from '../pixels/infer-pixels.ts';
 import { withPixels } from '../pixels/read-pixels.ts';
-import type { Found } from './find-files.ts';
 import { openDataset } from './open-dataset.ts';
+import type { Found } from './readers.ts';
 import { type DatasetSpec, holdsArrays } from './spec.ts';
 
 type ArrayImages = Pick<DatasetSpec, 'reader' | 'pixels' | 'labels'>;

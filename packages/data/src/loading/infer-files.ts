@@ -4,6 +4,7 @@
  */
 import { basename } from 'node:path';
 import { archivesToOpen, withInnerArchives } from '../archives/infer-archives.ts';
+import { findPairRequest } from '../common/data-kind.ts';
 import {
   isAbout,
   isAnyImage,
@@ -17,7 +18,6 @@ import {
 import {
   baseOf,
   bytesOf,
-  checkReadable,
   type FileList,
   folderOf,
   listedFile,
@@ -29,24 +29,20 @@ import { refuseData } from '../common/refuse-data.ts';
 import { partIn, partOfFolder } from '../common/split-names.ts';
 import { someFiles } from '../common/wording.ts';
 import { readsCaptions } from '../images/caption-field.ts';
-import { inferLayout } from '../layouts/infer-layout.ts';
-import { allConventions } from '../layouts/infer-conventions.ts';
-import type { LayoutSpec } from '../layouts/spec.ts';
 import type { FileInventory } from '../layouts/file-inventory.ts';
+import { allConventions } from '../layouts/infer-conventions.ts';
+import { inferLayout } from '../layouts/infer-layout.ts';
 import { checkNoMedia, guessMedium } from '../media/infer-medium.ts';
 import { mediumNamed } from '../media/recipe-medium.ts';
-import { findPairRequest, inferPairLayout } from '../pairs/infer-pairs.ts';
 import { holdClasses } from '../pixels/infer-class-arrays.ts';
+import type { LayoutSpec } from '../specs/layouts.ts';
 import { findTexts, isArrays } from './infer-format.ts';
 import { type Search, seeing } from './infer-search.ts';
-import {
-  checkNoOtherImages,
-  type GuessedFiles,
-  inferOneFile,
-  inferSplits,
-} from './infer-splits.ts';
+import { checkNoOtherImages, inferOneFile, inferSplits } from './infer-splits.ts';
 import { inferSurvey } from './infer-survey.ts';
 import { isPlainFile, listData } from './list-data.ts';
+import type { GuessedFiles } from './reader.ts';
+import { readers } from './readers.ts';
 import type { Candidates, Selection } from './spec.ts';
 
 /**
@@ -54,7 +50,8 @@ import type { Candidates, Selection } from './spec.ts';
  * folder. Throws `data-invalid` or `disk`.
  */
 export async function inferFiles(search: Search): Promise<GuessedFiles> {
-  const pairs = findPairRequest(search) && (await inferPairFiles(search));
+  const pairs =
+    findPairRequest(search) && (await (await readers['image-pairs']()).inferFiles(search));
   if (pairs !== undefined) return pairs;
   const { path, folders, include, exclude, splits, labels, captions, groupBy, holdOut } = search;
   const flags = [path, folders, include, exclude, splits, labels, captions, groupBy, holdOut];
@@ -71,19 +68,6 @@ export async function inferFiles(search: Search): Promise<GuessedFiles> {
   // Images without captions are the same for a recipe that reads none.
   if (areImages && files.layout.captions === 'none') known.set(false, guessed);
   return guessed;
-}
-
-/** Undefined if there are no images, or arrays, which have a field for each image of a sample. */
-async function inferPairFiles(search: Search): Promise<GuessedFiles | undefined> {
-  const { path, listings } = search;
-  const selection = await inferSelection({ ...search, wanted: 'pictures' });
-  const list = await listData(path, selection, listings);
-  const images = list.files.filter(({ name }) => isAnyImage(name));
-  const arrays = list.files.filter(({ name }) => isArrays(baseOf(name)));
-  if (bytesOf(images) <= bytesOf(arrays)) return undefined;
-  checkReadable(list);
-  const layout = await inferPairLayout(list, images, search, listings);
-  return { files: { kind: 'pairs', selection, layout } };
 }
 
 /**

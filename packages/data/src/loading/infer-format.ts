@@ -4,8 +4,8 @@ import { basename, dirname, extname, join } from 'node:path';
 import { cifarAmong, cifarFiles } from '../arrays/cifar-dataset.ts';
 import { isIdx } from '../arrays/idx-dataset.ts';
 import { adviceToRead } from '../common/cache.ts';
-import type { DataKind } from '../common/data-kind.ts';
 import type { Split } from '../common/dataset.ts';
+import type { DataKind } from '../common/data-kind.ts';
 import {
   adviceOn,
   formatsRead,
@@ -21,12 +21,17 @@ import { type Folder, foldersBelow, foldersIn } from '../common/folder.ts';
 import { refuseData } from '../common/refuse-data.ts';
 import { partIn, partOfFolder } from '../common/split-names.ts';
 import { isTextual, startOfText } from '../common/text-reader.ts';
-import { isTableInText } from '../tables/infer-tables-in-text.ts';
+import { isTableInText } from '../rows/infer-tables-in-text.ts';
 import { holdsTexts } from '../text/infer-text.ts';
+import {
+  type ArrayFormat,
+  arrayFormatOf,
+  hasTrainingAlone,
+  isFoundInFolders,
+} from './array-formats.ts';
 import { type GuessedSplit, type Search, visibleFolder } from './infer-search.ts';
 import { isTableOfSplit, splitFolders, tableFor, tablesOf } from './infer-split-files.ts';
 import { textsInFolder } from './infer-texts.ts';
-import { type ArrayFormat, arrayFormatOf, hasTrainingAlone, isFoundInFolders } from './readers.ts';
 import type { Format } from './spec.ts';
 
 /** A file of CIFAR-10's version for Python. */

@@ -1,11 +1,10 @@
 /** Finds the kind of model that fits the data, for runs without `--recipe`. */
+import type { Dataset } from '../common/dataset.ts';
 import { type DataKind, textField } from '../common/data-kind.ts';
 import type { DataRequest } from '../common/data-request.ts';
-import type { Dataset } from '../common/dataset.ts';
 import { folderOf, type ListedFile } from '../common/file-list.ts';
 import { createListings, type Listings } from '../common/listings.ts';
 import { counted } from '../common/wording.ts';
-import { mediumNamed } from '../media/recipe-medium.ts';
 import { findAlikeImages } from '../pixels/infer-class-arrays.ts';
 import { findImages, findImageShaped, inputsOfImages } from '../pixels/infer-pixels.ts';
 import { planOf } from './find-files.ts';
@@ -53,8 +52,12 @@ export async function describeData(
   }
 }
 
-function describeSamples(candidates: Candidates, files: readonly ListedFile[]): DataDescription {
+async function describeSamples(
+  candidates: Candidates,
+  files: readonly ListedFile[],
+): Promise<DataDescription> {
   if (candidates.format === 'media') {
+    const { mediumNamed } = await import('../media/recipe-medium.ts');
     const { nouns, defaultRecipe } = mediumNamed(candidates.medium);
     return { kind: 'media', defaultRecipe, why: counted(files.length, nouns.source) };
   }

@@ -1,14 +1,12 @@
 /** What the guesses about the files below `--data` have in common. */
 import { join } from 'node:path';
-import { readsPackedRows } from '../chats/chat-dataset.ts';
-import { type DataKind, kindReadBy } from '../common/data-kind.ts';
+import { type DataKind, isPacked, kindReadBy, mediumFormatOf } from '../common/data-kind.ts';
 import type { DataRequest } from '../common/data-request.ts';
 import type { ListedFile } from '../common/file-list.ts';
 import type { Folder } from '../common/folder.ts';
 import type { Listings } from '../common/listings.ts';
-import { mediumOf } from '../media/recipe-medium.ts';
-import { currentTableRules, type TableRules } from '../tables/infer-rules.ts';
-import type { SplitFiles } from './find-splits.ts';
+import { currentTableRules, type TableRules } from '../rows/infer-rules.ts';
+import type { SplitFiles } from './found.ts';
 import type { NamedSplits } from './spec.ts';
 
 /** Rules that the guesses follow. A new run has all of them. */
@@ -46,9 +44,6 @@ export interface GuessedSplit extends SplitFiles {
   readonly textEntries?: NamedSplits['textEntries'];
 }
 
-export const isPacked = ({ recipe, packing }: DataRequest): boolean =>
-  recipe === undefined ? packing !== undefined : readsPackedRows(recipe);
-
 /** Adds to a request what its recipe wants. Media are searched as images are. */
 export function searchFor(
   request: DataRequest,
@@ -56,7 +51,7 @@ export function searchFor(
   listings: Listings,
   rules = currentSearchRules,
 ): Search {
-  const format = request.recipe && mediumOf(request.recipe)?.format;
+  const format = request.recipe && mediumFormatOf(request.recipe);
   const medium = format === undefined ? request.medium : { kind: format.kind };
   const ofFields =
     medium?.kind === undefined ? kindReadBy(request.recipe, request.fields) : 'pictures';

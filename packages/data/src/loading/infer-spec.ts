@@ -2,25 +2,17 @@
  * Infers the spec of a data set from its files, the flags and the recipe's needs. Every guess is
  * reached from here.
  */
-import { dirname, join } from 'node:path';
-import { inferArrays } from '../arrays/infer-arrays.ts';
-import { inferChats } from '../chats/infer-chats.ts';
 import type { DataRequest } from '../common/data-request.ts';
 import type { Listings } from '../common/listings.ts';
-import { refuseData } from '../common/refuse-data.ts';
-import { inferImages } from '../images/infer-images.ts';
-import { inferMedia } from '../media/infer-media.ts';
-import { mediumNamed } from '../media/recipe-medium.ts';
-import { inferPairs } from '../pairs/infer-pairs.ts';
-import { inferTable } from '../tables/infer-table.ts';
-import { inferText } from '../text/infer-text.ts';
-import { findFiles, type Found } from './find-files.ts';
-import { type FoundSplits, textsOfSplit } from './find-splits.ts';
+import { asRefusal, refuseData } from '../common/refuse-data.ts';
+import type { TableRules } from '../rows/infer-rules.ts';
+import { findFiles } from './find-files.ts';
+import type { DataPlan } from './found.ts';
 import { withArrayImages } from './infer-array-images.ts';
-import { inferFiles } from './infer-files.ts';
-import { isPacked, searchFor } from './infer-search.ts';
-import type { GuessedFiles } from './infer-splits.ts';
-import type { DatasetSpec, FilesSpec, PairFiles, ReaderSpec } from './spec.ts';
+import { searchFor } from './infer-search.ts';
+import type { GuessedFiles } from './reader.ts';
+import { type Found, loadReader, readerKindOf } from './readers.ts';
+import type { DatasetSpec, ReaderSpec } from './spec.ts';
 
 /** Throws `data-invalid` if the training split cannot be read, or `disk`. */
 export async function inferSpec(request: DataRequest, listings: Listings): Promise<DatasetSpec> {
@@ -43,7 +35,7 @@ export const inferFilesAt = async (
 ): Promise<GuessedFiles> =>
   request.path === undefined
     ? { files: { kind: 'mnist' } }
-    : inferFiles(searchFor(request, request.path, listings));
+    : (await import('./infer-files.ts')).inferFiles(searchFor(request, request.path, listings));
 
 /** Finds files that have just been guessed. Throws `data-invalid` if they give no sample. */
 export async function findGuessed(
@@ -63,52 +55,32 @@ export function specOfFlags(request: DataRequest): Omit<DatasetSpec, 'files' | '
   return { fields, holdOut, groupBy, classOrder, isPrivate, isIndependent: isPrivate };
 }
 
-/** The reader that some files need. */
-export function readerKindOf(files: FilesSpec, request: DataRequest): ReaderSpec['kind'] {
-  if (files.kind === 'mnist') return 'arrays';
-  if (files.kind === 'listed') return 'images';
-  if (files.kind === 'pairs') return 'image-pairs';
-  if (files.kind === 'samples') return files.candidates.format;
-  const { format } = files.kind === 'file' ? files : files.train;
-  if (format === 'text') return isPacked(request) ? 'chats' : 'text';
-  return format === 'table' ? 'table' : 'arrays';
-}
-
 export async function inferReader(
-  { files, testsBeside }: GuessedFiles,
+  guessed: GuessedFiles,
   found: Found,
   request: DataRequest,
   listings: Listings,
 ): Promise<ReaderSpec> {
-  const kind = readerKindOf(files, request);
-  if (found.kind === 'pairs')
-    return inferPairs(found, (files as PairFiles).layout, request, listings);
-  if (found.kind === 'samples') {
-    if (files.kind === 'samples' && files.candidates.format === 'media')
-      return inferMedia(mediumNamed(files.candidates.medium), found, request, listings);
-    return kind === 'images' ? inferImages(found, request, listings) : { kind: 'sample-arrays' };
-  }
-  if (kind === 'table')
-    return inferTable(
-      await tableFilesOf(found, testsBeside, listings),
-      searchFor(request, request.path!, listings),
-    );
-  if (kind === 'chats') return inferChats(textsOfSplit(found, 'train'), request, listings.logLine);
-  if (kind !== 'text') return inferArrays(found.train.paths);
-  if (request.isPrivate === true)
-    refuseData(
-      `--epsilon protects single samples, but the samples of ${request.path} are windows of one text, so a sentence is in many samples. Fine-tune on chats instead.`,
-    );
-  return inferText(textsOfSplit(found, 'train'), request);
+  const reader = await loadReader(readerKindOf(guessed.files, request));
+  return reader.infer(found, request, listings, guessed);
 }
 
-/** The tables from which a target is guessed. A contest has an example of answers beside its test split. */
-export async function tableFilesOf(
-  found: FoundSplits,
-  test: readonly string[] = [],
-  listings: Listings,
-) {
-  const folder = test[0] === undefined ? undefined : await listings.folder(dirname(test[0]));
-  const example = folder?.files.find((name) => /submission.*\.csv$/i.test(name));
-  return { train: found.train.paths, test, exampleAnswers: example && join(folder!.path, example) };
+/**
+ * Adds to a plan how the test split's own tables are read. If they cannot be read, the plan has a
+ * refusal in their place, since training does not need them.
+ */
+export async function withTestFiles(
+  plan: DataPlan,
+  request: Pick<DataRequest, 'table'>,
+  rules: TableRules,
+): Promise<DataPlan> {
+  const { spec, found } = plan;
+  if (found.kind !== 'splits' || 'refusal' in found.test || spec.holdOut !== undefined) return plan;
+  try {
+    const reader = await loadReader(spec.reader.kind);
+    const withTest = await reader.inferTest?.(spec.reader, plan, request, rules);
+    return { ...plan, spec: { ...spec, reader: withTest ?? spec.reader } };
+  } catch (error) {
+    return { ...plan, found: { ...found, test: { refusal: asRefusal(error).message } } };
+  }
 }

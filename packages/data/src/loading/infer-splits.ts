@@ -25,21 +25,16 @@ import { asRefusal, refuseData } from '../common/refuse-data.ts';
 import { partIn, partOfFolder, testNamesFor } from '../common/split-names.ts';
 import { someFiles } from '../common/wording.ts';
 import { checkNoMedia } from '../media/infer-medium.ts';
-import { tablesAmong } from '../tables/infer-tables-in-text.ts';
+import { tablesAmong } from '../rows/infer-tables-in-text.ts';
 import { compactNames } from './compact-names.ts';
-import { filesOfSplit, findBeside } from './find-splits.ts';
+import { findBeside } from './find-splits.ts';
+import { filesOfSplit } from './found.ts';
 import { findInFolder, findTexts, guessFormat, isArrays } from './infer-format.ts';
 import { type GuessedSplit, type Search, seeing } from './infer-search.ts';
 import { refuseSeveralTables } from './infer-split-files.ts';
 import { listData, pathOfName } from './list-data.ts';
-import type { FilesSpec, NamedSplit, Selection } from './spec.ts';
-
-/** The guess at the files of a data set. */
-export interface GuessedFiles {
-  readonly files: FilesSpec;
-  /** Of a table: the test tables beside it. A column that they lack is the target. */
-  readonly testsBeside?: readonly string[] | undefined;
-}
+import type { GuessedFiles } from './reader.ts';
+import type { NamedSplit, Selection } from './spec.ts';
 
 /** Guesses the format of the one file that `--data` names. */
 export async function inferOneFile(search: Search): Promise<GuessedFiles> {

@@ -1,13 +1,13 @@
 /** Surveys data with a file for each sample, and guesses the dialects of the tables that name them. */
+import { sha256OfFiles } from '../common/file-identity.ts';
 import type { ListedFile } from '../common/file-list.ts';
 import type { Listings } from '../common/listings.ts';
 import type { DialectOf } from '../layouts/annotation-rows.ts';
 import type { FileInventory } from '../layouts/file-inventory.ts';
 import { inferDialect } from '../layouts/infer-dialect.ts';
-import type { Dialect, Dialects } from '../layouts/spec.ts';
-import { sha256OfFiles } from '../tables/table.ts';
+import type { Dialect, Dialects } from '../specs/layouts.ts';
 import { listData, surveyBySpec, surveyData, type Surveyed } from './list-data.ts';
-import type { DatasetSpec, SampleFiles } from './spec.ts';
+import type { SampleFiles } from './spec.ts';
 
 /** Returns the survey, with the dialects by which `surveyBySpec` repeats it. */
 export function inferSurvey(
@@ -38,17 +38,15 @@ export function inferSurvey(
  * saved in another way, and give the same samples.
  */
 export async function withReplacedAnnotations(
-  spec: DatasetSpec,
-  path: string | undefined,
+  files: SampleFiles,
+  path: string,
   listings: Listings,
-): Promise<DatasetSpec> {
-  const { files } = spec;
-  if (files.kind !== 'samples' || path === undefined) return spec;
+): Promise<SampleFiles> {
   for (const file of (await listData(path, files.selection, listings)).files) {
     const known = Object.hasOwn(files.dialects, file.name) && files.dialects[file.name]!.sha256;
     if (!known || known === (await sha256OfFiles([file.path]))) continue;
     const { dialects } = await inferSurvey(path, files, listings);
-    return { ...spec, files: { ...files, dialects } };
+    return { ...files, dialects };
   }
-  return spec;
+  return files;
 }

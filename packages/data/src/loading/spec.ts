@@ -3,18 +3,18 @@
  * and sends it to workers. Its names are relative to `--data`, so the data may move.
  */
 import { z } from 'zod';
-import { arraysSpecSchema } from '../arrays/spec.ts';
-import { chatsSpecSchema } from '../chats/spec.ts';
-import { imagesSpecSchema } from '../images/spec.ts';
-import { labelsSpecSchema } from '../labels/spec.ts';
-import { conventionsSchema, dialectsSchema, layoutSpecSchema } from '../layouts/spec.ts';
-import { mediaSpecSchema } from '../media/spec.ts';
-import { pairLayoutSchema, pairsSpecSchema } from '../pairs/spec.ts';
-import { pixelsSpecSchema } from '../pixels/spec.ts';
-import { tableSpecSchema } from '../tables/spec.ts';
-import { textSpecSchema } from '../text/spec.ts';
+import { arraysSpecSchema } from '../specs/arrays.ts';
+import { chatsSpecSchema } from '../specs/chats.ts';
+import { imagesSpecSchema } from '../specs/images.ts';
+import { labelsSpecSchema } from '../specs/labels.ts';
+import { conventionsSchema, dialectsSchema, layoutSpecSchema } from '../specs/layouts.ts';
+import { mediaSpecSchema } from '../specs/media.ts';
+import { pairLayoutSchema, pairsSpecSchema } from '../specs/pairs.ts';
+import { pixelsSpecSchema } from '../specs/pixels.ts';
+import { tableSpecSchema } from '../specs/tables.ts';
+import { textSpecSchema } from '../specs/text.ts';
+import { arrayFormats } from './array-formats.ts';
 import { fileNamesSchema, nameSchema } from './compact-names.ts';
-import { arrayFormats } from './readers.ts';
 
 /** Which of the files below `--data` count. */
 const selectionSchema = z.object({
@@ -89,6 +89,7 @@ const oneFileSchema = z.object({
   format: formatSchema,
   ending: z.string(),
 });
+export type OneFile = z.infer<typeof oneFileSchema>;
 
 const listedSplitSchema = z.object({
   folder: nameSchema,

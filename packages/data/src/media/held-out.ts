@@ -5,7 +5,7 @@
 
 import { heldOutGroups } from '../common/groups.ts';
 import type { SampleSet } from '../layouts/sample-set.ts';
-import type { MediaSpec } from './spec.ts';
+import type { MediaSpec } from '../specs/media.ts';
 
 /** The share that is held out of media without a test split. */
 export const defaultHoldOut = 0.1;

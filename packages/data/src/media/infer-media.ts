@@ -5,10 +5,10 @@ import { inferUnusable } from '../common/infer-unusable.ts';
 import type { Listings } from '../common/listings.ts';
 import { refuseData } from '../common/refuse-data.ts';
 import type { SampleSet, SampleSets } from '../layouts/sample-set.ts';
+import type { MediaSpec } from '../specs/media.ts';
 import { type Medium, type Source, UnusableSource } from './medium.ts';
 import { mediumOf } from './recipe-medium.ts';
 import { openRecords, problemsIn } from './records.ts';
-import type { MediaSpec } from './spec.ts';
 
 /**
  * Chooses a format from the training split, of which it reads a bounded part, and says it in a

@@ -3,21 +3,21 @@
  * have classes.
  */
 import { nameFirst, sha256 } from '@lockstep/shared';
+import { type Dataset, type Field, fieldBytes, type Split } from '../common/dataset.ts';
 import { readRows, sha256Of } from '../common/data-file.ts';
 import type { ReadOptions } from '../common/data-request.ts';
-import { type Dataset, type Field, fieldBytes, type Split } from '../common/dataset.ts';
 import { checkedField } from '../common/file-dataset.ts';
 import { refuseData, shortList } from '../common/refuse-data.ts';
-import type { Decision } from '../common/understanding.ts';
+import { type Decision, formatTopic } from '../common/understanding.ts';
 import { checkStillUsable, describeUnusable, namesOfUnusable } from '../common/unusable-files.ts';
 import { counted } from '../common/wording.ts';
 import { withLabels } from '../images/label-field.ts';
 import { type SampleSet, type SampleSets, withoutFiles } from '../layouts/sample-set.ts';
+import type { MediaSpec } from '../specs/media.ts';
 import { type HeldOut, holdOut, defaultHoldOut } from './held-out.ts';
 import type { Medium } from './medium.ts';
 import { mediumNamed } from './recipe-medium.ts';
 import { type Decoding, openRecords, problemsIn, type Records } from './records.ts';
-import type { MediaSpec } from './spec.ts';
 
 /** Opens a split. Throws `data-invalid` or `disk`. */
 export async function openMedia(
@@ -120,9 +120,6 @@ function onFormat({ formatSummary: summary }: MediaSpec, { settings }: Medium): 
   const option = names.length === 0 ? undefined : `--set ${names.join(', ')}`;
   return summary === undefined ? [] : [{ topic: formatTopic, summary, option }];
 }
-
-/** The topic of the decision on a format. Only the data set that chooses one has it. */
-export const formatTopic = 'format';
 
 const sum = (numbers: readonly number[]): number => numbers.reduce((all, each) => all + each, 0);
 

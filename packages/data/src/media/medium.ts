@@ -6,7 +6,7 @@ import type { MediumFormat, Settings, TextRequest } from '@lockstep/shared';
 import type { Field } from '../common/dataset.ts';
 import type { ListedFile } from '../common/file-list.ts';
 import type { SampleKind } from '../layouts/sample-kind.ts';
-import type { Conventions } from '../layouts/spec.ts';
+import type { Conventions } from '../specs/layouts.ts';
 
 /**
  * The numbers of one sample: tokens, with those that it began with and its end, or levels from 0 to

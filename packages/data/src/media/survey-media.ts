@@ -1,7 +1,7 @@
 /** What the survey of the files below `--data` needs to know of music, sound and video. */
 import type { ListedFile } from '../common/file-list.ts';
 import { imageKind, type SampleKind } from '../layouts/sample-kind.ts';
-import type { Conventions } from '../layouts/spec.ts';
+import type { Conventions } from '../specs/layouts.ts';
 import { defaultHoldOut } from './held-out.ts';
 import type { Medium, Source } from './medium.ts';
 

@@ -3,8 +3,8 @@ import { nameFirst, shellWord } from '@lockstep/shared';
 import { commonFolder } from '../common/file-list.ts';
 import type { Decision } from '../common/understanding.ts';
 import { counted, present } from '../common/wording.ts';
+import type { PairLayout, PairsSpec } from '../specs/pairs.ts';
 import { fieldsFor, mapBoth, type PairSet, type PairSets } from './match-pairs.ts';
-import type { PairLayout, PairsSpec } from './spec.ts';
 
 export function describePairs(
   { train, test }: PairSets,

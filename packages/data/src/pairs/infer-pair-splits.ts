@@ -1,14 +1,14 @@
 /** Decides which images of image-to-image data are held out, and whether they have targets. */
 import type { FileList, ListedFile } from '../common/file-list.ts';
-import { readImageFile } from '../images/read-image.ts';
 import { toPixels } from '../images/pixels.ts';
+import { readImageFile } from '../images/read-image.ts';
+import { createFoldersOf } from '../layouts/folder-names.ts';
 import { allConventions } from '../layouts/infer-conventions.ts';
 import { inferDialect } from '../layouts/infer-dialect.ts';
 import { splitsNamed } from '../layouts/infer-splits.ts';
-import type { Dialect } from '../layouts/spec.ts';
-import { createFoldersOf } from '../layouts/folder-names.ts';
+import type { Dialect } from '../specs/layouts.ts';
+import type { PairLayout } from '../specs/pairs.ts';
 import { isFilled, matchSides, type PairSet, splitFiles } from './match-pairs.ts';
-import type { PairLayout } from './spec.ts';
 import { surveyPairs } from './split-pairs.ts';
 
 /** `option`: `--splits`. Throws `data-invalid` if it names nothing. */

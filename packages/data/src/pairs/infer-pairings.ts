@@ -4,6 +4,7 @@
  */
 import { sha256 } from '@lockstep/shared';
 import { grouped, type ListedFile } from '../common/file-list.ts';
+import type { FolderSide } from '../specs/pairs.ts';
 import {
   type Both,
   indexSide,
@@ -21,7 +22,6 @@ import {
   wordSeparator,
   wordsOf,
 } from './match-pairs.ts';
-import type { FolderSide } from './spec.ts';
 
 export interface Pairing {
   readonly sides: [FolderSide, FolderSide];

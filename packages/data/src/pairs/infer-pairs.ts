@@ -1,6 +1,7 @@
 /** Decides whether a recipe reads two images in each sample, and how large these are. */
-import { dataInputs, findScale, isImageSpec, realName } from '@lockstep/shared';
-import type { DataRequest, PairRequest } from '../common/data-request.ts';
+import { findScale } from '@lockstep/shared';
+import { findPairRequest, imageFields } from '../common/data-kind.ts';
+import type { DataRequest } from '../common/data-request.ts';
 import type { FileList, ListedFile } from '../common/file-list.ts';
 import type { Listings } from '../common/listings.ts';
 import { refuseData } from '../common/refuse-data.ts';
@@ -10,7 +11,8 @@ import { type ImageFile, readHeaders } from '../images/headers.ts';
 import type { ImageSets } from '../images/image-dataset.ts';
 import { sizeGiven } from '../images/image-size.ts';
 import { findUsable, sizeChosen } from '../images/infer-images.ts';
-import type { ImageSize } from '../images/spec.ts';
+import type { ImageSize } from '../specs/images.ts';
+import type { PairLayout, PairsSpec } from '../specs/pairs.ts';
 import { inferPairSplits, showSameScenes } from './infer-pair-splits.ts';
 import { fitSizes } from './infer-scale.ts';
 import { findMisfits, inferSides, matchedShare, recognizePairs } from './infer-sides.ts';
@@ -22,27 +24,7 @@ import {
   type PairSets,
   splitFiles,
 } from './match-pairs.ts';
-import type { PairLayout, PairsSpec } from './spec.ts';
 import { splitImages } from './split-pairs.ts';
-
-/** The recipe's fields of images. */
-const imageFields = ({ recipe }: Pick<DataRequest, 'recipe'>) =>
-  dataInputs(recipe ?? {}).filter(({ spec }) => isImageSpec(spec));
-
-/**
- * Returns what a recipe wants of two images in each sample: it needs `imagePairs`, or has two
- * fields of images that do not both read the one image of a file. Undefined for other recipes.
- */
-export function findPairRequest(request: DataRequest): PairRequest | undefined {
-  const { pairs, fields = '' } = request;
-  const names = imageFields(request).map(({ name }) => name);
-  const readsImage = (name: string): boolean =>
-    [realName, 'image'].includes(name) || fields.split(',').includes(`${name}=image`);
-  if (names.length !== 2) return pairs && { ...pairs, names: ['A', 'B'] };
-  return pairs === undefined && names.every(readsImage)
-    ? undefined
-    : { ...pairs, names: names as [string, string] };
-}
 
 /** With more sizes than this, a size does not tell a pair from a photograph. */
 const mostFileSizes = 16;

@@ -5,6 +5,7 @@ import type { ListedFile } from '../common/file-list.ts';
 import { refuseData } from '../common/refuse-data.ts';
 import { counted } from '../common/wording.ts';
 import type { Extent } from '../images/formats/format.ts';
+import type { PairLayout } from '../specs/pairs.ts';
 import {
   countOf,
   createPairingTrial,
@@ -33,7 +34,6 @@ import {
   splitFiles,
   splitFolders,
 } from './match-pairs.ts';
-import type { PairLayout } from './spec.ts';
 
 export interface SidesSearch extends PairRequest {
   readonly path: string;

@@ -10,7 +10,7 @@ import {
 } from '../common/file-list.ts';
 import { refuseData } from '../common/refuse-data.ts';
 import { type Part, partFor, partOfFolder } from '../common/split-names.ts';
-import type { FolderSide, PairLayout } from './spec.ts';
+import type { FolderSide, PairLayout } from '../specs/pairs.ts';
 
 export type Both<Item> = readonly [Item, Item];
 

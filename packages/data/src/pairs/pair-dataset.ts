@@ -1,16 +1,16 @@
 /** Two images in each sample as a data set: random crops of both, or both scaled to one size. */
 import { createHash } from 'node:crypto';
 import { sequence } from '@lockstep/shared';
-import { readWhole } from '../common/data-file.ts';
 import { type Dataset, type Field, fieldBytes } from '../common/dataset.ts';
+import { readWhole } from '../common/data-file.ts';
 import { checkedField } from '../common/file-dataset.ts';
 import type { ListedFile } from '../common/file-list.ts';
 import { collecting, refuseUnusable } from '../common/unusable-files.ts';
-import { type CachedImage, createPixelCache } from '../images/pixel-cache.ts';
-import { toPixels } from '../images/pixels.ts';
 import { createDecoder, type DecodeImage, formatWithEnding } from '../images/images.ts';
+import { toPixels } from '../images/pixels.ts';
+import { type CachedImage, createPixelCache } from '../images/pixel-cache.ts';
+import type { PairLayout, PairsSpec } from '../specs/pairs.ts';
 import { type Both, mapBoth, type PairSet } from './match-pairs.ts';
-import type { PairLayout, PairsSpec } from './spec.ts';
 
 export interface PairSource {
   readonly path: string;

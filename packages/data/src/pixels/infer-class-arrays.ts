@@ -1,12 +1,12 @@
 /** Recognises images that are saved with one array for each class, as those of Quick, Draw! are. */
 import { elementCount, realName } from '@lockstep/shared';
 import { readNpyHeader } from '../arrays/npy.ts';
-import type { ArraysSpec } from '../arrays/spec.ts';
-import { openByPosition } from '../common/data-file.ts';
 import type { Dataset, Field } from '../common/dataset.ts';
+import { openByPosition } from '../common/data-file.ts';
 import type { ListedFile } from '../common/file-list.ts';
 import { asRefusal } from '../common/refuse-data.ts';
 import { named } from '../common/samples.ts';
+import type { ArraysSpec } from '../specs/arrays.ts';
 import { layoutsOf } from './image-shape.ts';
 import { arraysReadAsPixels, inputsOf, type PixelRequest } from './infer-pixels.ts';
 

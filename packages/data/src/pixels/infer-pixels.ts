@@ -10,12 +10,13 @@ import {
   realName,
   type RealSpec,
 } from '@lockstep/shared';
-import type { DataRequest } from '../common/data-request.ts';
 import type { Dataset, Field } from '../common/dataset.ts';
+import type { DataRequest } from '../common/data-request.ts';
 import { isSameOrder, type Numbers } from '../common/reading.ts';
 import { refuseData } from '../common/refuse-data.ts';
 import { fieldOf } from '../common/samples.ts';
 import { present } from '../common/wording.ts';
+import { byteRange, isByteRange, type PixelReading, type PixelsSpec } from '../specs/pixels.ts';
 import {
   hasImageName,
   imageCandidates,
@@ -32,7 +33,6 @@ import {
   someSamples,
   whiteOfDigits,
 } from './infer-values.ts';
-import { byteRange, isByteRange, type PixelReading, type PixelsSpec } from './spec.ts';
 
 export type PixelRequest = Pick<
   DataRequest,

@@ -2,9 +2,9 @@
 import { elementCount } from '@lockstep/shared';
 import { type Dataset, type Field, idsInPortions } from '../common/dataset.ts';
 import { type Numbers, readField } from '../common/reading.ts';
+import { byteRange, type PixelRange } from '../specs/pixels.ts';
 import { type ImageLayout, leastSide } from './image-shape.ts';
 import { levelOf, levelTolerance } from './read-pixels.ts';
-import { byteRange, type PixelRange } from './spec.ts';
 
 /** The number of values that are read at once. */
 const portion = 2 ** 20;

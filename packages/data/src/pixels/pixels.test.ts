@@ -6,9 +6,9 @@ import { join } from 'node:path';
 import { describe, test, type TestContext } from 'node:test';
 import { dataInputs, type DataSpecs, elementCount } from '@lockstep/shared';
 import type { Dataset } from '../common/dataset.ts';
-import { knownTableOf } from '../legacy/tables.ts';
+import { sampleSourceFor } from '../inputs/sample-source.ts';
+import { knownTableOf } from '../legacy/known-data.ts';
 import { describeData } from '../loading/infer-kind.ts';
-import { sampleSourceFor } from '../loading/new-samples.ts';
 import { loadDataset, planData, type PlanRequest } from '../plan-data.ts';
 import {
   loadAsRun,

@@ -6,7 +6,12 @@ import { type Numbers, readField } from '../common/reading.ts';
 import { refuseData } from '../common/refuse-data.ts';
 import type { Decision } from '../common/understanding.ts';
 import { present } from '../common/wording.ts';
-import { isByteRange, type PixelRange, type PixelReading, type PixelsSpec } from './spec.ts';
+import {
+  isByteRange,
+  type PixelRange,
+  type PixelReading,
+  type PixelsSpec,
+} from '../specs/pixels.ts';
 
 /** How far from a whole level float32 may put a pixel. */
 export const levelTolerance = 0.001;

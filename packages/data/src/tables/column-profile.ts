@@ -2,8 +2,8 @@
  * Counts what the cells of a column hold, in bounded memory. `infer-schema.ts` decides from it how
  * the column is read.
  */
-import { type Example, forEachRow, type Table } from './table.ts';
-import { dateOf, type DateOrder } from './table-dates.ts';
+import { type Example, forEachRow, type Table } from '../rows/table.ts';
+import { dateOf, type DateOrder } from '../rows/table-dates.ts';
 import {
   type DecimalMark,
   markIn,
@@ -13,7 +13,7 @@ import {
   numberOf,
   shortNumberOf,
   splitUnit,
-} from './table-numbers.ts';
+} from '../rows/table-numbers.ts';
 
 /** The most different words of a column of classes. With more, it holds names or texts. */
 const maximumClasses = 10_000;

@@ -7,11 +7,12 @@ import { grouped } from '../common/file-list.ts';
 import { refuseData, shortList } from '../common/refuse-data.ts';
 import type { Decision } from '../common/understanding.ts';
 import { counted, present } from '../common/wording.ts';
-import type { ColumnTableSpec, PixelTableSpec } from './spec.ts';
-import { quoted, type Table } from './table.ts';
+import { quoted, type Table } from '../rows/table.ts';
+import { dateFeatures } from '../rows/table-dates.ts';
+import type { ColumnTableSpec, PixelTableSpec } from '../specs/tables.ts';
+import type { ColumnSchema, TableSchema } from '../specs/table-schema.ts';
 import type { TableColumn, TableColumns } from './table-columns.ts';
-import { dateFeatures } from './table-dates.ts';
-import { type ColumnSchema, fieldNames, type TableSchema, targetOf } from './table-schema.ts';
+import { fieldNames, targetOf } from './table-schema.ts';
 
 const separatorNames: Readonly<Record<string, string>> = {
   ',': 'commas',

@@ -1,7 +1,8 @@
 /** The schema of a run's table as its exports carry it, for programs that read new rows. */
 import type { DataSpecs } from '@lockstep/shared';
-import type { KnownTable } from './spec.ts';
-import { type ColumnSchema, fieldNames } from './table-schema.ts';
+import type { KnownTable } from '../specs/tables.ts';
+import type { ColumnSchema } from '../specs/table-schema.ts';
+import { fieldNames } from './table-schema.ts';
 
 /** A column without the reason for its role, which may quote a cell. */
 export type ExportedColumn = Omit<ColumnSchema, 'why' | 'reason'>;

@@ -1,12 +1,12 @@
 /** Guesses the type of a column from its cells, and whether a model can learn from it. */
 import type { TableChoices } from '../common/data-request.ts';
+import type { TableRules } from '../rows/infer-rules.ts';
+import { quoted, type Table } from '../rows/table.ts';
+import { orderByMark } from '../rows/table-dates.ts';
+import type { ColumnSchema } from '../specs/table-schema.ts';
 import type { ColumnProfile } from './column-profile.ts';
 import { dayPatternOf } from './infer-day-pattern.ts';
 import { type ChosenType, type Evidence, wordsOf } from './infer-evidence.ts';
-import type { TableRules } from './infer-rules.ts';
-import { quoted, type Table } from './table.ts';
-import { orderByMark } from './table-dates.ts';
-import type { ColumnSchema } from './table-schema.ts';
 
 /**
  * The most different numbers of a column that are categories: of a target, or beside words such as

@@ -2,10 +2,10 @@
  * Finds whether the dates of new rows have their day or their month first: they may have been saved
  * in another country than the training rows.
  */
-import { forEachRow, quoted, type Table } from './table.ts';
-import { dateOf, type DateOrder, orderByMark } from './table-dates.ts';
-import { normalized } from './table-numbers.ts';
-import type { ColumnSchema } from './table-schema.ts';
+import { forEachRow, quoted, type Table } from '../rows/table.ts';
+import { dateOf, type DateOrder, orderByMark } from '../rows/table-dates.ts';
+import { normalized } from '../rows/table-numbers.ts';
+import type { ColumnSchema } from '../specs/table-schema.ts';
 
 interface Evidence {
   readonly index: number;

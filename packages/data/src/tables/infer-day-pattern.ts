@@ -1,5 +1,5 @@
 /** Guesses how a table writes its days, so that synthetic rows write them alike. */
-import { dateOf, type DateOrder, formatDay } from './table-dates.ts';
+import { dateOf, type DateOrder, formatDay } from '../rows/table-dates.ts';
 
 /** Of two patterns that fit all cells, the earlier one is taken. */
 const patterns = [

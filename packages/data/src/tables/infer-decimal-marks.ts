@@ -3,10 +3,10 @@
  * table decides.
  */
 import { refuseData } from '../common/refuse-data.ts';
+import { type Example, forEachRow, quoted, type Table } from '../rows/table.ts';
+import { type DecimalMark, markIn, shortNumberOf, splitUnit } from '../rows/table-numbers.ts';
+import type { ColumnSchema } from '../specs/table-schema.ts';
 import type { Marks } from './column-profile.ts';
-import { type Example, forEachRow, quoted, type Table } from './table.ts';
-import { type DecimalMark, markIn, shortNumberOf, splitUnit } from './table-numbers.ts';
-import type { ColumnSchema } from './table-schema.ts';
 
 type Examples = Map<DecimalMark | 'both', Example>;
 

@@ -1,8 +1,8 @@
 /** What the guesses about a table's columns look at, and how options and people name columns. */
 import { refuseData, shortList } from '../common/refuse-data.ts';
+import type { TableRules } from '../rows/infer-rules.ts';
+import { quoted, type Table } from '../rows/table.ts';
 import type { ColumnProfile } from './column-profile.ts';
-import type { TableRules } from './infer-rules.ts';
-import { quoted, type Table } from './table.ts';
 import { fieldNames, findColumns } from './table-schema.ts';
 
 export interface Evidence {

@@ -1,9 +1,9 @@
 /** Finds the groups among the rows of a table: those of one person, or with one identifier. */
 import { fewestGuessedGroups, noGroups } from '../common/groups.ts';
+import type { ColumnSchema, TableSchema } from '../specs/table-schema.ts';
 import { isIdentifierName } from './infer-column-types.ts';
 import { columnCalled, type Evidence, wordsOf } from './infer-evidence.ts';
 import { groupKeysOf, readColumns } from './table-columns.ts';
-import type { ColumnSchema, TableSchema } from './table-schema.ts';
 
 /** Matches the words of names for whom or what several rows are about. Captures `id` and its like. */
 const person =

@@ -1,7 +1,11 @@
 /** Guesses whether the rows of a table are images, and which of its columns are no pixels. */
 import type { DataKind } from '../common/data-kind.ts';
 import { partIn } from '../common/split-names.ts';
-import type { TableRules } from './infer-rules.ts';
+import type { TableRules } from '../rows/infer-rules.ts';
+import { firstRowOf, forEachRow, type Table } from '../rows/table.ts';
+import type { Row } from '../rows/table-rows.ts';
+import type { PackedPixels, PixelColumns, PixelTableSpec } from '../specs/tables.ts';
+import { pixelsInCell } from './packed-pixels.ts';
 import {
   isByte,
   isColourSquare,
@@ -10,10 +14,6 @@ import {
   labelColumn,
   withoutColumns,
 } from './pixel-table.ts';
-import { pixelsInCell } from './packed-pixels.ts';
-import type { PackedPixels, PixelColumns, PixelTableSpec } from './spec.ts';
-import { firstRowOf, forEachRow, type Table } from './table.ts';
-import type { Row } from './table-rows.ts';
 
 /** Whether the table holds images beside its `further` columns. Throws `data-invalid` without rows. */
 export async function holdsPixels(

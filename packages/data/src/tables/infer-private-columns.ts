@@ -6,13 +6,8 @@
 import { shellWord } from '@lockstep/shared';
 import type { TableChoices } from '../common/data-request.ts';
 import { refuseData } from '../common/refuse-data.ts';
-import type { ColumnProfile } from './column-profile.ts';
-import { ignoredByOption, isIdentifierName } from './infer-column-types.ts';
-import { type ChosenType, wordsOf } from './infer-evidence.ts';
-import type { ColumnRules } from './infer-schema.ts';
-import { mostClassesOf } from './infer-target.ts';
-import { forEachRow, quoted, type Table } from './table.ts';
-import { dateOf, orderByMark } from './table-dates.ts';
+import { forEachRow, quoted, type Table } from '../rows/table.ts';
+import { dateOf, orderByMark } from '../rows/table-dates.ts';
 import {
   type DecimalMark,
   markIn,
@@ -20,8 +15,13 @@ import {
   normalized,
   numberByOwnMark,
   splitUnit,
-} from './table-numbers.ts';
-import type { ColumnSchema } from './table-schema.ts';
+} from '../rows/table-numbers.ts';
+import type { ColumnSchema } from '../specs/table-schema.ts';
+import type { ColumnProfile } from './column-profile.ts';
+import { ignoredByOption, isIdentifierName } from './infer-column-types.ts';
+import { type ChosenType, wordsOf } from './infer-evidence.ts';
+import type { ColumnRules } from './infer-schema.ts';
+import { mostClassesOf } from './infer-target.ts';
 
 /**
  * The type of a cell. `serial` is a date as Excel counts days; a number with a unit is `number kg`.

@@ -8,13 +8,13 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, describe, test } from 'node:test';
 import { argumentsSchema } from '@lockstep/shared';
-import type { TableChoices } from '../common/data-request.ts';
 import type { Dataset } from '../common/dataset.ts';
+import type { TableChoices } from '../common/data-request.ts';
+import { knownTableOf } from '../legacy/known-data.ts';
+import type { StoredData } from '../legacy/stored-data.ts';
 import { givenData } from '../loading/field-specs.ts';
 import type { PlanRequest } from '../plan-data.ts';
 import { loadAsRun, refused, valuesOf, warnings, writeFiles } from '../testing.ts';
-import type { StoredData } from '../legacy/stored-data.ts';
-import { knownTableOf } from '../legacy/tables.ts';
 
 const schemaOf = ({ stored }: { stored: StoredData }) => knownTableOf(stored).schema;
 

@@ -3,6 +3,7 @@
  * which are left out.
  */
 import type { TableChoices } from '../common/data-request.ts';
+import type { ColumnSchema, TableSchema } from '../specs/table-schema.ts';
 import type { ColumnProfile } from './column-profile.ts';
 import {
   columnOf,
@@ -19,7 +20,6 @@ import {
   findTarget,
   lackingInTest,
 } from './infer-target.ts';
-import type { ColumnSchema, TableSchema } from './table-schema.ts';
 
 /** The decisions that look at cells. A private run has rules of its own (`infer-private-columns.ts`). */
 export interface ColumnRules {

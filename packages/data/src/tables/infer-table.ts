@@ -3,11 +3,15 @@ import type { DataKind } from '../common/data-kind.ts';
 import type { DataRequest, TableChoices } from '../common/data-request.ts';
 import { isParquet } from '../common/file-kinds.ts';
 import { asRefusal } from '../common/refuse-data.ts';
+import { sniffTable } from '../rows/infer-format.ts';
+import { currentTableRules, type TableRules } from '../rows/infer-rules.ts';
+import { maximumCells, refuseLargeTable, type Table, withoutLine } from '../rows/table.ts';
+import type { ColumnTableSpec, PixelTableSpec, TableFiles, TableSpec } from '../specs/tables.ts';
+import type { TableSchema } from '../specs/table-schema.ts';
 import { type ColumnProfile, profileColumns } from './column-profile.ts';
 import { areFewWithUnit, hasRaggedZeros } from './infer-column-types.ts';
 import { decimalMarksOf } from './infer-decimal-marks.ts';
 import type { Evidence } from './infer-evidence.ts';
-import { sniffTable } from './infer-format.ts';
 import { inferGroupColumn } from './infer-groups.ts';
 import {
   endsWithLabel,
@@ -17,14 +21,11 @@ import {
   inferPixelColumns,
 } from './infer-pixels.ts';
 import { privateRulesFor } from './infer-private-columns.ts';
-import { currentTableRules, type TableRules } from './infer-rules.ts';
 import { inferSchema } from './infer-schema.ts';
 import { rivalOfTarget } from './infer-target.ts';
 import { lineOfTotals } from './infer-totals.ts';
 import { withoutColumns } from './pixel-table.ts';
-import type { ColumnTableSpec, PixelTableSpec, TableFiles, TableSpec } from './spec.ts';
-import { maximumCells, refuseLargeTable, type Table, withoutLine } from './table.ts';
-import { type TableSchema, targetOf } from './table-schema.ts';
+import { targetOf } from './table-schema.ts';
 
 export interface TableRequest extends Pick<
   DataRequest,

@@ -1,11 +1,12 @@
 /** Guesses which column of a table is predicted from the others, and whether it holds classes. */
 import { shellWord } from '@lockstep/shared';
 import { refuseData, shortList } from '../common/refuse-data.ts';
+import { quoted, type Table } from '../rows/table.ts';
+import type { ColumnSchema, TableSchema } from '../specs/table-schema.ts';
 import type { ColumnProfile } from './column-profile.ts';
 import { fewNumbers, maximumCategories } from './infer-column-types.ts';
 import { columnCalled, type Evidence } from './infer-evidence.ts';
-import { quoted, type Table } from './table.ts';
-import { type ColumnSchema, fieldNames, findColumns, type TableSchema } from './table-schema.ts';
+import { fieldNames, findColumns } from './table-schema.ts';
 
 /** Names of targets, the surest first. */
 const targetNames = [

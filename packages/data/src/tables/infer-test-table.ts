@@ -2,23 +2,24 @@
  * Infers how the test split of a table is read. It follows the training split's schema, but may
  * have been saved in another way, with its columns in another order.
  */
+import { sha256OfFiles } from '../common/file-identity.ts';
 import { refuseData, shortList } from '../common/refuse-data.ts';
+import { sniffTable } from '../rows/infer-format.ts';
+import { currentTableRules, type TableRules } from '../rows/infer-rules.ts';
+import { firstRowOf } from '../rows/table.ts';
+import type { TableFiles, TableSpec } from '../specs/tables.ts';
 import { profileColumns } from './column-profile.ts';
 import { refuseUnanswered } from './describe-table.ts';
 import { withMarksOf } from './infer-decimal-marks.ts';
-import { sniffTable } from './infer-format.ts';
 import {
   holdsPixels,
   inferFurtherColumns,
   inferOtherForm,
   inferPixelColumns,
 } from './infer-pixels.ts';
-import { currentTableRules, type TableRules } from './infer-rules.ts';
 import type { TableRequest } from './infer-table.ts';
 import { lineOfTotals } from './infer-totals.ts';
 import { withoutColumns } from './pixel-table.ts';
-import type { TableFiles, TableSpec } from './spec.ts';
-import { firstRowOf, sha256OfFiles } from './table.ts';
 import { findColumns, namesBy, namesOf } from './table-schema.ts';
 
 /** Returns the spec with its `test`, for `files.test`. Throws `data-invalid`. */

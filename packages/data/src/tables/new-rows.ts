@@ -9,35 +9,15 @@ import {
   type NumberSpec,
   standardized,
 } from '@lockstep/shared';
-import type { DataRequest } from '../common/data-request.ts';
 import { refuseData, shortList } from '../common/refuse-data.ts';
-import type { KnownTable } from './spec.ts';
-import { quoted, type Table } from './table.ts';
+import type { ModelSample } from '../loading/new-samples.ts';
+import { quoted, type Table } from '../rows/table.ts';
+import { dateFeatures, featuresOfDate } from '../rows/table-dates.ts';
+import { splitUnit } from '../rows/table-numbers.ts';
+import type { Row } from '../rows/table-rows.ts';
+import type { ColumnSchema, TableSchema } from '../specs/table-schema.ts';
 import { categoryIn, numberIn } from './table-columns.ts';
-import { dateFeatures, featuresOfDate } from './table-dates.ts';
-import { splitUnit } from './table-numbers.ts';
-import type { Row } from './table-rows.ts';
-import {
-  type ColumnSchema,
-  fieldNames,
-  findColumns,
-  namesBy,
-  namesOf,
-  type TableSchema,
-} from './table-schema.ts';
-
-/** How a run read its data. */
-export interface TrainingRequest extends Pick<DataRequest, 'fields' | 'pictureSize'> {
-  readonly known: KnownTable;
-}
-
-/** A sample as the functions of a recipe get it. */
-export interface ModelSample {
-  /** The numbers of each input of the model. */
-  readonly values: readonly ArrayLike<number>[];
-  /** The cells that hold something that the model does not know, and that are read as missing. */
-  readonly unread: readonly { readonly column: string; readonly cell: string }[];
-}
+import { fieldNames, findColumns, namesBy, namesOf } from './table-schema.ts';
 
 export interface ModelColumn {
   readonly spec: NumberSpec;

@@ -1,9 +1,9 @@
 /** Reads tables that have all pixels of an image in one cell, as FER2013 does. */
 import type { Split } from '../common/dataset.ts';
 import type { Decision } from '../common/understanding.ts';
-import type { PackedPixels } from './spec.ts';
-import { mapRows, quoted, refuseTable, type Table } from './table.ts';
-import type { Row } from './table-rows.ts';
+import { mapRows, quoted, refuseTable, type Table } from '../rows/table.ts';
+import type { Row } from '../rows/table-rows.ts';
+import type { PackedPixels } from '../specs/tables.ts';
 
 export const pixelsInCell = (cell: string): string[] => cell.trim().split(/\s+/);
 

@@ -1,6 +1,5 @@
 /** Reads tables whose rows are the pixels of one square image, with or without its label. */
 import { type Column, columnInMemory } from '../common/file-dataset.ts';
-import type { PixelTableSpec } from './spec.ts';
 import {
   type Example,
   forEachRow,
@@ -9,9 +8,10 @@ import {
   refuseChangedTable,
   refuseTable,
   type Table,
-} from './table.ts';
-import { missingNumber, missingWord } from './table-numbers.ts';
-import type { Row } from './table-rows.ts';
+} from '../rows/table.ts';
+import { missingNumber, missingWord } from '../rows/table-numbers.ts';
+import type { Row } from '../rows/table-rows.ts';
+import type { PixelTableSpec } from '../specs/tables.ts';
 
 export const isLabelName = (name: string): boolean => /^(label|class|target|digit)$/i.test(name);
 export const isSquare = (count: number): boolean => count > 1 && Number.isInteger(Math.sqrt(count));

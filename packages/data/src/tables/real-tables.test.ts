@@ -5,12 +5,12 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, describe, test } from 'node:test';
 import type { DataRequest } from '../common/data-request.ts';
+import { knownTableOf } from '../legacy/known-data.ts';
+import type { StoredData } from '../legacy/stored-data.ts';
 import { loadDataset } from '../plan-data.ts';
 import { loadAsRun, npy, refused, said, valuesOf, warnings, writeFiles } from '../testing.ts';
-import { dayPatternOf } from './infer-day-pattern.ts';
 import { exportedSchemaOf } from './exported-schema.ts';
-import type { StoredData } from '../legacy/stored-data.ts';
-import { knownTableOf } from '../legacy/tables.ts';
+import { dayPatternOf } from './infer-day-pattern.ts';
 
 const schemaOf = ({ stored }: { stored: StoredData }) => knownTableOf(stored).schema;
 

@@ -4,8 +4,20 @@
  */
 import type { Field } from '../common/dataset.ts';
 import { hashOfContent } from '../common/private-reading.ts';
-import { type Example, forEachRow, maximumCells, refuseLargeTable, type Table } from './table.ts';
-import { dateFeatures, dateOf, dateOfSerial, featuresOfDate, orderByMark } from './table-dates.ts';
+import {
+  type Example,
+  forEachRow,
+  maximumCells,
+  refuseLargeTable,
+  type Table,
+} from '../rows/table.ts';
+import {
+  dateFeatures,
+  dateOf,
+  dateOfSerial,
+  featuresOfDate,
+  orderByMark,
+} from '../rows/table-dates.ts';
 import {
   missingNumber,
   missingWord,
@@ -14,8 +26,8 @@ import {
   numberOf,
   shortNumberOf,
   splitUnit,
-} from './table-numbers.ts';
-import type { ColumnSchema } from './table-schema.ts';
+} from '../rows/table-numbers.ts';
+import type { ColumnSchema } from '../specs/table-schema.ts';
 import { ZeroFilling } from './zero-filling.ts';
 
 /**

@@ -3,12 +3,17 @@
  * image, as in Kaggle's MNIST.
  */
 import { isDeepStrictEqual } from 'node:util';
-import type { ReadOptions } from '../common/data-request.ts';
 import { type Dataset, distinguished, fieldBytes, type Split } from '../common/dataset.ts';
+import type { ReadOptions } from '../common/data-request.ts';
 import { type Column, columnInMemory, fileDataset } from '../common/file-dataset.ts';
+import { identityOf } from '../common/file-identity.ts';
 import { decisionOnGroups, noGroups } from '../common/groups.ts';
 import { cacheLatest } from '../common/latest.ts';
 import { refuseData } from '../common/refuse-data.ts';
+import { readTable } from '../rows/read-table.ts';
+import { quoted, refuseChangedTable, type Table, withoutLine } from '../rows/table.ts';
+import type { ColumnTableSpec, PixelTableSpec, TableFiles, TableSpec } from '../specs/tables.ts';
+import { type TableSchema, tableSchema } from '../specs/table-schema.ts';
 import {
   decisionOnPixelNames,
   decisionOnTotals,
@@ -20,11 +25,8 @@ import {
 } from './describe-table.ts';
 import { decisionOnPackedPixels, unpackPixels } from './packed-pixels.ts';
 import { type AllowedLabels, isColourSquare, locateColumns, readPixels } from './pixel-table.ts';
-import { readTable } from './read-table.ts';
-import type { ColumnTableSpec, PixelTableSpec, TableFiles, TableSpec } from './spec.ts';
-import { identityOf, quoted, refuseChangedTable, type Table, withoutLine } from './table.ts';
 import { groupKeysOf, readColumns, type TableColumns } from './table-columns.ts';
-import { fieldNames, type TableSchema, tableSchema } from './table-schema.ts';
+import { fieldNames } from './table-schema.ts';
 
 type TableOptions = Pick<ReadOptions, 'split' | 'holdOut' | 'isIndependent'>;
 

@@ -8,10 +8,10 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, describe, test } from 'node:test';
 import { type DataInput, LockstepError } from '@lockstep/shared';
+import { sampleSourceFor } from '../inputs/sample-source.ts';
 import { newestReading } from '../legacy/former-rules.ts';
+import { knownTableOf } from '../legacy/known-data.ts';
 import { describeData } from '../loading/infer-kind.ts';
-import { knownTableOf } from '../legacy/tables.ts';
-import { sampleSourceFor } from '../loading/new-samples.ts';
 import { loadDataset } from '../plan-data.ts';
 import { loadAsRun, refused, valuesOf, writeFiles } from '../testing.ts';
 

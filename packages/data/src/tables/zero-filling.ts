@@ -1,5 +1,5 @@
 import type { NumberFormat } from '@lockstep/shared';
-import type { DecimalMark } from './table-numbers.ts';
+import type { DecimalMark } from '../rows/table-numbers.ts';
 
 /** Finds out whether a column fills its numbers with zeros to one length, as in 04109 and 19.90. */
 export class ZeroFilling {

@@ -4,13 +4,13 @@ import { shellWord } from '@lockstep/shared';
 import type { DataRequest } from '../common/data-request.ts';
 import { isTextTable } from '../common/file-kinds.ts';
 import { refuseData } from '../common/refuse-data.ts';
-import { firstRecords, inferRecordFormat } from '../tables/infer-format.ts';
-import { isNumeric } from '../tables/infer-layout.ts';
-import { currentTableRules, type TableRules } from '../tables/infer-rules.ts';
-import { cellOf } from '../tables/table.ts';
-import type { FileFormat, TextFiles, TextSpec } from './spec.ts';
-import { fieldIn } from './text-dataset.ts';
+import { firstRecords, inferRecordFormat } from '../rows/infer-format.ts';
+import { isNumeric } from '../rows/infer-layout.ts';
+import { currentTableRules, type TableRules } from '../rows/infer-rules.ts';
+import { cellOf } from '../rows/table.ts';
+import type { FileFormat, TextFiles, TextSpec } from '../specs/text.ts';
 import { defaultTextField, textOf, textOfRecord, type TextRecord } from './texts-of-files.ts';
+import { fieldIn } from './text-dataset.ts';
 
 /** Throws `data-invalid`. */
 export async function inferText(

@@ -3,16 +3,16 @@
  * a window is not predicted.
  */
 import { byteTokenizer, dataInputs } from '@lockstep/shared';
-import type { ReadingRecipe, ReadOptions } from '../common/data-request.ts';
+import { type Dataset, distinguished, type Field, type Split } from '../common/dataset.ts';
 import { type DataFile, sha256Of } from '../common/data-file.ts';
 import { textField } from '../common/data-kind.ts';
-import { type Dataset, distinguished, type Field, type Split } from '../common/dataset.ts';
+import type { ReadingRecipe, ReadOptions } from '../common/data-request.ts';
 import { checkedField } from '../common/file-dataset.ts';
+import { hasRecords } from '../common/file-kinds.ts';
 import { numbersIn } from '../common/reading.ts';
 import { refuseData, refuseForRecipe } from '../common/refuse-data.ts';
-import { type TextFiles, type TextSpec, withFormats } from './spec.ts';
+import { type TextFiles, type TextSpec, withFormats } from '../specs/text.ts';
 import { readTokenizer, type StoredTokenizer, tokenizerOf } from './stored-tokenizer.ts';
-import { hasRecords } from '../common/file-kinds.ts';
 import { defaultTextField, notesOnTexts } from './texts-of-files.ts';
 import { arrayFor, type OpenOptions, openTokens } from './token-file.ts';
 

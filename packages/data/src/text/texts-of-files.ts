@@ -7,8 +7,8 @@ import { hasRecords, isTextTable } from '../common/file-kinds.ts';
 import { refuseData } from '../common/refuse-data.ts';
 import { readText } from '../common/text-reader.ts';
 import { present } from '../common/wording.ts';
-import { recordsOf } from '../tables/records.ts';
-import type { TextFile } from './spec.ts';
+import { recordsOf } from '../rows/records.ts';
+import type { TextFile } from '../specs/text.ts';
 
 export type TextRecord = Readonly<Record<string, unknown>>;
 

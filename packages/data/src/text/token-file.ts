@@ -6,11 +6,11 @@ import { stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import { byteTokenizer, sha256, sizeText, type Tokenizer } from '@lockstep/shared';
 import { cacheFolder } from '../common/cache.ts';
+import { createWriter, openCached } from '../common/cached-file.ts';
 import { type DataFile, openByPosition, residentFile } from '../common/data-file.ts';
 import { checkPath } from '../common/refuse-data.ts';
+import type { TextSpec } from '../specs/text.ts';
 import { type TextSource, textsOf } from './texts-of-files.ts';
-import { createWriter, openCached } from '../common/cached-file.ts';
-import type { TextSpec } from './spec.ts';
 
 interface Texts extends TextSource, Pick<TextSpec, 'endsTextAtMark'> {
   readonly tokenizer: Tokenizer;

@@ -1,5 +1,5 @@
 /** Turns `--class` and `--prompt` into the condition for a recipe's `generate`. */
-import { mediumOf } from '@lockstep/data';
+import { mediumOf } from '@lockstep/data/media';
 import {
   type CaptionSpec,
   closestNames,

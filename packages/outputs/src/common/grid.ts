@@ -132,3 +132,9 @@ function draw(
     }
   }
 }
+
+/** Guesses height and width of flat images, such as [784], whose data is gone: a square. */
+export function guessSquare(shape: readonly number[]): readonly number[] {
+  const side = Math.sqrt(elementCount(shape));
+  return shape.length === 1 && Number.isInteger(side) ? [side, side] : shape;
+}

@@ -2,7 +2,13 @@
  * The interface of a kind of output, such as images or text. The coordinator knows no more of any
  * kind than this. It has workers generate numbers, and a kind turns those into files and scores.
  */
-import type { ChatFacts, StoredData, PlanRequest, DatasetInfo } from '@lockstep/data';
+import type {
+  ChatFacts,
+  DatasetSpec,
+  StoredData,
+  PlanRequest,
+  DatasetInfo,
+} from '@lockstep/data/core';
 import type {
   GenerateRequest,
   Logger,
@@ -10,9 +16,11 @@ import type {
   QualityScores,
   Recipe,
   RunSettings,
+  Tf,
   ValuesOf,
 } from '@lockstep/shared';
 import type { ReportPage } from './report.ts';
+import type { StoredRun } from './stored-run.ts';
 
 export interface OutputKind<
   SampleTable extends OptionTable = OptionTable,
@@ -26,13 +34,21 @@ export interface OutputKind<
   readonly printsSamples?: boolean;
   /** The flags in the `sample` command that is suggested after a run. */
   readonly exampleFlags?: string;
-  /** Whether a recipe generates this kind. */
+  /** Whether a recipe generates this kind, or predicts it from given samples. */
   matches(recipe: Recipe): boolean;
-  createPreviewer(run: RunDescription, log: Logger): Promise<Previewer>;
+  /** Undefined if the run may show nothing. */
+  createPreviewer(run: RunDescription, log: Logger): Promise<Previewer | undefined>;
   /** Plans `coordinator sample`. Throws `usage` for flags that do not apply, another kind's too. */
   planSamples(context: CommandContext, flags: TypedFlags<SampleTable>): Promise<SamplingPlan>;
   /** Computes the scores of `coordinator evaluate`. Throws `usage` as `planSamples` does. */
   evaluate?(context: CommandContext, flags: TypedFlags<EvaluateTable>): Promise<Evaluation>;
+  /** Whether `evaluate` needs `context.inProcess`, and no worker. */
+  readonly evaluatesInProcess?: boolean;
+  /**
+   * Whether `evaluate` itself opens the samples of a run with this spec, or those that
+   * `inProcess.dataFlags` choose. The training data need not be there any more.
+   */
+  opensOwnData?(spec: DatasetSpec): boolean;
 }
 
 /** The flags that were typed, without defaults. `count` and `seed` belong to every kind. */
@@ -74,6 +90,19 @@ export interface CommandContext {
   print(text: string): void;
   /** Reads another run, such as a classifier that scores this one. */
   openModel(runDirectory: string): Promise<TrainedModel>;
+  /** Present for a kind with `evaluatesInProcess`. */
+  readonly inProcess?: InProcess | undefined;
+}
+
+/** What a kind needs to run a model in the command's own process, as `coordinator predict` does. */
+export interface InProcess {
+  readonly tf: Tf;
+  readonly run: StoredRun;
+  /** `--memory-mb`, in bytes. */
+  readonly memoryBytes: number | undefined;
+  readonly dataFlags: Partial<Record<'data' | 'fields' | 'splits', string | undefined>>;
+  /** Returns a function that logs how much of `what` is done. */
+  logProgress(what: string): (share: number) => void;
 }
 
 export interface GenerateResult {

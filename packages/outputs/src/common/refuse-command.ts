@@ -1,4 +1,4 @@
-import { commandFor, LockstepError, shellWord, translationsOf } from '@lockstep/shared';
+import { commandFor, LockstepError, shellWord } from '@lockstep/shared';
 import type { RunDescription } from './output-kind.ts';
 
 /**
@@ -6,11 +6,6 @@ import type { RunDescription } from './output-kind.ts';
  * generates, and is undefined if it has no `generate`.
  */
 export function refuseCommand({ recipe, path }: RunDescription, output: string | undefined): never {
-  if (output === undefined && translationsOf(recipe).length > 0)
-    throw new LockstepError(
-      'usage',
-      `The recipe '${recipe.name}' translates given images, and generates none from noise. Use: ${commandFor('coordinator')} predict --run-dir ${shellWord(path)} --data IMAGES --to FOLDER`,
-    );
   const why = output === undefined ? 'has no generate' : `generates ${output}`;
   const advice =
     output === undefined && recipe.evaluations !== undefined

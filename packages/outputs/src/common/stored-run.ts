@@ -2,7 +2,7 @@
  * What `export/` and `predict/` know of a run. The coordinator reads it from the run directory, so
  * they depend neither on the format of checkpoints nor on how a run is planned.
  */
-import type { DataRequest, StoredTokenizer } from '@lockstep/data';
+import type { DataRequest, StoredTokenizer } from '@lockstep/data/core';
 import type { Manifest } from '@lockstep/shared';
 import type { TrainedModel } from './output-kind.ts';
 

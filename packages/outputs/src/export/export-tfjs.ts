@@ -1,7 +1,6 @@
 /** Exports a run for TensorFlow.js: the model, and a page that runs it in a browser. */
 import { copyFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { exportedSchemaOf, knownTableOf } from '@lockstep/data';
 import { recipeModules } from '@lockstep/models';
 import {
   type BaseSpec,
@@ -31,6 +30,7 @@ import { exportBases } from './export-bases.ts';
 import { exportClassifier } from './export-classifier.ts';
 import { fillDirectory } from './export-directory.ts';
 import { classesFile, describeClasses, encodeClasses, explainClasses } from './exported-classes.ts';
+import { exportedTableOf } from './exported-table.ts';
 import { hasStockLayers, loadingLine, networksModule } from './loading-line.ts';
 import { packageFile } from './package-file.ts';
 
@@ -82,7 +82,7 @@ async function writeExport(
     ...classifier,
     ...(!needsBases && (await translationOf(tf, run))),
     ...(await textsOf(directory, run)),
-    table: exportedSchemaOf(knownTableOf(run.dataDecisions), run.recipe),
+    table: exportedTableOf(run),
   };
   await writeFileAtomically(
     join(directory, 'export.json'),

@@ -1,7 +1,7 @@
 /** The content of `export.json`: the coordinator writes it, the page beside it reads it. */
-import type { ImageSize } from '@lockstep/data';
+import type { ImageSize } from '@lockstep/data/core';
 import type { RecipeArguments } from '@lockstep/shared';
-import type { Footprint } from '../translation/tiles.ts';
+import type { Footprint } from '../tiles/tiles.ts';
 
 export interface ExportedRun {
   readonly runId: string;

@@ -3,14 +3,13 @@
  * llama.cpp.
  */
 import { basename, dirname, join } from 'node:path';
+import { chatFormatOf, servedChatOf } from '@lockstep/data/chats';
 import {
-  chatFormatOf,
   readTokenizerConfig,
-  servedChatOf,
   type StoredTokenizer,
   type KnownChats,
   knownChatsOf,
-} from '@lockstep/data';
+} from '@lockstep/data/core';
 import {
   adapterOf,
   type Dtype,

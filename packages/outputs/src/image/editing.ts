@@ -1,5 +1,5 @@
 /** `coordinator sample --from`: variations of an image, and inpainting. */
-import { readPicture, readImageSize } from '@lockstep/data';
+import { readPicture, readImageSize } from '@lockstep/data/core';
 import { type GenerateRequest, LockstepError } from '@lockstep/shared';
 import { slugifyStem } from '../common/file-names.ts';
 import { defaultStrength, type editingFlags } from '../common/flags.ts';

@@ -1,5 +1,5 @@
 /** `coordinator evaluate` for images. */
-import { type Dataset, type Field, fieldOf, loadDataset, readAs } from '@lockstep/data';
+import { type Dataset, type Field, fieldOf, loadDataset, readAs } from '@lockstep/data/core';
 import {
   type BackendChoice,
   type DataInput,

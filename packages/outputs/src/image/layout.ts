@@ -1,6 +1,6 @@
-import { fieldOf } from '@lockstep/data';
+import { fieldOf } from '@lockstep/data/core';
 import { elementCount, gridPictures, imageInput } from '@lockstep/shared';
-import { type ImageShape, imageShape } from '../common/grid.ts';
+import { guessSquare, type ImageShape, imageShape } from '../common/grid.ts';
 import type { RunDescription } from '../common/output-kind.ts';
 
 export interface ImageLayout {
@@ -27,10 +27,4 @@ export function imageLayout(
     range,
     gridCount: gridPictures(recipe),
   };
-}
-
-/** Guesses height and width of flat images, such as [784], whose data is gone: a square. */
-export function guessSquare(shape: readonly number[]): readonly number[] {
-  const side = Math.sqrt(elementCount(shape));
-  return shape.length === 1 && Number.isInteger(side) ? [side, side] : shape;
 }

@@ -1,4 +1,4 @@
-import { fieldOf } from '@lockstep/data';
+import { fieldOf } from '@lockstep/data/core';
 import { gridColumns, gridPictures, type Logger, imageInput } from '@lockstep/shared';
 import { encodeGrid, imageShape } from '../common/grid.ts';
 import type { Previewer, RunDescription } from '../common/output-kind.ts';

@@ -13,9 +13,8 @@ import {
   type Tensor4D,
   type Tf,
 } from '@lockstep/shared';
-import { imageShape } from '../common/grid.ts';
+import { guessSquare, imageShape } from '../common/grid.ts';
 import { digitWeights } from './digit-weights.ts';
-import { guessSquare } from './layout.ts';
 
 const side = 28;
 

@@ -1,4 +1,4 @@
-import { generatedMedium } from '@lockstep/data';
+import { generatedMedium } from '@lockstep/data/media';
 import type { Recipe } from '@lockstep/shared';
 import type { OutputKind } from '../common/output-kind.ts';
 import type { MediaOutput, RecipeMedia } from './media-output.ts';

@@ -2,7 +2,14 @@
  * The interface by which music, sound and video say how their samples are written and scored.
  * `media-kind.ts` makes a kind of output of it. `Medium` in the package `data` reads their files.
  */
-import type { Drawing, MediaFile, RecipeMedium, References, Sample, Samples } from '@lockstep/data';
+import type {
+  Drawing,
+  MediaFile,
+  RecipeMedium,
+  References,
+  Sample,
+  Samples,
+} from '@lockstep/data/media';
 import type { MediumFormat } from '@lockstep/shared';
 import type { PlayableEnding } from '../common/playable-types.ts';
 

@@ -1,5 +1,5 @@
 /** Renders several samples of music, sound or video as one image, and as one file to play. */
-import type { Sample } from '@lockstep/data';
+import type { Sample } from '@lockstep/data/media';
 import {
   gridColumns,
   gridPictures,

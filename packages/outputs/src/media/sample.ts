@@ -1,5 +1,5 @@
 /** `coordinator sample` for music, sound and video. */
-import { type Sample, type Start, UnusableSource } from '@lockstep/data';
+import { type Sample, type Start, UnusableSource } from '@lockstep/data/media';
 import {
   type GenerateRequest,
   gridPictures,

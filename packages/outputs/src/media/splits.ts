@@ -5,10 +5,9 @@ import {
   fieldOf,
   numbersIn,
   loadDataset,
-  type RecipeMedium,
-  type Sample,
   type Split,
-} from '@lockstep/data';
+} from '@lockstep/data/core';
+import type { RecipeMedium, Sample } from '@lockstep/data/media';
 import type { TrainedModel } from '../common/output-kind.ts';
 import type { RecipeMedia, Samples } from './media-output.ts';
 

@@ -2,7 +2,8 @@
  * Finds passages of generated pieces that the training data has too: the same rhythm and intervals,
  * in any key, tempo and velocity.
  */
-import { counted, isPitched, type MusicFormat, pieceOfTokens, type Sample } from '@lockstep/data';
+import { counted } from '@lockstep/data/core';
+import { isPitched, type MusicFormat, pieceOfTokens, type Sample } from '@lockstep/data/media';
 
 /**
  * The fewest notes that count as a copy: about two bars of a chorale. Shorter passages, such as

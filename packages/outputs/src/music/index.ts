@@ -1,5 +1,5 @@
 /** Music: written as MIDI, drawn as a piano roll, and played by a synthesizer. */
-import { encodeWav, type MusicFormat, pieceOfTokens, writeMidi } from '@lockstep/data';
+import { encodeWav, type MusicFormat, pieceOfTokens, writeMidi } from '@lockstep/data/media';
 import type { MediaOutput } from '../media/media-output.ts';
 import { pianoRoll } from './piano-roll.ts';
 import { sampleRate, synthesize } from './synthesizer.ts';

@@ -2,7 +2,7 @@
  * Draws a piece as a piano roll: time runs to the right, pitch upwards, each family of instruments
  * has a colour, and drums lie below.
  */
-import { type Drawing, endOf, isPitched, type Piece } from '@lockstep/data';
+import { type Drawing, endOf, isPitched, type Piece } from '@lockstep/data/media';
 
 type Colour = readonly [red: number, green: number, blue: number];
 

@@ -9,7 +9,7 @@ import {
   type Note,
   pieceOfTokens,
   type Sample,
-} from '@lockstep/data';
+} from '@lockstep/data/media';
 import { sequence } from '@lockstep/shared';
 import type { Measure, References, Samples } from '../media/media-output.ts';
 import { copiedNotes, passageNotes } from './copies.ts';

@@ -9,7 +9,7 @@ import {
   type Note,
   type Piece,
   defaultBpm,
-} from '@lockstep/data';
+} from '@lockstep/data/media';
 import { portableCosSin } from '@lockstep/shared';
 
 export const sampleRate = 16_000;

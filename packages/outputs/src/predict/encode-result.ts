@@ -8,9 +8,9 @@ import {
   readMetadata,
   toPixels,
   toRaster,
-} from '@lockstep/data';
+} from '@lockstep/data/core';
 import { PNG } from 'pngjs';
-import { withAlpha } from '../translation/transparency.ts';
+import { withAlpha } from '../tiles/transparency.ts';
 
 export const isJpeg = (name: string): boolean => /\.jpe?g$/i.test(name);
 

@@ -1,7 +1,7 @@
 /** The output of `coordinator predict`: the user's table, with columns for the predictions. */
-import type { NewSample, NewSamples } from '@lockstep/data';
+import type { NewSample, NewSamples } from '@lockstep/data/core';
 import { LockstepError, type Logger, readAt, withFile } from '@lockstep/shared';
-import { csvLine } from '../table/csv-lines.ts';
+import { csvLine } from '../common/csv-lines.ts';
 import type { BatchPredictor, Prediction, Task } from './predictor.ts';
 
 /** The most images or columns that the log names as unread. */

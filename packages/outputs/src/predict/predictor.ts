@@ -21,8 +21,8 @@ import {
   type PixelImage,
   readImageFile,
   type SampleSource,
-  sampleSourceFor,
-} from '@lockstep/data';
+} from '@lockstep/data/core';
+import { sampleSourceFor } from '@lockstep/data/inputs';
 import { useArithmetic } from '@lockstep/tensorflow';
 import type { StoredRun } from '../common/stored-run.ts';
 import { type Networks, openNetworks } from './load-networks.ts';

@@ -2,7 +2,7 @@
  * How an image becomes a translation's input. It follows from what the run has stored, and is the
  * same for `evaluate`, `predict` and both exports.
  */
-import type { ImageSize } from '@lockstep/data';
+import type { ImageSize } from '@lockstep/data/core';
 import type { Translation } from '@lockstep/shared';
 import type { StoredRun } from '../common/stored-run.ts';
 

@@ -1,7 +1,8 @@
 /** The output of `coordinator predict` for a model that translates images: a file for each. */
 import { readFile, realpath, stat } from 'node:fs/promises';
 import { extname, join, resolve, sep } from 'node:path';
-import { counted, listImages, type RasterImage, readImageFile } from '@lockstep/data';
+import { counted, type RasterImage, readImageFile } from '@lockstep/data/core';
+import { listImages } from '@lockstep/data/inputs';
 import {
   LockstepError,
   type Logger,
@@ -10,7 +11,7 @@ import {
   silentLogger,
 } from '@lockstep/shared';
 import type { StoredRun } from '../common/stored-run.ts';
-import { alphaOf } from '../translation/transparency.ts';
+import { alphaOf } from '../tiles/transparency.ts';
 import { encodeResult, isJpeg, resemblesResult } from './encode-result.ts';
 import { describeScaling, trainingSizeOf } from './preparation.ts';
 import type { Translator } from './translator.ts';

@@ -1,5 +1,5 @@
 /** A trained model that translates images, in this process. */
-import { type ImageSize, type PixelImage, type RasterImage, toPixels } from '@lockstep/data';
+import { type ImageSize, type PixelImage, type RasterImage, toPixels } from '@lockstep/data/core';
 import { checkedTensor, readAndDispose, whereIn } from '@lockstep/models';
 import {
   elementCount,
@@ -15,13 +15,13 @@ import {
 } from '@lockstep/shared';
 import { useArithmetic } from '@lockstep/tensorflow';
 import type { StoredRun } from '../common/stored-run.ts';
-import { measureReach } from '../translation/reach.ts';
+import { measureReach } from '../tiles/reach.ts';
 import {
   type Footprint,
   planTiles,
   type TiledTranslation,
   translateImage,
-} from '../translation/tiles.ts';
+} from '../tiles/tiles.ts';
 import { type Networks, openNetworks } from './load-networks.ts';
 import { inputSizeOf, trainingSizeOf } from './preparation.ts';
 

@@ -1,5 +1,5 @@
 /** How close an image is to its target. */
-import type { PixelImage } from '@lockstep/data';
+import type { PixelImage } from '@lockstep/data/core';
 import { ssim, ssimWindow } from './ssim.ts';
 
 export interface ImageScores {

@@ -3,7 +3,7 @@
  * compares the images of each preview with them.
  */
 import { setImmediate } from 'node:timers/promises';
-import { createSampleReader, type PlanRequest, loadDataset } from '@lockstep/data';
+import { createSampleReader, type PlanRequest, loadDataset } from '@lockstep/data/core';
 import {
   createDistanceBlocks,
   joinRows,

@@ -5,7 +5,7 @@ import {
   type SoundFormat,
   waveformLength,
   waveformOf,
-} from '@lockstep/data';
+} from '@lockstep/data/media';
 import type { MediaOutput } from '../media/media-output.ts';
 
 /** The silence after each sound of a preview. */

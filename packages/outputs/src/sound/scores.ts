@@ -2,7 +2,8 @@
  * Measures of sounds that need no pretrained model: they compare spectrograms. Distances are root
  * mean squares, in decibels.
  */
-import { grouped, rangeDecibels, type Sample, type SoundFormat } from '@lockstep/data';
+import { grouped } from '@lockstep/data/core';
+import { rangeDecibels, type Sample, type SoundFormat } from '@lockstep/data/media';
 import { createDistanceBlocks, joinRows, sequence } from '@lockstep/shared';
 import type { Measure, References, Samples } from '../media/media-output.ts';
 

@@ -1,11 +1,7 @@
 /** Writes samples of numbers as CSV, and synthetic rows as their table had its own. */
-import {
-  type ColumnSchema,
-  findColumns,
-  formatDay,
-  serialOf1970,
-  type TableSchema,
-} from '@lockstep/data';
+import type { ColumnSchema, TableSchema } from '@lockstep/data/core';
+import { formatDay, serialOf1970 } from '@lockstep/data/inputs';
+import { findColumns } from '@lockstep/data/tables';
 import {
   elementCount,
   type GeneratedColumn,
@@ -13,7 +9,8 @@ import {
   type Recipe,
   sampleInput,
 } from '@lockstep/shared';
-import { csvLine } from './csv-lines.ts';
+import { dateFormats } from '../common/date-formats.ts';
+import { csvLine } from '../common/csv-lines.ts';
 
 /** Encodes the samples of a recipe, with a line of column names. `schema`: that of its table. */
 export function encodeRows(values: Float32Array, recipe: Recipe, schema?: TableSchema): Buffer {
@@ -89,18 +86,6 @@ function writerOf(
       : text.replace(/^\d+-\d+-\d+/, formatDay(date, dayPattern));
   };
 }
-
-/**
- * For each format of dates, the seconds to which it rounds, and the part of 2021-04-13 15:30:59
- * that it writes.
- */
-export const dateFormats = {
-  day: [60, 0, 10],
-  hour: [3600, 0, 16],
-  minute: [60, 0, 16],
-  time: [60, 11, 16],
-  seconds: [1, 11, 19],
-} as const;
 
 function roundedDate(days: number, format: keyof typeof dateFormats): Date {
   const [seconds] = dateFormats[format];

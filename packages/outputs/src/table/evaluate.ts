@@ -1,5 +1,5 @@
 /** `coordinator evaluate` for a run that generates the rows of a table. */
-import { type Dataset, fieldOf, loadDataset, readColumns } from '@lockstep/data';
+import { type Dataset, fieldOf, loadDataset, readColumns } from '@lockstep/data/core';
 import { type GeneratedColumn, LockstepError, nameFirst } from '@lockstep/shared';
 import { describeModel } from '../common/describe-model.ts';
 import { refuseOtherFlags } from '../common/flags.ts';

@@ -1,5 +1,5 @@
 /** Rows of numbers, and synthetic tables. They are written as CSV, and drawn as a plot. */
-import { knownTableOf } from '@lockstep/data';
+import { knownTableOf } from '@lockstep/data/core';
 import { gridPictures, type OptionTable, pictureGenerator, imageInput } from '@lockstep/shared';
 import { checkSampleFlags } from '../common/flags.ts';
 import type { OutputKind } from '../common/output-kind.ts';

@@ -7,7 +7,7 @@ import {
   textGenerator,
 } from '@lockstep/shared';
 import type { Previewer, RunDescription } from '../common/output-kind.ts';
-import { compareAnswers, readChatFormat } from './answers.ts';
+import { compareAnswers, readChatFormat } from '../chat/answers.ts';
 import { joinTexts, readRunTokenizer } from './texts.ts';
 
 const previewCount = 3;

@@ -1,5 +1,5 @@
 /** `coordinator sample` for text. Texts are printed, and each is written to a file. */
-import { knownChatsOf } from '@lockstep/data';
+import { knownChatsOf } from '@lockstep/data/core';
 import {
   defaultsOf,
   type OptionTable,
@@ -15,7 +15,7 @@ import type {
   SamplingPlan,
   TypedFlags,
 } from '../common/output-kind.ts';
-import { answerFormat, readChatFormat } from './answers.ts';
+import { answerFormat, readChatFormat } from '../chat/answers.ts';
 import { joinTexts, readRunTokenizer } from './texts.ts';
 
 export const sampleFlags = {

@@ -1,7 +1,7 @@
 /** Joins generated texts, and reads the tokenizer that decodes them. */
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { parseTokenizer } from '@lockstep/data';
+import { parseTokenizer } from '@lockstep/data/core';
 import {
   byteTokenizer,
   decodeText,

@@ -1,5 +1,5 @@
 /** Previews of image-to-image translation: held-out inputs, their outputs and their targets. */
-import { type DataPlan, type Dataset, loadDataset, type PixelImage } from '@lockstep/data';
+import { type Dataset, loadDataset, type PixelImage } from '@lockstep/data/core';
 import {
   elementCount,
   gridColumns,
@@ -11,25 +11,10 @@ import {
 } from '@lockstep/shared';
 import type { Previewer, RunDescription } from '../common/output-kind.ts';
 import { toPixelByte } from '../common/pixel-byte.ts';
-import { cropMiddle, encodeRows, readImage } from './comparison.ts';
+import { cropMiddle, encodeRows, readImage } from '../common/image-rows.ts';
 
 /** Previews show up to this many pixels of each side, if training takes smaller crops. */
 const largestSide = 128;
-
-/** The name of each row of a run's previews. Undefined if it translates no images. */
-export function translationRowNames({
-  recipe,
-  dataRequest,
-}: Pick<RunDescription, 'recipe' | 'dataRequest'>): string[] | undefined {
-  const { found } = dataRequest as Partial<DataPlan>;
-  const hasTargets = found?.kind !== 'pairs' || (found.test ?? found.train).isPaired;
-  const rows = translationsOf(recipe).flatMap(({ input, target }) => [
-    `input ${input.name}`,
-    `output ${target.name}`,
-    ...(hasTargets ? [`target ${target.name}`] : []),
-  ]);
-  return rows.length === 0 || recipe.generate !== undefined ? undefined : rows;
-}
 
 /** Undefined for a private run, whose images must not be written to its directory. */
 export async function createTranslationPreviewer(

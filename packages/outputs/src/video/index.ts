@@ -1,5 +1,5 @@
 /** Video: written as GIF, and drawn as a row of frames. */
-import { type Drawing, framesOf, type VideoFormat, writeGif } from '@lockstep/data';
+import { type Drawing, framesOf, type VideoFormat, writeGif } from '@lockstep/data/media';
 import type { MediaFile, MediaOutput } from '../media/media-output.ts';
 
 /** The level of the lines between the clips of a preview. */

@@ -2,7 +2,7 @@
  * Measures of clips that need no other model. Each fails in its own way: still clips, flicker,
  * grain, blur, or one clip again and again.
  */
-import { evenlySpaced, framesOf, type Sample, type VideoFormat } from '@lockstep/data';
+import { evenlySpaced, framesOf, type Sample, type VideoFormat } from '@lockstep/data/media';
 import type { Measure, References, Samples } from '../media/media-output.ts';
 
 /**

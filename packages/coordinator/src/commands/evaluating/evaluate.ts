@@ -4,7 +4,14 @@
  */
 import { readFile, realpath } from 'node:fs/promises';
 import { basename, join } from 'node:path';
-import { findOutputKind, refuseCommand, renderReport, type StoredRun } from '@lockstep/outputs';
+import {
+  findOutputKind,
+  type InProcess,
+  outputKinds,
+  refuseCommand,
+  renderReport,
+  type StoredRun,
+} from '@lockstep/outputs';
 import {
   flagOf,
   LockstepError,
@@ -12,11 +19,10 @@ import {
   openResultFiles,
   type OptionTable,
   type ResultFiles,
-  systemErrorCode,
-  translationsOf,
-  whole,
-  type ValuesOf,
   silentLogger,
+  systemErrorCode,
+  type ValuesOf,
+  whole,
 } from '@lockstep/shared';
 import { optionTable } from '../../options/option-table.ts';
 import { createShareLog } from '../trained/progress-log.ts';
@@ -71,13 +77,13 @@ const usage = {
 
 export async function evaluate(argv: readonly string[]): Promise<number> {
   const { options, flags } = await readCommandFlags('evaluate', argv, evaluateTable, usage);
-  const isOnPairs = await isScoredOnPairs(options);
-  const reading = isOnPairs ? withoutData : { readsData: true };
+  const opensOwnData = await kindOpensOwnData(options);
+  const reading = opensOwnData ? withoutData : { readsData: true };
   return withTrained({ ...options, ...reading }, async (task) => {
     const { kind, context, run, directoryIn } = task;
     const { log } = context;
-    const translates = kind === undefined && translationsOf(run.recipe).length > 0;
-    const applies = { fields: isOnPairs, splits: isOnPairs, memoryMb: translates };
+    const isInProcess = kind?.evaluatesInProcess === true;
+    const applies = { fields: opensOwnData, splits: opensOwnData, memoryMb: isInProcess };
     for (const name of ['fields', 'splits', 'memoryMb'] as const)
       if (options[name] !== undefined && !applies[name])
         throw new LockstepError(
@@ -85,16 +91,16 @@ export async function evaluate(argv: readonly string[]): Promise<number> {
           `${flagOf(name)} is for models that translate files of images. Drop it.`,
         );
     const files = openResultFiles({ flag: '--to', log, resemblesResult: resemblesEvaluation });
-    const input = await describeInput(isOnPairs ? options : {});
+    const input = await describeInput(opensOwnData ? options : {});
     // The scores of other pairs do not replace those of the test split.
-    const suffix = isOnPairs && options.data !== undefined ? basename(options.data) : undefined;
+    const suffix = opensOwnData && options.data !== undefined ? basename(options.data) : undefined;
     const wanted = directoryIn('evaluation', suffix);
     const directory = options.to === undefined ? await findOwnFolder(wanted, input, files) : wanted;
     const [scoresPath, reportPath] = [join(directory, scoresName), join(directory, 'report.html')];
     await files.check([scoresPath, reportPath]);
-    const { results, page, summary } = await (translates
-      ? evaluateHere(run, flags, options, log)
-      : (kind?.evaluate?.(context, flags) ?? refuseCommand(run, kind?.name)));
+    const inProcess = isInProcess ? await prepareProcess(run, options, log) : undefined;
+    const { results, page, summary } = await (kind?.evaluate?.({ ...context, inProcess }, flags) ??
+      refuseCommand(run, kind?.name));
     for (const line of summary) log.info(line);
     if (page.notice !== undefined) log.warn(page.notice);
     try {
@@ -131,27 +137,29 @@ async function findOwnFolder(wanted: string, input: string, files: ResultFiles):
 
 const withoutData = { data: undefined, ignoresData: true };
 
-/** Whether the run translates files of images, and so is scored without its training data. */
-async function isScoredOnPairs(options: EvaluateOptions): Promise<boolean> {
-  if ((await readDataSpec(options))?.files.kind !== 'pairs') return false;
+/** Whether the run's kind of output opens the scored samples, so that training data is not read. */
+async function kindOpensOwnData(options: EvaluateOptions): Promise<boolean> {
+  const spec = await readDataSpec(options);
+  const kinds = outputKinds.filter((kind) => spec !== undefined && kind.opensOwnData?.(spec));
+  if (kinds.length === 0) return false;
   const { recipe } = (await readTrainedRun({ ...options, ...withoutData }, silentLogger)).prepared;
-  return findOutputKind(recipe) === undefined && translationsOf(recipe).length > 0;
+  return kinds.some((kind) => kind === findOutputKind(recipe));
 }
 
 const resemblesEvaluation = async (path: string): Promise<boolean> =>
   /"weightsSha256"|<title>Evaluation of /.test(await readFile(path, 'utf8'));
 
-/** Translates the test images in this process, as `coordinator predict` does. */
-async function evaluateHere(run: StoredRun, flags: object, options: EvaluateOptions, log: Logger) {
-  const { backend, data, fields, splits, memoryMb } = options;
-  const { evaluateTranslation } = await import('@lockstep/outputs/predict');
+async function prepareProcess(
+  run: StoredRun,
+  { backend, data, fields, splits, memoryMb }: EvaluateOptions,
+  log: Logger,
+): Promise<InProcess> {
   const { loadTensorFlow } = await import('@lockstep/tensorflow');
-  const tf = await loadTensorFlow({ backend });
-  return evaluateTranslation(tf, run, flags, createShareLog('the test images', log), {
-    data,
-    fields,
-    splits,
+  return {
+    tf: await loadTensorFlow({ backend }),
+    run,
     memoryBytes: memoryMb && 1e6 * memoryMb,
-    log,
-  });
+    dataFlags: { data, fields, splits },
+    logProgress: (what) => createShareLog(what, log),
+  };
 }

@@ -22,11 +22,11 @@ import {
   type Decision,
   formerRulesOf,
   labelsTopic,
-  mediumOf,
   loadDataset,
   sentenceOf,
   tokenizerOf,
-} from '@lockstep/data';
+} from '@lockstep/data/core';
+import { mediumOf } from '@lockstep/data/media';
 import { optionTable } from '../../options/option-table.ts';
 import { resolveOptions } from '../../options/resolve-options.ts';
 import { kindOfThisMachine } from '../../planning/expected-devices.ts';

@@ -14,9 +14,8 @@ import {
   fieldOf,
   isCaption,
   numbersIn,
-  type RecipeMedium,
-  type Sample,
-} from '@lockstep/data';
+} from '@lockstep/data/core';
+import type { RecipeMedium, Sample } from '@lockstep/data/media';
 
 interface Column {
   readonly input: DataInput;

@@ -1,7 +1,7 @@
 /** `coordinator predict`: a trained model's predictions for new rows or images, as CSV or as images. */
 import { realpath } from 'node:fs/promises';
 import { resolve } from 'node:path';
-import { counted } from '@lockstep/data';
+import { counted } from '@lockstep/data/core';
 import type { StoredRun } from '@lockstep/outputs';
 import {
   findTask,

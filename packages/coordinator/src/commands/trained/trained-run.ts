@@ -1,6 +1,6 @@
 /** Reads a run from its directory, which may still be training, and changes nothing there. */
 import { join, resolve } from 'node:path';
-import type { DatasetSpec } from '@lockstep/data';
+import type { DatasetSpec } from '@lockstep/data/core';
 import {
   filePath,
   LockstepError,

@@ -1,7 +1,7 @@
 /** The way out of a refusal that concerns a stored run. */
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { tokenizerConfigName } from '@lockstep/data';
+import { tokenizerConfigName } from '@lockstep/data/core';
 import { LockstepError, shellWord, tokenizerName } from '@lockstep/shared';
 import type { CommandLine } from '../../options/command-line.ts';
 import { ResumeRefusal } from '../../options/resume-refusal.ts';

@@ -15,7 +15,7 @@ import {
   type NumberSpec,
   respellClasses,
 } from '@lockstep/shared';
-import type { ClassOrder } from '@lockstep/data';
+import type { ClassOrder } from '@lockstep/data/core';
 
 export interface InheritedData {
   readonly given: RecipeArguments;

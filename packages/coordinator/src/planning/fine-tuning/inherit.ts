@@ -3,7 +3,7 @@
  * not be.
  */
 import type { RecipeArguments, Settings } from '@lockstep/shared';
-import { type ClassOrder, classOrderTopic, type Decision } from '@lockstep/data';
+import { type ClassOrder, classOrderTopic, type Decision } from '@lockstep/data/core';
 import { type EarlierStage, inheritedTopic } from './earlier-run.ts';
 import { inheritData } from './inherit-data.ts';
 

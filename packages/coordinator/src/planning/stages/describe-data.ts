@@ -4,16 +4,16 @@ import {
   countClasses,
   type Dataset,
   type Decision,
-  type Listings,
   formatTopic,
   givenData,
   inputsOfImages,
   isCaption,
   leftOutLabelsTopic,
+  type Listings,
   loadDataset,
   measureImages,
   planData,
-} from '@lockstep/data';
+} from '@lockstep/data/core';
 import { isRecipePath, type RecipeDefinition } from '@lockstep/models';
 import {
   type DataInput,
@@ -31,7 +31,6 @@ import {
 import type { Options } from '../../options/option-table.ts';
 import { type DataFlags, requestOf, tableChoicesOf } from '../../training/data/open-data.ts';
 import { warnOfSmallClasses } from '../class-sizes.ts';
-import { describeTable } from '../describe-table.ts';
 import type {
   DataDescription,
   PlanContext,
@@ -157,7 +156,10 @@ async function describeSamples(
   try {
     const { epsilon, delta } = flags;
     const options = { epsilon, delta, needs, settings, heldOut, secret, log };
-    const { given: described, statisticsNoise } = describeTable(dataset, options);
+    const { given: described, statisticsNoise } =
+      epsilon === undefined && !needs.columns
+        ? { given: givenData(dataset, heldOut), statisticsNoise: undefined }
+        : (await import('../tables/describe-table.ts')).describeTable(dataset, options);
     const args = describeLabels(dataset, described, request);
     if (needs.classes === true && args.data.label.classes === 1) refuseOneClass(dataset);
     const target = args.target?.field ?? flags.target;

@@ -1,5 +1,5 @@
 /** Gets the spec of the data for the recipe, and finds its files and the tokenizer. */
-import { type Listings, planData, type PlanRequest } from '@lockstep/data';
+import { type Listings, planData, type PlanRequest } from '@lockstep/data/core';
 import type { NumberSpec, Recipe, RecipeArguments } from '@lockstep/shared';
 import { type DataFlags, requestOf, tableChoicesOf } from '../../training/data/open-data.ts';
 import { firstNamedBase } from '../initial-weights/bases.ts';

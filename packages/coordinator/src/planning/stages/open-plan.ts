@@ -1,5 +1,5 @@
 /** Makes what a plan needs beside the training split: the key of a private run, held-out data. */
-import { readTokenizerConfig } from '@lockstep/data';
+import { readTokenizerConfig } from '@lockstep/data/core';
 import { LockstepError, type Recipe, sha256, withScheduleSteps, deriveKey } from '@lockstep/shared';
 import type { Options } from '../../options/option-table.ts';
 import type { Secret } from '../../storage/run/privacy-secret.ts';

@@ -1,5 +1,5 @@
 /** Opens the training split, and chooses the batch, which may grow with the number of samples. */
-import { sentenceOf, UnfitDataError } from '@lockstep/data';
+import { sentenceOf, UnfitDataError } from '@lockstep/data/core';
 import { copyAdvice } from '@lockstep/models';
 import { largestBatch, LockstepError, type Logger, loggerFrom, printed } from '@lockstep/shared';
 import type { Options } from '../../options/option-table.ts';

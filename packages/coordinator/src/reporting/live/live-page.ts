@@ -2,7 +2,7 @@
  * The live page of the run that this process coordinates: adds metrics that no file holds to those
  * from the run's files.
  */
-import { type ThroughputUnit, throughputUnit } from '@lockstep/outputs';
+import { type ThroughputUnit, throughputUnit } from '@lockstep/outputs/core';
 import type { Logger, Recipe } from '@lockstep/shared';
 import type { RunDirectory } from '../../storage/run/run-directory.ts';
 import { type Rate, handleEvents } from '../run-events.ts';

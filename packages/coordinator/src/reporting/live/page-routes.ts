@@ -1,7 +1,7 @@
 /** Routes of the live page: the page itself, its events, images and texts. */
 import { readFile, stat } from 'node:fs/promises';
 import { join } from 'node:path';
-import { playableTypes } from '@lockstep/outputs';
+import { playableTypes } from '@lockstep/outputs/core';
 import { sha256 } from '@lockstep/shared';
 import { type Answer, plain, type Routes } from '../http/routes.ts';
 import type { LiveFeed } from './live-feed.ts';

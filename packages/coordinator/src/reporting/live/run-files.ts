@@ -2,7 +2,7 @@
 import { readdir, readFile, stat } from 'node:fs/promises';
 import { basename, join } from 'node:path';
 import { z } from 'zod';
-import { playableTypes } from '@lockstep/outputs';
+import { playableTypes } from '@lockstep/outputs/core';
 import { objectIn } from '@lockstep/shared';
 import { recentEvents } from '../../storage/run/condense.ts';
 import { addEvaluationLine, addLossLine, createCurveStore } from '../../storage/run/curve-store.ts';

@@ -1,5 +1,4 @@
 /** Tells of a run that has collapsed: when it happens, and at its end with a way back. */
-import { findOutputKind } from '@lockstep/outputs';
 import { commandFor, type Logger, shellWord } from '@lockstep/shared';
 import { type Advice, formatFlags } from '../../options/advice.ts';
 import { valuesAfter } from '../../options/changes.ts';
@@ -142,7 +141,7 @@ async function adviseAfterCollapse(
   const [best] = findBestCheckpoints(judges, await checkpointNames(checkpointsPath));
   if (best?.isSound !== true)
     return warn('No checkpoint is from before the collapse.', 'Train again at a lower rate');
-  const use = findOutputKind(recipe) === undefined ? 'export --to DIR' : 'sample';
+  const use = recipe.generate === undefined ? 'export --to DIR' : 'sample';
   return warn(
     `The checkpoint of step ${best.step} was kept, for commands such as '${commandFor('coordinator')} ${use} --run-dir ${shellWord(shortPath(path))} --step ${best.step}'.`,
     'Train on from there at a lower rate',

@@ -1,7 +1,7 @@
 /** Suggests, after a run, the commands that use its model. */
-import { hasTestSplit, planData } from '@lockstep/data';
+import { hasTestSplit, planData } from '@lockstep/data/core';
 import { adapterOf } from '@lockstep/models';
-import { findOutputKind } from '@lockstep/outputs';
+import { loadOutputKind } from '@lockstep/outputs/core';
 import {
   commandFor,
   type Logger,
@@ -28,20 +28,21 @@ export function suggestNextCommands(
             ? `To evaluate the model on held-out data: ${commandFor('coordinator')} --resume --evaluate-every 0 --run-dir ${shellWord(shortPath(directory.path))}`
             : 'To evaluate the model on held-out data, train it with --hold-out 0.1 --evaluate-every epoch.',
         );
-      for (const line of nextCommands(recipe, completed.networks, directory.path)) log.info(line);
+      for (const line of await nextCommands(recipe, completed.networks, directory.path))
+        log.info(line);
     },
   };
 }
 
 /** One sentence for each command. `path`: the run directory. */
-function nextCommands(
+async function nextCommands(
   recipe: Recipe,
   networks: readonly { readonly manifest: Manifest }[],
   path: string,
-): string[] {
+): Promise<string[]> {
   const command = (name: string, rest: string): string =>
     `${commandFor('coordinator')} ${name} --run-dir ${shellWord(shortPath(path))}${rest}`;
-  const kind = findOutputKind(recipe);
+  const kind = recipe.generate && (await loadOutputKind(recipe));
   const lines: string[] = [];
   if (kind !== undefined)
     lines.push(

@@ -2,7 +2,7 @@
  * The files that Lockstep writes into a run directory. Whatever moves, deletes or mirrors files
  * asks this table, and deletes none that it does not list. Pure.
  */
-import { tokenizerConfigName } from '@lockstep/data';
+import { tokenizerConfigName } from '@lockstep/data/core';
 import { tokenizerName } from '@lockstep/shared';
 import { parseCheckpointName, stepName } from '../checkpoint/name.ts';
 import { leaseName } from '../disk/lease.ts';

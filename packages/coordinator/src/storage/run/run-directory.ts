@@ -3,7 +3,7 @@
  */
 import { mkdir, readFile, stat } from 'node:fs/promises';
 import { dirname, join, parse, resolve } from 'node:path';
-import { tokenizerConfigName } from '@lockstep/data';
+import { tokenizerConfigName } from '@lockstep/data/core';
 import {
   decodeText,
   exists,

@@ -3,7 +3,13 @@
  * its round begins.
  */
 import { createIdStream, type DataInput } from '@lockstep/shared';
-import { batchBytes, createSampleReader, type Dataset, fieldOf, isCaption } from '@lockstep/data';
+import {
+  batchBytes,
+  createSampleReader,
+  type Dataset,
+  fieldOf,
+  isCaption,
+} from '@lockstep/data/core';
 import type { Cursor } from '../core/cursor.ts';
 import type { PoissonBatch, PoissonSampler } from '../privacy/mechanism.ts';
 

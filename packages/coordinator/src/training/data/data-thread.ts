@@ -13,7 +13,7 @@ import {
   type PlanRequest,
   loadDataset,
   UnfitDataError,
-} from '@lockstep/data';
+} from '@lockstep/data/core';
 
 export interface ThreadData {
   readonly request: PlanRequest;

@@ -19,8 +19,8 @@ import {
   createSampleReader,
   type Dataset,
   loadDataset,
-} from '@lockstep/data';
-import { loadQualityScores } from '@lockstep/outputs';
+} from '@lockstep/data/core';
+import { loadQualityScores } from '@lockstep/outputs/core';
 import type { EvaluationBatch } from '../core/cursor.ts';
 import type { Batch, Batches } from './batches.ts';
 import { type ReadOptions, readInThread } from './open-data.ts';

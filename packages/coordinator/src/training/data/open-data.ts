@@ -23,7 +23,7 @@ import {
   type Decision,
   fieldOf,
   isBlackAndWhite,
-  mediumOf,
+  mediumFormatOf,
   sha256ToCompare,
   loadDataset,
   readsPackedRows,
@@ -32,7 +32,7 @@ import {
   type TableChoices,
   type StoredData,
   UnfitDataError,
-} from '@lockstep/data';
+} from '@lockstep/data/core';
 import type { Plan } from '../core/plan.ts';
 import type { Options } from '../../options/option-table.ts';
 import type { PoissonBatch, PoissonSampler } from '../privacy/mechanism.ts';
@@ -197,7 +197,7 @@ export async function openFields(
 ): Promise<OpenData> {
   // Chats would all be tokenized, and media decoded, for nothing.
   const opening =
-    request === undefined || readsPackedRows(request.recipe) || mediumOf(request.recipe ?? {})
+    request === undefined || readsPackedRows(request.recipe) || mediumFormatOf(request.recipe ?? {})
       ? undefined
       : loadDataset(request);
   const dataset = await opening?.catch((error: unknown) => {

@@ -14,7 +14,7 @@ import {
 import { readStart } from '../../images/headers.ts';
 import { isAnimated } from '../../images/images.ts';
 import { areThumbnails, belongingTo } from '../../layouts/belongings.ts';
-import type { Conventions } from '../../layouts/spec.ts';
+import type { Conventions } from '../../specs/layouts.ts';
 import { type Source, UnusableSource } from '../medium.ts';
 import { evenlySpaced } from './evenly-spaced.ts';
 import { isFilm, mayBeAnimated } from './names.ts';

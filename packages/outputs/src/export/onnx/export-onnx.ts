@@ -4,7 +4,6 @@
  */
 import { copyFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { exportedSchemaOf, knownTableOf } from '@lockstep/data';
 import { sizeText } from '@lockstep/models';
 import {
   exists,
@@ -30,6 +29,7 @@ import { openNetworks } from '../../predict/load-networks.ts';
 import type { StoredRun } from '../../common/stored-run.ts';
 import { fillDirectory } from '../export-directory.ts';
 import { classesFile, encodeClasses, explainClasses } from '../exported-classes.ts';
+import { exportedTableOf } from '../exported-table.ts';
 import { exampleOf } from './example.ts';
 import { type ExportedFunction, functionsOf } from './functions.ts';
 import { tensorsOf } from './inputs.ts';
@@ -124,7 +124,7 @@ function metadataOf(
   run: StoredRun,
   { inputs, outputs = [], origins = [], classes, inputSize }: ExportedFunction,
 ): Record<string, string> {
-  const schema = exportedSchemaOf(knownTableOf(run.dataDecisions), run.recipe);
+  const schema = exportedTableOf(run);
   const read = Object.values(inputs).flatMap(({ port }, index) => {
     const origin = origins[index];
     return origin !== undefined && 'column' in origin ? [[port.name, origin.column] as const] : [];

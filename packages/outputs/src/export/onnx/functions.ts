@@ -2,7 +2,8 @@
  * Selects the functions of a run that are exported: what its recipe predicts and generates, or else
  * its networks. Each becomes a model of its own.
  */
-import { type InputOrigin, knownTableOf, originOfInput } from '@lockstep/data';
+import { knownTableOf } from '@lockstep/data/core';
+import { type InputOrigin, originOfInput } from '@lockstep/data/inputs';
 import {
   type Apply,
   conditionOf,
@@ -24,7 +25,7 @@ import {
 import { tracedSizes } from '@lockstep/tensorflow';
 import { imageLayout } from '../../image/layout.ts';
 import { predictionOf } from '../../predict/predictor.ts';
-import { planTiles } from '../../translation/tiles.ts';
+import { planTiles } from '../../tiles/tiles.ts';
 import { inputSizeOf } from '../../predict/preparation.ts';
 import { findSizeStep } from '../../predict/translator.ts';
 import type { Networks } from '../../predict/load-networks.ts';

@@ -3,7 +3,7 @@
  * `convert` in the graph, and by `read` as Lockstep does it. The example of an export compares the
  * two.
  */
-import { featuresOfDate, type InputOrigin } from '@lockstep/data';
+import { featuresOfDate, type InputOrigin } from '@lockstep/data/inputs';
 import {
   conditionRows,
   type DataSpec,

@@ -6,7 +6,7 @@ import type { NumberSpec, Recipe, Translation } from '@lockstep/shared';
 import type { Graph, ModelOutput, Port, Value } from '@lockstep/tensorflow';
 import { toPixelByte } from '../../common/pixel-byte.ts';
 import type { ImageLayout } from '../../image/layout.ts';
-import { dateFormats } from '../../table/csv.ts';
+import { dateFormats } from '../../common/date-formats.ts';
 import { answerOf } from '../../predict/predictor.ts';
 import type { Elements } from './inputs.ts';
 

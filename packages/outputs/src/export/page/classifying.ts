@@ -1,7 +1,7 @@
 /**
  * The part of the page that classifies an image of the visitor's. The image stays in the browser.
  */
-import { scaleInto } from '@lockstep/data';
+import { scaleInto } from '@lockstep/data/core';
 import { plainBase } from '@lockstep/models';
 import { type BaseWeight, type BaseWeights, elementCount, type Recipe } from '@lockstep/shared';
 import * as tf from '@tensorflow/tfjs';

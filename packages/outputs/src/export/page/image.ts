@@ -1,4 +1,4 @@
-import type { RasterImage } from '@lockstep/data';
+import type { RasterImage } from '@lockstep/data/core';
 import type { ExportedRun } from '../exported-run.ts';
 
 /**

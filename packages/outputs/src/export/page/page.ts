@@ -2,7 +2,7 @@
  * The page beside an exported model: it draws images, with sliders that move through latent
  * space, writes texts (`writing.ts`), translates images (`translating.ts`), or plays (`playing.ts`).
  */
-import { generatedMedium } from '@lockstep/data';
+import { generatedMedium } from '@lockstep/data/media';
 import { withOutput } from '@lockstep/outputs';
 import {
   captionOf,

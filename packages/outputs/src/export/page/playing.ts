@@ -1,5 +1,5 @@
 /** The part of the exported page that generates music, sound or video, and plays it. */
-import type { Sample } from '@lockstep/data';
+import type { Sample } from '@lockstep/data/media';
 import { playableTypes, type RecipeMedia } from '@lockstep/outputs';
 import { type Recipe, textGenerator } from '@lockstep/shared';
 import type { ExportedRun } from '../exported-run.ts';

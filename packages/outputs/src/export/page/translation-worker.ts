@@ -1,5 +1,5 @@
 /** The web worker in which the page translates images, so that it stays responsive. */
-import { layOverWhite, type RasterImage, toPixels } from '@lockstep/data';
+import { layOverWhite, type RasterImage, toPixels } from '@lockstep/data/core';
 import {
   type Apply,
   elementCount,
@@ -8,8 +8,8 @@ import {
   translationsOf,
 } from '@lockstep/shared';
 import * as tf from '@tensorflow/tfjs';
-import { planTiles, type TiledTranslation, translateImage } from '../../translation/tiles.ts';
-import { alphaOf, withAlpha } from '../../translation/transparency.ts';
+import { planTiles, type TiledTranslation, translateImage } from '../../tiles/tiles.ts';
+import { alphaOf, withAlpha } from '../../tiles/transparency.ts';
 import type { ExportedRun } from '../exported-run.ts';
 import { withNetworks } from './model.ts';
 import { recipeOf } from './recipe.ts';

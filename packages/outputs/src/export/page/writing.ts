@@ -1,4 +1,4 @@
-import { parseTokenizer } from '@lockstep/data';
+import { parseTokenizer } from '@lockstep/data/core';
 import {
   byteTokenizer,
   type Recipe,

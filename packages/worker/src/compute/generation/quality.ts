@@ -1,5 +1,4 @@
 /** A worker's part of the evaluation `quality`: it generates images, and computes features. */
-import { loadQualityFeatures } from '@lockstep/outputs';
 import { free, imageInput, type Tensor } from '@lockstep/shared';
 import type { ComputeContext } from '../compute-context.ts';
 import type { WeightsByNetwork } from '../recipe/recipe-functions.ts';
@@ -24,7 +23,7 @@ export function createFeaturesOf({
   let network: ((images: Tensor) => Tensor) | undefined;
   return async (weights, count, rows) => {
     const { name, spec } = imageInput(recipe)!;
-    network ??= (await loadQualityFeatures()).createQualityFeatures(
+    network ??= (await import('@lockstep/outputs/quality-features')).createQualityFeatures(
       tf,
       spec,
       run.recipe?.given?.real.shape,

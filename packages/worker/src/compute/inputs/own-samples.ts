@@ -26,7 +26,7 @@ import {
   newestReading,
   type PlanRequest,
   sha256ToCompare,
-} from '@lockstep/data';
+} from '@lockstep/data/core';
 import type { Run } from '../../core/events.ts';
 import type { Compute } from '../compute-interface.ts';
 import { ascending } from '../round/read-job.ts';

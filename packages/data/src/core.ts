@@ -1,0 +1,66 @@
+/**
+ * `@lockstep/data/core`: what every run needs. It imports no table, chat, pair or medium: their readers
+ * are loaded with their data. Workers load it only if they read data.
+ */
+export { isCaption } from './images/caption-field.ts';
+export { maximumResidentBytes, residentFile } from './common/data-file.ts';
+export type { Dataset, DatasetInfo, Field, PixelImage, Split } from './common/dataset.ts';
+export { fieldBytes, sha256ToCompare } from './common/dataset.ts';
+export { type DataDescription, describeData } from './loading/infer-kind.ts';
+export { classesOfRows, givenData } from './loading/field-specs.ts';
+export { countClasses, measureImages } from './loading/image-statistics.ts';
+export { labelsTopic } from './common/label-values.ts';
+export { inputsOfImages } from './pixels/infer-pixels.ts';
+export { leftOutLabelsTopic } from './labels/class-labels.ts';
+export { fileDataset } from './common/file-dataset.ts';
+export { openIdx } from './arrays/idx-dataset.ts';
+export type { DataRequest, TableChoices } from './common/data-request.ts';
+export { hasTestSplit, openDataset } from './loading/open-dataset.ts';
+export { copyWindow, layOverWhite, toPixels, toRaster } from './images/pixels.ts';
+export { scaleInto } from './images/resize.ts';
+export {
+  type PictureSpec,
+  readImageFile,
+  readPicture,
+  readImageSize,
+} from './images/read-image.ts';
+export { isBlackAndWhite, numbersIn, readAs, readColumns } from './common/reading.ts';
+export {
+  batchBytes,
+  checkFields,
+  checkValues,
+  createSampleReader,
+  darkImages,
+  fieldOf,
+} from './common/samples.ts';
+export { cachedSha256 } from './common/cache.ts';
+export { parseTokenizer, textEndings, tokenizerOfParts } from './text/tokenizer-file.ts';
+export { readTokenizer, type StoredTokenizer, tokenizerOf } from './text/stored-tokenizer.ts';
+export { createIdStream } from '@lockstep/shared';
+export { formerRulesOf, newestReading } from './legacy/former-rules.ts';
+export { fromStored, type StoredData, toStored, wasIndependent } from './legacy/stored-data.ts';
+export { type Decision, sentenceOf, type DataDecisions } from './common/understanding.ts';
+/** The released name of `DataDecisions`. */
+export type { DataDecisions as Understanding } from './common/understanding.ts';
+export type { RasterImage } from './images/formats/format.ts';
+export type { ImageSize } from './specs/images.ts';
+export { addMetadata, readMetadata } from './images/metadata.ts';
+export { encodeJpeg } from './images/formats/jpeg.ts';
+export { type NewSample, type NewSamples, type SampleSource } from './loading/new-samples.ts';
+export type { ModelSample } from './loading/new-samples.ts';
+export { mediumFormatOf, readsPackedRows } from './common/data-kind.ts';
+export type { KnownChats } from './specs/chats.ts';
+export { knownChatsOf } from './legacy/known-data.ts';
+export { readTokenizerConfig, tokenizerConfigName } from './text/tokenizer-config.ts';
+export type { ChatFacts } from './common/dataset.ts';
+export { checkPath, UnfitDataError } from './common/refuse-data.ts';
+export { type ClassOrder, classOrderTopic } from './common/class-order.ts';
+export { createListings, type Listings } from './common/listings.ts';
+export type { DataPlan } from './loading/found.ts';
+export { type DatasetSpec, datasetSpecSchema, holdsArrays } from './loading/spec.ts';
+export { loadDataset, planData, type PlanRequest } from './plan-data.ts';
+export { knownTableOf } from './legacy/known-data.ts';
+export { type ColumnSchema, type TableSchema } from './specs/table-schema.ts';
+export { formatTopic } from './common/understanding.ts';
+export { grouped } from './common/file-list.ts';
+export { counted } from './common/wording.ts';

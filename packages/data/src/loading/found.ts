@@ -1,0 +1,71 @@
+/** The files that a spec names, once they are found, and the plan that holds both. */
+import type { Split } from '../common/dataset.ts';
+import type { DataRequest } from '../common/data-request.ts';
+import { refuseData } from '../common/refuse-data.ts';
+import type { Decision } from '../common/understanding.ts';
+import type { SampleSets } from '../layouts/sample-set.ts';
+import type { TextFiles } from '../specs/text.ts';
+import type { Found } from './readers.ts';
+import type { DatasetSpec, NamedSplit } from './spec.ts';
+
+/** A split of a spec, with paths in place of its names. Plain JSON. */
+export interface SplitFiles extends Omit<NamedSplit, 'names'> {
+  readonly paths: readonly string[];
+}
+
+export interface FoundSplits {
+  readonly kind: 'splits';
+  readonly train: SplitFiles;
+  /** `refusal`: why there is no test split. That matters only to whoever opens it. */
+  readonly test: SplitFiles | { readonly refusal: string };
+  /** Sentences for the log on the splits of texts. */
+  readonly notes: readonly string[];
+  readonly decisions: readonly Decision[];
+}
+
+/** The splits of data with a file for each sample. */
+export interface FoundSamples extends SampleSets {
+  readonly kind: 'samples';
+  readonly decisions: readonly Decision[];
+}
+
+/** The place of a data set, and what its reader needs to know of the run. */
+export type DataUse = Pick<DataRequest, 'path' | 'split' | 'recipe' | 'tokenizer' | 'packing'>;
+
+/** A spec with the files that it names. Plain JSON, so that a thread opens it without searching. */
+export interface DataPlan<Files extends Found = Found> extends DataUse {
+  readonly spec: DatasetSpec;
+  readonly found: Files;
+}
+
+/** Throws `data-invalid` if there is no such split. */
+export function filesOfSplit(found: FoundSplits, split: Split): SplitFiles {
+  const files = found[split];
+  return 'refusal' in files ? refuseData(files.refusal) : files;
+}
+
+/** A split of texts, as their readers take it. */
+export function textsOfSplit(found: FoundSplits, split: Split): TextFiles {
+  const { paths, location, isOfSplit } = filesOfSplit(found, split);
+  const texts = paths.length === 1 ? 'the text' : `${paths.length} texts`;
+  const source = location === undefined ? `the text ${paths[0]}` : `${texts} in ${location}`;
+  return { source, paths, isOfSplit, notes: found.notes };
+}
+
+/** The split whose files are read: with `--hold-out`, both are parts of the training split. */
+export const splitOnDisk = ({ spec, split }: DataPlan): Split =>
+  spec.holdOut === undefined ? split : 'train';
+
+/** Throws `data-invalid` for data with a file for each sample that has no test split. */
+export function refuseTestSplit({ path }: DataPlan): never {
+  refuseData(
+    `${path} has no test split. Hold out a share of the samples: --hold-out 0.1; or name one with --splits test=FOLDER.`,
+  );
+}
+
+/** Throws `data-invalid` for the files of a test split that the data's reader cannot read. */
+export function refuseOtherFormat({ train }: FoundSplits, { paths }: SplitFiles): never {
+  refuseData(
+    `${paths[0]} has a different format from the training split, ${train.paths[0]}. Save both in one format.`,
+  );
+}

@@ -1,0 +1,16 @@
+/** `@lockstep/outputs/predict`: runs a trained model in this process, without workers. */
+export { evaluateTranslation } from './translation/evaluate.ts';
+export { loadModel } from './predict/load-model.ts';
+export { predictAsCsv, resemblesPredictions } from './predict/predict-as-csv.ts';
+export {
+  createImagePredictor,
+  createPredictor,
+  findTask,
+  loadBatchPredictor,
+  type Prediction,
+  type Predictor,
+} from './predict/predictor.ts';
+/** @public */
+export type { Task } from './predict/predictor.ts';
+export { planImageFiles, translateFiles } from './predict/translate-files.ts';
+export { findTranslation, loadTranslator } from './predict/translator.ts';
