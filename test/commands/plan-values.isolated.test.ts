@@ -148,9 +148,11 @@ describe('planned hyperparameters', () => {
       assert.deepEqual(await sizeOf('gpu', flags), [7031, 32, 2048], flags);
   });
 
-  test('the flags in the changelog restore the former plan on GPUs', async () => {
+  test('the documented flags restore the former plan on GPUs', async () => {
     const flags = '--set width=16 --epochs 5';
-    assert.ok((await readFile(join(root, 'CHANGELOG.md'), 'utf8')).includes(flags));
+    assert.ok(
+      (await readFile(join(root, 'docs/reference/earlier-releases.md'), 'utf8')).includes(flags),
+    );
     assert.deepEqual((await sizeOf('gpu', `--batch-size 8192 ${flags}`)).slice(0, 2), [36, 16]);
   });
 
