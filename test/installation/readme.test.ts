@@ -347,6 +347,10 @@ const onFourGpus = {
   file: 'test/gpu/stand-in/machines.test.ts',
   name: 'four workers train the GAN on four GPUs',
 };
+const unpairedImages = {
+  file: 'test/onnx/translation.test.ts',
+  name: 'cyclegan agrees both ways, also where predict takes tiles',
+};
 const ownLayers = {
   file: 'test/onnx/own-layers.test.ts',
   name: 'trains identically on two workers, and its ONNX model matches sample',
@@ -365,6 +369,12 @@ const coveredElsewhere: Record<string, TestReference> = {
   },
   'coordinator --spawn --recipe examples/conv-wgan-gp.ts': ownLayers,
   'coordinator export --format onnx --to digits': ownLayers,
+  'coordinator --spawn --recipe pix2pix --data data/restore': {
+    file: 'test/recipes/translation.test.ts',
+    name: 'trains on halves, and translates files at their own size',
+  },
+  'coordinator --spawn --recipe cyclegan --data data/ink': unpairedImages,
+  'coordinator predict --data data/ink/testA --to inked': unpairedImages,
   'coordinator doctor --connect tcp://HOST:5555': {
     file: 'test/clusters/second-machine.test.ts',
     name: 'doctor --connect names each mistake',

@@ -280,14 +280,14 @@ const changeableTable = {
   workers: {
     group: 'workers',
     defaultDescription:
-      '1; with --spawn, one for each free NVIDIA GPU, or for each CPU core if there is none',
+      '1; with --spawn, one for each free NVIDIA GPU, or else for each CPU core, as far as shards and memory allow',
     describe: 'Start training when this many workers have joined',
     check: whole(1, 1024),
   },
   spawn: {
     group: 'workers',
     describe:
-      'Also start the workers here: one for each free NVIDIA GPU, or for each CPU core if there is none',
+      'Also start the workers here: one for each free NVIDIA GPU, or else for each CPU core, as far as shards and memory allow',
     check: truth,
   },
   gpus: {
