@@ -58,8 +58,8 @@ describe('figures in the docs', () => {
     const readRow = (name: string): string[] =>
       rates!.rows.find(([first]) => first === name)!.flatMap((cell) => cell.match(/[\d,]+/g) ?? []);
     const cells = ' # (#-#) |'.repeat(3);
-    checkQuote('README.md', `\`jit\` |${cells}`, readRow('Lockstep jit'));
-    checkQuote('README.md', `over Gloo |${cells}`, readRow('PyTorch DDP'));
+    checkQuote('README.md', `| Lockstep |${cells}`, readRow('Lockstep jit'));
+    checkQuote('README.md', `| PyTorch DDP |${cells}`, readRow('PyTorch DDP'));
   });
 
   test('the ratios to PyTorch match the benchmarks', () => {
@@ -86,14 +86,19 @@ describe('figures in the docs', () => {
 
   test('the GPU predictions match the benchmarks', () => {
     const [, gan] = readResults('gpu-conv-gan');
-    const speedUps = [/4 GPUs, star$/, /4 GPUs$/].flatMap((row) =>
-      readFigures(gan, row, 'speed-up'),
-    );
-    checkQuote('README.md', 'at # times one, or # with `--topology mesh`', speedUps);
+    const [oneMs, fourMs] = [/1 GPU$/, /4 GPUs$/].map((row) => readNumber(gan, row, 'PyTorch, ms'));
+    checkQuote('README.md', '# times as fast as one, where an ideal DDP reaches #', [
+      ...readFigures(gan, /4 GPUs, star$/, 'speed-up'),
+      (oneMs! / fourMs!).toFixed(1),
+    ]);
 
     const { batchSize, epochs } = builtInRecipe(defaultRecipes.mnist).onGpu!;
     const runMs = ((epochs! * 60_000) / batchSize) * readNumber(gan, /1 GPU$/, 'a step, ms');
-    checkConclusion('README.md', 'three minutes on one A100', Math.round(runMs / 60_000) === 3);
+    checkConclusion(
+      'docs/benchmarks/gpu.md',
+      'three minutes on one A100',
+      Math.round(runMs / 60_000) === 3,
+    );
   });
 
   test('claims about links and slow workers match the benchmarks', () => {
@@ -101,7 +106,7 @@ describe('figures in the docs', () => {
     const [own, peer] = [/^training: Lockstep/, /^training: DDP/].map((row) =>
       readNumber(steps, row, '2 workers'),
     );
-    checkQuote('README.md', 'float32 takes # times as long', [(own! / peer!).toFixed(2)]);
+    checkQuote('README.md', 'takes # times as long as with DDP', [(own! / peer!).toFixed(2)]);
 
     // Without one of four workers, a step takes 4 / 3 as long.
     const slowed = readFigures(readResults('stragglers')[0], /, one /, 'ratio').map(Number);
