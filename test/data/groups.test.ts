@@ -3,6 +3,7 @@ import assert from 'node:assert/strict';
 import { cp, readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { describe, test, type TestContext } from 'node:test';
+import { sequence, uniform } from '@lockstep/shared';
 import { writeTinyLlama } from '../../packages/models/src/families/llama/testing.ts';
 import { oddPairs, rankingsOf, spreadsheet, visitsOf } from '../fixtures/grouped-data.ts';
 import { longOnly } from '../support/form.ts';
@@ -43,7 +44,27 @@ describe('grouped splits in a run', () => {
     assert.doesNotMatch(single.output(), /overfits/);
   });
 
-  // The test above shows the same for a table, and pairs.test.ts that a prompt's pairs are a group.
+  test('on a random walk, the held-out end is not predicted better than by the last value', async (t) => {
+    const bits = sequence(1, 0, 0, 0);
+    let price = 100;
+    const changes = Array.from({ length: 300 }, () => Math.round(400 * uniform(bits) - 200) / 100);
+    const rows = changes.map((change, day) => {
+      const date = new Date(Date.UTC(2024, 0, 1 + day)).toISOString().slice(0, 10);
+      const yesterday = price;
+      price += change;
+      return `${date},${yesterday.toFixed(2)},${price.toFixed(2)}`;
+    });
+    const { data } = await setUp(t, 'walk.csv', ['date,yesterday,price', ...rows].join('\n'));
+    const flags = '--recipe numbers --hold-out 0.2 --steps 100 --evaluate-every 0 --shards 1';
+    const run = await trainHere(t, { args: [...data, ...flags.split(' ')] });
+    const { metrics } = (await run.evaluations()).at(-1) as { metrics: Record<string, number> };
+    const naive = changes.slice(240).reduce((sum, change) => sum + Math.abs(change), 0) / 60;
+    assert.ok(Math.abs(metrics['last_value_error']! - naive) < 1e-4, JSON.stringify(metrics));
+    assert.ok(metrics['error']! > 0.9 * naive, JSON.stringify(metrics));
+    assert.match(run.output(), /the latest are held out, from '2024-08-28' on/);
+  });
+
+  // The first test shows the same for a table, and pairs.test.ts that a prompt's pairs are a group.
   test('grouping pairs by prompt prevents preference leakage', { skip: longOnly }, async (t) => {
     const { folder, data } = await setUp(t, 'pairs.jsonl', rankingsOf(60));
     const flags =

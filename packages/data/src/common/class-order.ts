@@ -16,8 +16,11 @@ export const classOrderTopic = 'class order';
 /** Numbers classes as an earlier run did. The SHA-256 that workers compare tells that. */
 export function withClassOrder(dataset: Dataset, order: ClassOrder = {}): Dataset {
   if (Object.keys(order).length === 0) return dataset;
+  const ofLastValues = dataset.fields.flatMap(({ name, lastValueField }) =>
+    lastValueField && Object.hasOwn(order, name) ? [[lastValueField, order[name]!] as const] : [],
+  );
   return {
-    ...renumbered(dataset, order),
+    ...renumbered(dataset, { ...order, ...Object.fromEntries(ofLastValues) }),
     formerReading: `${dataset.formerReading ?? ''} with the classes ${JSON.stringify(order)}`,
   };
 }

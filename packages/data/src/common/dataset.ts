@@ -29,6 +29,11 @@ export interface Field {
   /** The field is the column of a table that is predicted from the others. */
   readonly isTarget?: true;
   /**
+   * For the target of a time series: the name of the field with each row's last known value. Only a
+   * recipe that declares this field gets it.
+   */
+  readonly lastValueField?: string;
+  /**
    * The number of samples without a value (NaN, or -1 for classes), and the line of the first one
    * in the file.
    */
@@ -156,6 +161,8 @@ export interface Dataset extends Omit<DatasetInfo, 'sha256'> {
   readonly groups?:
     | { readonly keys: readonly string[]; readonly classes?: ArrayLike<number> | undefined }
     | undefined;
+  /** For a time series: whether each sample is among the latest, which are held out. */
+  readonly isLatest?: readonly boolean[] | undefined;
   /**
    * The `hashOfContent` of a sample as its file has it, for the rows of a table in a private run.
    */

@@ -79,7 +79,7 @@ function warnOfEqualImages(
  * Splits the training samples: `share` of them, chosen independently of the run's seed, are the
  * test split, and the others the training split. `isByContent`: each sample's split follows from
  * that sample alone, as privacy needs it, so the share is only met on average. The data set's
- * `groups` stay whole.
+ * `groups` stay whole, and a time series gives its latest samples.
  */
 export function withHeldOut(
   dataset: Dataset,
@@ -93,12 +93,14 @@ export function withHeldOut(
     refuseData(
       `--hold-out ${share} of ${dataset.count} samples leaves one split empty. Choose another share${dataset.groups === undefined ? '' : ', or --group-by none'}.`,
     );
+  const isChosen = (dataset.groups ?? dataset.isLatest) !== undefined;
   return {
     ...distinguished(
       selectSamples(dataset, splits[split]),
-      `without ${share}${dataset.groups === undefined ? '' : ` in groups ${sha256(splits.test.join())}`}`,
+      `without ${share}${isChosen ? ` in groups ${sha256(splits.test.join())}` : ''}`,
     ),
     groups: undefined,
+    isLatest: undefined,
     source: `${dataset.source}, ${split === 'test' ? 'the' : 'without the'} ${heldOut} samples that are held out`,
     ...(isByContent &&
       split === 'train' && {
@@ -148,7 +150,8 @@ function splitsOf(
   share: number,
   isIndependent: boolean,
 ): Record<Split, Uint32Array> {
-  const { groups, count } = dataset;
+  const { groups, isLatest, count } = dataset;
+  if (isLatest !== undefined) return splitsBy(isLatest);
   if (groups !== undefined)
     return splitsBy(heldOutGroups(groups.keys, share, { classes: groups.classes, isIndependent }));
   if (isIndependent) {

@@ -24,6 +24,7 @@ export function tableRulesOf(run: StoredData | undefined): TableRules {
     stripsUnits: !keeps(run, 'takesUnitsForWords'),
     findsCodes: !keeps(run, 'roundsCodes'),
     dropsTotals: !keeps(run, 'learnsTotals'),
+    holdsOutLatest: run === undefined || run.spec !== undefined,
   };
 }
 

@@ -12,10 +12,10 @@ import {
   type RealSpec,
   type RecipeArguments,
 } from '@lockstep/shared';
-import { captionField, exampleCaptions, isCaption } from '../images/caption-field.ts';
 import { type Dataset, type Field, idsInPortions } from '../common/dataset.ts';
 import { type Numbers, readField } from '../common/reading.ts';
 import { refuseData } from '../common/refuse-data.ts';
+import { captionField, exampleCaptions, isCaption } from '../images/caption-field.ts';
 
 /** The most characters of a data set's description, which travels in the header of a message. */
 const maximumData = 50_000;
@@ -78,17 +78,19 @@ export function classesOfRows(dataset: DescribedData): ClassSpec | undefined {
 }
 
 function targetOf(field: Field, dataset: ReadableDataset): NonNullable<RecipeArguments['target']> {
-  const { name, storedName = name, names } = field;
+  const { name, storedName = name, names, lastValueField } = field;
+  const target = { field: name, column: storedName };
+  const ofSeries = lastValueField !== undefined && { lastValueField };
   if (names === undefined) {
     let least = Infinity;
     for (const values of valuesOf(field, dataset))
       for (const value of values) least = Math.min(least, value);
-    return { field: name, column: storedName, ...(Number.isFinite(least) && { least }) };
+    return { ...target, ...(Number.isFinite(least) && { least }), ...ofSeries };
   }
   const classCounts = names.map(() => 0);
   for (const values of valuesOf(field, dataset))
     for (const value of values) classCounts[value]! += 1;
-  return { field: name, column: storedName, classCounts };
+  return { ...target, classCounts, ...ofSeries };
 }
 
 function specOf(field: Field, dataset: ReadableDataset): DataSpec {

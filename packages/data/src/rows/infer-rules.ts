@@ -26,6 +26,8 @@ export const currentTableRules = {
   findsCodes: true,
   /** A last row with the totals of the others is left out. */
   dropsTotals: true,
+  /** Of rows that a date orders, the latest are held out. */
+  holdsOutLatest: true,
 };
 
 export type TableRules = Readonly<typeof currentTableRules>;

@@ -4,7 +4,7 @@
  */
 import { z } from 'zod';
 
-const columnSchema = z.object({
+export const columnSchema = z.object({
   /** The column's name, as the table has it. */
   name: z.string(),
   /** `text` is whatever no model of tables can read: sentences, names, nothing at all. */

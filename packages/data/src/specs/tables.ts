@@ -2,7 +2,7 @@
 import { z } from 'zod';
 import type { PixelReading } from './pixels.ts';
 import { type TableFormat, tableFormat } from './rows.ts';
-import { type TableSchema, tableSchema } from './table-schema.ts';
+import { columnSchema, type TableSchema, tableSchema } from './table-schema.ts';
 
 /** The test split may be replaced during a run, so its part of a spec names its files. */
 const testFormat = tableFormat.extend({ sha256: z.string() });
@@ -46,6 +46,15 @@ const pixelTableSpec = tableFormat.extend({
     .optional(),
 });
 
+/** The date that orders the rows of a time series. */
+const timeOrder = z.object({
+  /** Its position, and how its cells are read, also if the model does not get them. */
+  column: z.int().min(0),
+  reading: columnSchema,
+  /** The positions of the columns that tell several series apart. */
+  seriesColumns: z.array(z.int().min(0)),
+});
+
 const columnTableSpec = tableFormat.extend({
   kind: z.literal('table'),
   schema: tableSchema,
@@ -53,6 +62,8 @@ const columnTableSpec = tableFormat.extend({
   totals: z.object({ line: z.int(), isLeftOut: z.boolean() }).optional(),
   /** The position of the column whose equal values make a group, which is held out whole. */
   groupColumn: z.int().min(0).optional(),
+  /** With this, the latest rows are held out. */
+  timeOrder: timeOrder.optional(),
   /**
    * What the data's SHA-256 covers beside the files, since the same files can give other samples:
    * the whole schema, or that numbers lose their units.
@@ -77,6 +88,7 @@ const columnTableSpec = tableFormat.extend({
 
 export const tableSpecSchema = z.discriminatedUnion('kind', [columnTableSpec, pixelTableSpec]);
 
+export type TimeOrder = z.infer<typeof timeOrder>;
 export type PixelColumns = z.infer<typeof pixelColumns>;
 export type PackedPixels = z.infer<typeof packedPixels>;
 export type PixelTableSpec = z.infer<typeof pixelTableSpec>;

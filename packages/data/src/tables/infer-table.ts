@@ -23,6 +23,7 @@ import {
 import { privateRulesFor } from './infer-private-columns.ts';
 import { inferSchema } from './infer-schema.ts';
 import { rivalOfTarget } from './infer-target.ts';
+import { inferTimeOrder } from './infer-time-order.ts';
 import { lineOfTotals } from './infer-totals.ts';
 import { withoutColumns } from './pixel-table.ts';
 import { targetOf } from './table-schema.ts';
@@ -103,15 +104,22 @@ async function examineColumns(
   const isGenerated = choices.isGenerated === true && rules.findsCodes;
   const typed = known ?? inferSchema(evidence, { ...choices, isGenerated }, votes);
   const schema = rules.stripsUnits ? typed : withUnitsAsCategories(typed, profiles);
+  const groupColumn =
+    holdOut === undefined
+      ? undefined
+      : await inferGroupColumn(evidence, schema, groupBy, isPrivate);
+  // Other rows may not decide a private row's split. Synthetic rows are compared with a random sample.
+  const mayBeSeries = rules.holdsOutLatest && !isPrivate && choices.isGenerated !== true;
+  const timeOrder =
+    holdOut !== undefined && groupBy === undefined && mayBeSeries
+      ? await inferTimeOrder(evidence, schema, groupColumn !== undefined)
+      : undefined;
   return {
     kind: 'table',
     ...table.format,
     schema,
     totals: line === undefined ? undefined : { line, isLeftOut },
-    groupColumn:
-      holdOut === undefined
-        ? undefined
-        : await inferGroupColumn(evidence, schema, groupBy, isPrivate),
+    ...(timeOrder === undefined ? { groupColumn } : { timeOrder }),
     margins: votes?.margins,
     alsoHashed: alsoHashed(evidence, schema, choices, isPrivate),
     doubts: doubtsAbout(schema, profiles),

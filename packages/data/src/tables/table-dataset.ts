@@ -27,10 +27,20 @@ import { decisionOnPackedPixels, unpackPixels } from './packed-pixels.ts';
 import { type AllowedLabels, isColourSquare, locateColumns, readPixels } from './pixel-table.ts';
 import { groupKeysOf, readColumns, type TableColumns } from './table-columns.ts';
 import { fieldNames } from './table-schema.ts';
+import {
+  findLastValues,
+  latestOf,
+  timeColumnsOf,
+  timedRowsOf,
+  type TimedRows,
+} from './time-order.ts';
 
-type TableOptions = Pick<ReadOptions, 'split' | 'holdOut' | 'isIndependent'>;
+type TableOptions = Pick<ReadOptions, 'split' | 'holdOut' | 'isIndependent' | 'recipe'>;
 
-const latestTraining = cacheLatest<Dataset>();
+/** `timed`: the rows of a time series, which a later table continues. */
+type TrainingTable = Dataset & { readonly timed?: TimedRows | undefined };
+
+const latestTraining = cacheLatest<TrainingTable>();
 
 /** Opens a split of a table. The test split needs `spec.test`. Throws `data-invalid`. */
 export async function openTable(
@@ -38,7 +48,20 @@ export async function openTable(
   files: TableFiles,
   options: TableOptions,
 ): Promise<Dataset> {
-  if (options.split === 'train') return openTraining(spec, files.train, options);
+  const dataset = await (options.split === 'train'
+    ? openTraining(spec, files.train, options)
+    : openTest(spec, files, options));
+  // Recipes that take every column for an input must not get this one.
+  const lastValues = dataset.fields.find(({ isTarget }) => isTarget)?.lastValueField;
+  if (lastValues === undefined || options.recipe?.data?.[lastValues] !== undefined) return dataset;
+  return { ...dataset, fields: dataset.fields.filter(({ name }) => name !== lastValues) };
+}
+
+async function openTest(
+  spec: TableSpec,
+  files: TableFiles,
+  options: TableOptions,
+): Promise<Dataset> {
   const table = await (hasOwnTestRows(spec)
     ? readTable(files.train, spec)
     : readTable(files.test!, spec.test!));
@@ -57,7 +80,7 @@ async function openTraining(
   spec: TableSpec,
   paths: readonly string[],
   options: TableOptions,
-): Promise<Dataset> {
+): Promise<TrainingTable> {
   const { stamp } = await identityOf(paths);
   const key = [stamp, { ...spec, test: undefined }, options.holdOut, options.isIndependent];
   return latestTraining(key, async () => {
@@ -103,8 +126,8 @@ async function columnDataset(
   whole: Table,
   spec: ColumnTableSpec,
   { holdOut, isIndependent }: TableOptions,
-): Promise<Dataset> {
-  const { schema, totals, groupColumn } = spec;
+): Promise<TrainingTable> {
+  const { schema, totals, groupColumn, timeOrder } = spec;
   if (schema.columns.length !== whole.names.length) refuseChangedTable(whole.path);
   const table = withoutLine(whole, totals?.isLeftOut ? totals.line : undefined);
   const wanted = schema.columns.flatMap((column, index) =>
@@ -112,13 +135,20 @@ async function columnDataset(
   );
   const read = await readColumns(table, wanted, schema.maximumCategories, {
     isHashed: isIndependent,
-    keyed: groupColumn === undefined ? [] : [groupColumn],
+    keyed: groupColumn === undefined ? timeColumnsOf(spec) : [groupColumn],
   });
-  const grouped = holdOut === undefined ? undefined : groupsOf(spec, read, isIndependent);
-  return variantsOfColumns(table, spec).reduce<Dataset>(distinguished, {
-    ...fieldsOf(table, schema, read, spec.margins),
-    groups: grouped?.groups,
-    decisions: [...decisionsOnColumns(table, spec, read), ...(grouped?.decisions ?? [])],
+  const timed = timeOrder && timedRowsOf(timeOrder, read);
+  const heldOut =
+    holdOut === undefined
+      ? undefined
+      : timed === undefined
+        ? groupsOf(spec, read, isIndependent)
+        : latestOf(spec, timed, read.keys[0]!, holdOut);
+  return variantsOfColumns(table, spec).reduce<TrainingTable>(distinguished, {
+    ...fieldsOf(table, schema, read, spec.margins, timed && findLastValues(timed)),
+    ...heldOut,
+    timed,
+    decisions: [...decisionsOnColumns(table, spec, read), ...(heldOut?.decisions ?? [])],
     ...(isIndependent && {
       expectedCount: read.count + (read.withoutTarget?.count ?? 0),
       hashOf: (id: number) => read.hashes[id]!,
@@ -174,7 +204,7 @@ function variantsOfColumns(
 async function testDataset(
   table: Table,
   spec: ColumnTableSpec,
-  training: Dataset,
+  training: TrainingTable,
 ): Promise<Dataset> {
   const { columns: found, totalsLine } = spec.test!;
   const columns = spec.schema.columns.map((column, at) => ({
@@ -188,9 +218,19 @@ async function testDataset(
     const categories = training.fields.find(({ name }) => name === names[at])?.names;
     return column.role === 'ignored' || index === -1 ? [] : [{ schema: column, index, categories }];
   });
-  const read = await readColumns(withoutLine(table, totalsLine), wanted, schema.maximumCategories);
+  const keyed = timeColumnsOf(spec).map((at) => found[at]!.index);
+  if (keyed.includes(-1)) {
+    const { name } = columns[timeColumnsOf(spec)[keyed.indexOf(-1)]!]!;
+    refuseData(
+      `${table.path} has no column ${quoted(name)}, by which the run orders its rows in time. Add that column.`,
+    );
+  }
+  const read = await readColumns(withoutLine(table, totalsLine), wanted, schema.maximumCategories, {
+    keyed,
+  });
   if (read.count === 0) refuseUnanswered(table, schema, 'has no values in the column');
-  const dataset = fieldsOf(table, schema, read);
+  const timed = spec.timeOrder && timedRowsOf(spec.timeOrder, read);
+  const dataset = fieldsOf(table, schema, read, [], timed && findLastValues(timed, training.timed));
   if (totalsLine === undefined) return dataset;
   const { summary } = decisionOnTotals(table, totalsLine, false);
   return { ...dataset, notes: [...dataset.notes!, summary] };
@@ -198,19 +238,21 @@ async function testDataset(
 
 /**
  * Makes a field of each column that was read. Recipes that read one of the others are told why it
- * was left out.
+ * was left out. `lastValues`: those of a time series' target, which become one more field.
  */
 function fieldsOf(
   table: Table,
   schema: TableSchema,
   read: TableColumns,
   margins: readonly (number | undefined)[] = [],
+  lastValues?: readonly (number | undefined)[],
 ): Dataset {
   const { path } = table;
   const names = new Map(
     fieldNames(schema.columns).map((name, index) => [schema.columns[index]!, name]),
   );
-  const columns = read.columns.map(({ schema: column, field, values }) => {
+  const lastValueField = fieldNames([...schema.columns, { name: 'last value' }]).at(-1)!;
+  const columns = read.columns.flatMap(({ schema: column, field, values }) => {
     const name = names.get(column)!;
     const margin = margins[schema.columns.indexOf(column)];
     const known = {
@@ -220,7 +262,17 @@ function fieldsOf(
       ...(margin !== undefined && { margin }),
       ...(column.role === 'target' && { isTarget: true as const }),
     };
-    return columnInMemory({ ...field, ...known }, path, values);
+    if (column.role !== 'target' || lastValues === undefined)
+      return columnInMemory({ ...field, ...known }, path, values);
+    const missing = field.names === undefined ? NaN : -1;
+    return [
+      columnInMemory({ ...field, ...known, lastValueField }, path, values),
+      columnInMemory(
+        { ...field, name: lastValueField, path, missing: { line: 0, count: 0 } },
+        path,
+        values.map((_, row) => lastValues[row] ?? missing),
+      ),
+    ];
   });
   const unusable = schema.columns
     .filter(({ role }) => role === 'ignored')

@@ -177,6 +177,7 @@ export const argumentsSchema = z
         column: z.string(),
         classCounts: z.array(z.int().min(0)).exactOptional(),
         least: z.number().exactOptional(),
+        lastValueField: name.exactOptional(),
       })
       .exactOptional(),
     statistics: z

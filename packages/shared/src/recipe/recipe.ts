@@ -635,6 +635,11 @@ export interface RecipeArguments<S extends Settings = Settings> {
     readonly classCounts?: readonly number[];
     /** The least of its numbers. In a private run it is at most 0. */
     readonly least?: number;
+    /**
+     * In a time series: the name of a field that holds each row's last known target, for a baseline.
+     * It is not in `data`. Declare it like the target, with `missing`.
+     */
+    readonly lastValueField?: string;
   };
   /** Absent in a private run, where they would reveal the data. */
   readonly statistics?: ImageStatistics;

@@ -60,6 +60,7 @@ function recipeFor({ data, samples, settings, target: ofTable }: RecipeArguments
   const counts = ofTable?.classCounts;
   // A class that only the test split has is missing, and so counts as a wrong answer.
   const classes = counts === undefined ? target : { ...target, missing: -1 };
+  const last = ofTable?.lastValueField;
   return defineRecipe({
     name: 'numbers',
     batchSize: samples < 5000 ? 32 : 256,
@@ -67,6 +68,7 @@ function recipeFor({ data, samples, settings, target: ofTable }: RecipeArguments
     data: {
       ...Object.fromEntries(inputs),
       [name]: target.classes === undefined ? standardized(target) : classes,
+      ...(last !== undefined && { [last]: asInput(target, true) }),
     },
     inputs: {},
     networks: {
@@ -93,13 +95,16 @@ function recipeFor({ data, samples, settings, target: ofTable }: RecipeArguments
     evaluations: [
       {
         name: 'test',
-        inputs: read,
+        inputs: last === undefined ? read : [...read, last],
         metrics({ tf, networks, ...values }) {
           const predicted = networks.predictor(featuresOf(tf, inputs, values));
           const actual = values[name]!;
-          return target.classes === undefined
-            ? errorsOf(tf, target, ofTable !== undefined, predicted, actual)
-            : hitsOf(tf, counts, predicted, actual);
+          return {
+            ...(target.classes === undefined
+              ? errorsOf(tf, target, ofTable !== undefined, predicted, actual)
+              : hitsOf(tf, counts, predicted, actual)),
+            ...(last !== undefined && scoreLastValues(tf, target, values[last]!, actual)),
+          };
         },
         summarize: (means) => (counts === undefined ? means : accuraciesOf(counts, means)),
       },
@@ -188,6 +193,13 @@ function errorsOf(
   return hasBaseline ? { error, baseline_error: tf.mul(tf.mean(tf.abs(actual)), unit) } : { error };
 }
 
+/** The baseline of a time series, the naive forecast: each row repeats the last known value. */
+function scoreLastValues(tf: Tf, target: NumberSpec, last: Tensor, actual: Tensor): Values {
+  return target.classes === undefined
+    ? { last_value_error: errorsOf(tf, target, false, tf.expandDims(last, 1), actual)['error']! }
+    : { last_value_accuracy: tf.mean(tf.cast(tf.equal(last, actual), 'float32')) };
+}
+
 /**
  * The classes whose rows are measured together: each alone, or of many classes the commonest, and
  * those rarer than the average.
@@ -242,7 +254,12 @@ function accuraciesOf(counts: readonly number[], means: Means): Means {
   }));
   const isMeasuredAlone = counts.length <= mostClassesMeasured;
   const commonest = groups[isMeasuredAlone ? counts.indexOf(Math.max(...counts)) : 0]!;
-  const accuracies = { accuracy: means['accuracy']!, baseline_accuracy: commonest.share };
+  const { accuracy, last_value_accuracy } = means;
+  const accuracies = {
+    accuracy: accuracy!,
+    baseline_accuracy: commonest.share,
+    ...(last_value_accuracy !== undefined && { last_value_accuracy }),
+  };
   const recalls = groups
     .slice(isMeasuredAlone ? 0 : 1)
     .flatMap(({ share, hits }) => (share > 0 ? [hits / share] : []));
