@@ -4,15 +4,8 @@
  */
 import type * as QualityScores from './image/quality-scores.ts';
 
-export type {
-  CommandContext,
-  GenerateResult,
-  InProcess,
-  OutputKind,
-  Previewer,
-  RunDescription,
-  TrainedModel,
-} from './common/output-kind.ts';
+export type { CommandContext, InProcess, OutputKind, Previewer } from './common/output-kind.ts';
+export type { GenerateResult, RunDescription, TrainedModel } from './common/trained-model.ts';
 export type { StoredRun } from './common/stored-run.ts';
 export { playableTypes } from './common/playable-types.ts';
 export { type ThroughputUnit, throughputUnit } from './common/throughput-unit.ts';

@@ -1,5 +1,6 @@
 import type { Logger, Recipe } from '@lockstep/shared';
-import type { OutputKind, Previewer, RunDescription } from './common/output-kind.ts';
+import type { OutputKind, Previewer } from './common/output-kind.ts';
+import type { RunDescription } from './common/trained-model.ts';
 import { image } from './image/index.ts';
 
 /** Finds a recipe's kind of output. Most runs generate images, and then load no other kind. */

@@ -1,4 +1,5 @@
 /** `@lockstep/outputs/predict`: runs a trained model in this process, without workers. */
+/** @public */
 export { evaluateTranslation } from './translation/evaluate.ts';
 export { loadModel } from './predict/load-model.ts';
 export { predictAsCsv, resemblesPredictions } from './predict/predict-as-csv.ts';

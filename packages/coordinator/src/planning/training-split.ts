@@ -76,18 +76,7 @@ export function createTrainingSplit(
       'largestImage' | 'earlierImages' | 'medium' | 'pairs' | 'findsClasses' | 'draftInputs'
     > = {},
   ): Promise<Dataset> => {
-    if (reading.medium !== undefined && options.data === undefined) {
-      const { kind, nouns } = await loadMedium(reading.medium.kind!);
-      throw new LockstepError(
-        'usage',
-        `The recipe learns ${kind}: give --data a folder of ${nouns.source}s.`,
-      );
-    }
-    if (reading.pairs !== undefined && options.data === undefined)
-      throw new LockstepError(
-        'usage',
-        'The recipe translates one image into another: give --data a folder with both, such as trainA and trainB (docs/guides/images.md).',
-      );
+    if (options.data === undefined) await checkMnistFits(reading);
     const largestImage = reading.largestImage ?? defaultLargestSide[devices];
     const request = {
       ...requestOf(options, 'train'),
@@ -150,6 +139,22 @@ export function createTrainingSplit(
     unusable: () => dataset?.unusable ?? [],
     close,
   };
+}
+
+/** Throws `usage` for a recipe that cannot train without `--data`. */
+async function checkMnistFits(reading: Pick<DataRequest, 'medium' | 'pairs'>): Promise<void> {
+  if (reading.medium !== undefined) {
+    const { kind, nouns } = await loadMedium(reading.medium.kind!);
+    throw new LockstepError(
+      'usage',
+      `The recipe learns ${kind}: give --data a folder of ${nouns.source}s.`,
+    );
+  }
+  if (reading.pairs !== undefined)
+    throw new LockstepError(
+      'usage',
+      'The recipe translates one image into another: give --data a folder with both, such as trainA and trainB (docs/guides/images.md).',
+    );
 }
 
 const loadMedium = async (kind: string) => (await import('@lockstep/data/media')).mediumNamed(kind);

@@ -2,8 +2,8 @@
 import type { Listings } from '../common/listings.ts';
 import { readsCaptions } from '../images/caption-field.ts';
 import { selectImages } from '../images/image-dataset.ts';
-import type { DataPlan, DataUse, FoundSplits } from './found.ts';
-import { type Found, readers } from './readers.ts';
+import type { DataPlan, DataUse, Found, FoundSplits } from './found.ts';
+import { readers } from './readers.ts';
 import type { DatasetSpec } from './spec.ts';
 
 /**

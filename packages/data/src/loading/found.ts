@@ -3,9 +3,10 @@ import type { Split } from '../common/dataset.ts';
 import type { DataRequest } from '../common/data-request.ts';
 import { refuseData } from '../common/refuse-data.ts';
 import type { Decision } from '../common/understanding.ts';
+import type { ImageSets } from '../images/image-dataset.ts';
+import type { Both, PairSets } from '../layouts/pair-set.ts';
 import type { SampleSets } from '../layouts/sample-set.ts';
 import type { TextFiles } from '../specs/text.ts';
-import type { Found } from './readers.ts';
 import type { DatasetSpec, NamedSplit } from './spec.ts';
 
 /** A split of a spec, with paths in place of its names. Plain JSON. */
@@ -28,6 +29,18 @@ export interface FoundSamples extends SampleSets {
   readonly kind: 'samples';
   readonly decisions: readonly Decision[];
 }
+
+export interface FoundPairs extends PairSets {
+  readonly kind: 'pairs';
+  /** The usual endings of the formats that occur. */
+  readonly formats: readonly string[];
+  /** The pixels of all files of each split and side. */
+  readonly filePixels: Readonly<Record<keyof PairSets, Both<number>>>;
+  readonly decisions: readonly Decision[];
+}
+
+/** The files that readers take. */
+export type Found = FoundSplits | FoundPairs | FoundSamples | (FoundSamples & ImageSets);
 
 /** The place of a data set, and what its reader needs to know of the run. */
 export type DataUse = Pick<DataRequest, 'path' | 'split' | 'recipe' | 'tokenizer' | 'packing'>;

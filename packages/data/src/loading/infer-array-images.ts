@@ -6,8 +6,8 @@ import { inferLabels } from '../labels/infer-labels.ts';
 import { findAlikeImages } from '../pixels/infer-class-arrays.ts';
 import { inferPixels, inputsOf } from '../pixels/infer-pixels.ts';
 import { withPixels } from '../pixels/read-pixels.ts';
+import type { Found } from './found.ts';
 import { openDataset } from './open-dataset.ts';
-import type { Found } from './readers.ts';
 import { type DatasetSpec, holdsArrays } from './spec.ts';
 
 type ArrayImages = Pick<DatasetSpec, 'reader' | 'pixels' | 'labels'>;

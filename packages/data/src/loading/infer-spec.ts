@@ -7,11 +7,11 @@ import type { Listings } from '../common/listings.ts';
 import { asRefusal, refuseData } from '../common/refuse-data.ts';
 import type { TableRules } from '../rows/infer-rules.ts';
 import { findFiles } from './find-files.ts';
-import type { DataPlan } from './found.ts';
+import type { DataPlan, Found } from './found.ts';
 import { withArrayImages } from './infer-array-images.ts';
 import { searchFor } from './infer-search.ts';
 import type { GuessedFiles } from './reader.ts';
-import { type Found, loadReader, readerKindOf } from './readers.ts';
+import { loadReader, readerKindOf } from './readers.ts';
 import type { DatasetSpec, ReaderSpec } from './spec.ts';
 
 /** Throws `data-invalid` if the training split cannot be read, or `disk`. */

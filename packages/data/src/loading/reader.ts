@@ -4,8 +4,7 @@ import type { DataRequest, ReadOptions } from '../common/data-request.ts';
 import type { Listings } from '../common/listings.ts';
 import type { TableRules } from '../rows/infer-rules.ts';
 import type { OpenOptions } from '../text/token-file.ts';
-import type { DataPlan } from './found.ts';
-import type { Found } from './readers.ts';
+import type { DataPlan, Found } from './found.ts';
 import type { FilesSpec, ReaderSpec } from './spec.ts';
 
 /** The guess at the files of a data set. */

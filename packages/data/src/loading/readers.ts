@@ -4,9 +4,6 @@
  */
 import { isPacked } from '../common/data-kind.ts';
 import type { DataRequest } from '../common/data-request.ts';
-import type { ImageSets } from '../images/image-dataset.ts';
-import type { FoundPairs } from '../pairs/find-pairs.ts';
-import type { FoundSamples, FoundSplits } from './found.ts';
 import type { Reader } from './reader.ts';
 import type { FilesSpec, ReaderSpec } from './spec.ts';
 
@@ -25,9 +22,6 @@ export const readers = {
 } satisfies Record<ReaderSpec['kind'], () => Promise<Reader>>;
 
 export const loadReader = (kind: ReaderSpec['kind']): Promise<Reader> => readers[kind]();
-
-/** The files that readers take. */
-export type Found = FoundSplits | FoundPairs | FoundSamples | (FoundSamples & ImageSets);
 
 /** The reader that some files need. */
 export function readerKindOf(files: FilesSpec, request: DataRequest): ReaderSpec['kind'] {

@@ -3,8 +3,9 @@ import { nameFirst, shellWord } from '@lockstep/shared';
 import { commonFolder } from '../common/file-list.ts';
 import type { Decision } from '../common/understanding.ts';
 import { counted, present } from '../common/wording.ts';
+import type { PairSet, PairSets } from '../layouts/pair-set.ts';
 import type { PairLayout, PairsSpec } from '../specs/pairs.ts';
-import { fieldsFor, mapBoth, type PairSet, type PairSets } from './match-pairs.ts';
+import { fieldsFor, mapBoth } from './match-pairs.ts';
 
 export function describePairs(
   { train, test }: PairSets,

@@ -1,30 +1,15 @@
 /** Finds the files of a spec with two images in each sample. */
 import { isAnyImage } from '../common/file-kinds.ts';
 import type { Listings } from '../common/listings.ts';
-import type { Decision } from '../common/understanding.ts';
 import { checkStillUsable, describeUnusable, namesOfUnusable } from '../common/unusable-files.ts';
 import { readHeaders } from '../images/headers.ts';
+import type { Both, PairSet } from '../layouts/pair-set.ts';
 import { describeFiles } from '../loading/describe-files.ts';
+import type { FoundPairs } from '../loading/found.ts';
 import { listData } from '../loading/list-data.ts';
 import type { PairFiles } from '../loading/spec.ts';
-import {
-  type Both,
-  isFilled,
-  mapBoth,
-  matchPairs,
-  type PairSet,
-  type PairSets,
-} from './match-pairs.ts';
+import { isFilled, mapBoth, matchPairs } from './match-pairs.ts';
 import { splitImages } from './split-pairs.ts';
-
-export interface FoundPairs extends PairSets {
-  readonly kind: 'pairs';
-  /** The usual endings of the formats that occur. */
-  readonly formats: readonly string[];
-  /** The pixels of all files of each split and side. */
-  readonly filePixels: Readonly<Record<keyof PairSets, Both<number>>>;
-  readonly decisions: readonly Decision[];
-}
 
 /** Undefined if a side has no training image. Throws `data-invalid` for newly damaged images. */
 export async function findPairs(

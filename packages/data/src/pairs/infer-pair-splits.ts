@@ -6,9 +6,10 @@ import { createFoldersOf } from '../layouts/folder-names.ts';
 import { allConventions } from '../layouts/infer-conventions.ts';
 import { inferDialect } from '../layouts/infer-dialect.ts';
 import { splitsNamed } from '../layouts/infer-splits.ts';
+import type { PairSet } from '../layouts/pair-set.ts';
 import type { Dialect } from '../specs/layouts.ts';
 import type { PairLayout } from '../specs/pairs.ts';
-import { isFilled, matchSides, type PairSet, splitFiles } from './match-pairs.ts';
+import { isFilled, matchSides, splitFiles } from './match-pairs.ts';
 import { surveyPairs } from './split-pairs.ts';
 
 /** `option`: `--splits`. Throws `data-invalid` if it names nothing. */

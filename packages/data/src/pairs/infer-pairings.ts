@@ -4,14 +4,13 @@
  */
 import { sha256 } from '@lockstep/shared';
 import { grouped, type ListedFile } from '../common/file-list.ts';
+import type { Both, PairSet } from '../layouts/pair-set.ts';
 import type { FolderSide } from '../specs/pairs.ts';
 import {
-  type Both,
   indexSide,
   isRest,
   joinSides,
   mapBoth,
-  type PairSet,
   readFolders,
   selectSide,
   type Selector,

@@ -11,19 +11,13 @@ import { type ImageFile, readHeaders } from '../images/headers.ts';
 import type { ImageSets } from '../images/image-dataset.ts';
 import { sizeGiven } from '../images/image-size.ts';
 import { findUsable, sizeChosen } from '../images/infer-images.ts';
+import type { Both, PairSet, PairSets } from '../layouts/pair-set.ts';
 import type { ImageSize } from '../specs/images.ts';
 import type { PairLayout, PairsSpec } from '../specs/pairs.ts';
 import { inferPairSplits, showSameScenes } from './infer-pair-splits.ts';
 import { fitSizes } from './infer-scale.ts';
 import { findMisfits, inferSides, matchedShare, recognizePairs } from './infer-sides.ts';
-import {
-  type Both,
-  mapBoth,
-  matchSides,
-  type PairSet,
-  type PairSets,
-  splitFiles,
-} from './match-pairs.ts';
+import { mapBoth, matchSides, splitFiles } from './match-pairs.ts';
 import { splitImages } from './split-pairs.ts';
 
 /** With more sizes than this, a size does not tell a pair from a photograph. */

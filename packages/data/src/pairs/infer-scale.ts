@@ -1,7 +1,7 @@
 /** Finds how many times as large targets are as their inputs, and the pairs that do not fit. Pure. */
 import { grouped, type ListedFile, matching } from '../common/file-list.ts';
 import type { Extent } from '../images/formats/format.ts';
-import type { Both } from './match-pairs.ts';
+import type { Both } from '../layouts/pair-set.ts';
 
 /** Up to this share of the pairs may be left out for their sizes. */
 const mostMisfits = 0.1;

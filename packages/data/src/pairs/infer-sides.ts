@@ -5,6 +5,7 @@ import type { ListedFile } from '../common/file-list.ts';
 import { refuseData } from '../common/refuse-data.ts';
 import { counted } from '../common/wording.ts';
 import type { Extent } from '../images/formats/format.ts';
+import type { Both, PairSet } from '../layouts/pair-set.ts';
 import type { PairLayout } from '../specs/pairs.ts';
 import {
   countOf,
@@ -22,11 +23,9 @@ import {
 } from './infer-pairings.ts';
 import { areProportional, findScaleChoices, fitSizes, isTurned } from './infer-scale.ts';
 import {
-  type Both,
   fieldsFor,
   mapBoth,
   matchSides,
-  type PairSet,
   readFolders,
   restName,
   selectSide,

@@ -6,12 +6,12 @@ import type { DataRequest } from '../common/data-request.ts';
 import { createListings, type Listings } from '../common/listings.ts';
 import { refuseData } from '../common/refuse-data.ts';
 import { findFiles } from '../loading/find-files.ts';
+import type { FoundPairs } from '../loading/found.ts';
 import { findGuessed, inferSpec } from '../loading/infer-spec.ts';
 import { openDataset } from '../loading/open-dataset.ts';
 import type { DatasetSpec, PairFiles } from '../loading/spec.ts';
 import type { ImageSize } from '../specs/images.ts';
 import type { PairsSpec } from '../specs/pairs.ts';
-import type { FoundPairs } from './find-pairs.ts';
 import { fieldsFor, mapBoth } from './match-pairs.ts';
 
 interface TrainedPairs {

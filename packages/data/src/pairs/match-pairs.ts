@@ -10,28 +10,13 @@ import {
 } from '../common/file-list.ts';
 import { refuseData } from '../common/refuse-data.ts';
 import { type Part, partFor, partOfFolder } from '../common/split-names.ts';
+import type { Both, PairSet, PairSets } from '../layouts/pair-set.ts';
 import type { FolderSide, PairLayout } from '../specs/pairs.ts';
-
-export type Both<Item> = readonly [Item, Item];
 
 export const mapBoth = <Item, Result>(
   both: Both<Item>,
   map: (item: Item, side: 0 | 1) => Result,
 ): [Result, Result] => [map(both[0], 0), map(both[1], 1)];
-
-/** The files of one split. Plain JSON. */
-export interface PairSet {
-  /** The files of each side. If they are paired, partners have the same index. */
-  readonly files: Both<readonly ListedFile[]>;
-  readonly isPaired: boolean;
-  /** The files that are left out, since the other side has none of their name. */
-  readonly unmatched: readonly ListedFile[];
-}
-
-export interface PairSets {
-  readonly train: PairSet;
-  readonly test: PairSet | undefined;
-}
 
 /** Matches the name of a split within that of a folder: `trainA`, `A_train`, `DIV2K_valid_HR`. */
 const splitWord =

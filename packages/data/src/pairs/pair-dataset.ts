@@ -9,8 +9,9 @@ import { collecting, refuseUnusable } from '../common/unusable-files.ts';
 import { createDecoder, type DecodeImage, formatWithEnding } from '../images/images.ts';
 import { toPixels } from '../images/pixels.ts';
 import { type CachedImage, createPixelCache } from '../images/pixel-cache.ts';
+import type { Both, PairSet } from '../layouts/pair-set.ts';
 import type { PairLayout, PairsSpec } from '../specs/pairs.ts';
-import { type Both, mapBoth, type PairSet } from './match-pairs.ts';
+import { mapBoth } from './match-pairs.ts';
 
 export interface PairSource {
   readonly path: string;

@@ -1,7 +1,7 @@
 /** Two images in each sample. No other kind has such files, so this reader also finds them. */
 import { isAnyImage } from '../common/file-kinds.ts';
 import { baseOf, bytesOf, checkReadable } from '../common/file-list.ts';
-import { refuseTestSplit } from '../loading/found.ts';
+import { type FoundPairs, refuseTestSplit } from '../loading/found.ts';
 import { inferSelection } from '../loading/infer-files.ts';
 import { isArrays } from '../loading/infer-format.ts';
 import type { Search } from '../loading/infer-search.ts';
@@ -10,7 +10,7 @@ import type { GuessedFiles, Reader } from '../loading/reader.ts';
 import type { PairFiles } from '../loading/spec.ts';
 import type { PairsSpec } from '../specs/pairs.ts';
 import { describePairs } from './describe-pairs.ts';
-import { findPairs, type FoundPairs } from './find-pairs.ts';
+import { findPairs } from './find-pairs.ts';
 import { inferPairLayout, inferPairs } from './infer-pairs.ts';
 import { openPairs } from './pair-dataset.ts';
 

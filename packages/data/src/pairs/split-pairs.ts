@@ -3,11 +3,12 @@ import { isAnyImage } from '../common/file-kinds.ts';
 import type { FileList, ListedFile } from '../common/file-list.ts';
 import type { DialectOf } from '../layouts/annotation-rows.ts';
 import { surveyOf } from '../layouts/file-inventory.ts';
+import type { Both, PairSet } from '../layouts/pair-set.ts';
 import { imageKind } from '../layouts/sample-kind.ts';
 import { type Samples, samplesIn, trainingSplitOf } from '../layouts/splits.ts';
 import type { Conventions } from '../specs/layouts.ts';
 import type { PairLayout } from '../specs/pairs.ts';
-import { type Both, mapBoth, matchSides, type PairSet, splitFiles } from './match-pairs.ts';
+import { mapBoth, matchSides, splitFiles } from './match-pairs.ts';
 
 /** Finds the lists and tables that name samples. A pair goes by the name of its input. */
 export async function surveyPairs(

@@ -1,4 +1,4 @@
-import type { TrainedModel } from './output-kind.ts';
+import type { TrainedModel } from './trained-model.ts';
 
 export interface ModelDescription {
   readonly runId: string;

@@ -2,25 +2,11 @@
  * The interface of a kind of output, such as images or text. The coordinator knows no more of any
  * kind than this. It has workers generate numbers, and a kind turns those into files and scores.
  */
-import type {
-  ChatFacts,
-  DatasetSpec,
-  StoredData,
-  PlanRequest,
-  DatasetInfo,
-} from '@lockstep/data/core';
-import type {
-  GenerateRequest,
-  Logger,
-  OptionTable,
-  QualityScores,
-  Recipe,
-  RunSettings,
-  Tf,
-  ValuesOf,
-} from '@lockstep/shared';
+import type { DatasetSpec } from '@lockstep/data/core';
+import type { GenerateRequest, Logger, OptionTable, Recipe, Tf, ValuesOf } from '@lockstep/shared';
 import type { ReportPage } from './report.ts';
 import type { StoredRun } from './stored-run.ts';
+import type { RunDescription, TrainedModel } from './trained-model.ts';
 
 export interface OutputKind<
   SampleTable extends OptionTable = OptionTable,
@@ -57,30 +43,6 @@ export type TypedFlags<Table extends OptionTable> = Partial<ValuesOf<Table>> & {
   readonly seed?: number | undefined;
 };
 
-export interface RunDescription {
-  /** The run directory. */
-  readonly path: string;
-  readonly recipe: Recipe;
-  /** The training split. It has no fields if a trained run's data is gone. */
-  readonly dataset: DatasetInfo & { readonly chats?: ChatFacts | undefined };
-  /** The request that opens the training split, and with another `split` the test split. */
-  readonly dataRequest: PlanRequest;
-  readonly dataDecisions?: StoredData;
-}
-
-/** A run at one of its checkpoints. */
-export interface TrainedModel extends RunDescription {
-  readonly runId: string;
-  readonly step: number;
-  readonly settings: RunSettings;
-  readonly dataDecisions: StoredData;
-  /** Computes the SHA-256 of each network's weights, and of any state and average. */
-  hashWeights(): Promise<{ readonly weightsSha256: Readonly<Record<string, string>> }>;
-  generate(request: GenerateRequest): Promise<GenerateResult>;
-  /** Computes the evaluation `quality` as the run does. Absent if the run has none. */
-  readonly scoreQuality?: (() => Promise<QualityScores>) | undefined;
-}
-
 export interface CommandContext {
   readonly model: TrainedModel;
   /** `--seed`, or its default. */
@@ -103,13 +65,6 @@ export interface InProcess {
   readonly dataFlags: Partial<Record<'data' | 'fields' | 'splits', string | undefined>>;
   /** Returns a function that logs how much of `what` is done. */
   logProgress(what: string): (share: number) => void;
-}
-
-export interface GenerateResult {
-  /** Samples [count, ...shape], tokens [count, length], or [count, features + classes]. */
-  readonly values: Float32Array;
-  /** The backend that computed them, such as `wasm`. On another one, the last bits may differ. */
-  readonly backend: string;
 }
 
 /** Files are made one at a time, since there may be 50,000. */

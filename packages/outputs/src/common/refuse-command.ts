@@ -1,5 +1,5 @@
 import { commandFor, LockstepError, shellWord } from '@lockstep/shared';
-import type { RunDescription } from './output-kind.ts';
+import type { RunDescription } from './trained-model.ts';
 
 /**
  * Throws `usage` for a recipe that `sample` or `evaluate` cannot use. `output` says what it

@@ -4,7 +4,7 @@
  */
 import type { DataRequest, StoredTokenizer } from '@lockstep/data/core';
 import type { Manifest } from '@lockstep/shared';
-import type { TrainedModel } from './output-kind.ts';
+import type { TrainedModel } from './trained-model.ts';
 
 /** A run at one of its checkpoints, with its weights in this process and without workers. */
 export interface StoredRun extends Omit<TrainedModel, 'generate' | 'scoreQuality'> {

@@ -1,6 +1,6 @@
 import type { DataPlan } from '@lockstep/data/core';
 import { translationsOf } from '@lockstep/shared';
-import type { RunDescription } from './output-kind.ts';
+import type { RunDescription } from './trained-model.ts';
 
 /** The name of each row of a run's previews. Undefined if it translates no images. */
 export function translationRowNames({

@@ -11,7 +11,8 @@ import {
   maximumImages,
 } from '@lockstep/shared';
 import type { ImageShape } from '../common/grid.ts';
-import type { CommandContext, TrainedModel } from '../common/output-kind.ts';
+import type { CommandContext } from '../common/output-kind.ts';
+import type { TrainedModel } from '../common/trained-model.ts';
 import type { Score } from '../common/report.ts';
 import { classShares, inceptionScore } from '../scores/classes.ts';
 import { asRows, type Rows } from '../scores/distances.ts';

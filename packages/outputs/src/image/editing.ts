@@ -3,7 +3,8 @@ import { readPicture, readImageSize } from '@lockstep/data/core';
 import { type GenerateRequest, LockstepError } from '@lockstep/shared';
 import { slugifyStem } from '../common/file-names.ts';
 import { defaultStrength, type editingFlags } from '../common/flags.ts';
-import type { TrainedModel, TypedFlags } from '../common/output-kind.ts';
+import type { TrainedModel } from '../common/trained-model.ts';
+import type { TypedFlags } from '../common/output-kind.ts';
 import { imageLayout } from './layout.ts';
 
 /**

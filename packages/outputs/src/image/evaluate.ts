@@ -14,13 +14,8 @@ import {
 import { describeModel, type ModelDescription } from '../common/describe-model.ts';
 import { refuseOtherFlags } from '../common/flags.ts';
 import { encodeGrid } from '../common/grid.ts';
-import type {
-  CommandContext,
-  Evaluation,
-  GenerateResult,
-  TrainedModel,
-  TypedFlags,
-} from '../common/output-kind.ts';
+import type { CommandContext, Evaluation, TypedFlags } from '../common/output-kind.ts';
+import type { GenerateResult, TrainedModel } from '../common/trained-model.ts';
 import { type ReportImage, type Score, scoreTitle } from '../common/report.ts';
 import { asRows, type Rows } from '../scores/distances.ts';
 import { type ClassifierFacts, classifierScores, readClassifier } from './classifier-scores.ts';

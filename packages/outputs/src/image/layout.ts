@@ -1,7 +1,7 @@
 import { fieldOf } from '@lockstep/data/core';
 import { elementCount, gridPictures, imageInput } from '@lockstep/shared';
 import { guessSquare, type ImageShape, imageShape } from '../common/grid.ts';
-import type { RunDescription } from '../common/output-kind.ts';
+import type { RunDescription } from '../common/trained-model.ts';
 
 export interface ImageLayout {
   readonly count: number;

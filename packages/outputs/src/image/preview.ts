@@ -1,7 +1,8 @@
 import { fieldOf } from '@lockstep/data/core';
 import { gridColumns, gridPictures, type Logger, imageInput } from '@lockstep/shared';
 import { encodeGrid, imageShape } from '../common/grid.ts';
-import type { Previewer, RunDescription } from '../common/output-kind.ts';
+import type { Previewer } from '../common/output-kind.ts';
+import type { RunDescription } from '../common/trained-model.ts';
 import { createCopyCheck } from '../scores/copy-check.ts';
 
 /** Previews images as a grid, with a row for each class or caption. */

@@ -8,7 +8,8 @@ import {
   textGenerator,
 } from '@lockstep/shared';
 import { encodeGrid } from '../common/grid.ts';
-import type { Previewer, RunDescription } from '../common/output-kind.ts';
+import type { Previewer } from '../common/output-kind.ts';
+import type { RunDescription } from '../common/trained-model.ts';
 import { createCopyCheck } from '../scores/copy-check.ts';
 import type { MediaFile, RecipeMedia } from './media-output.ts';
 

@@ -8,7 +8,7 @@ import {
   type Split,
 } from '@lockstep/data/core';
 import type { RecipeMedium, Sample } from '@lockstep/data/media';
-import type { TrainedModel } from '../common/output-kind.ts';
+import type { TrainedModel } from '../common/trained-model.ts';
 import type { RecipeMedia, Samples } from './media-output.ts';
 
 /** Opens a split for `work`. Throws `data-invalid`. */

@@ -13,7 +13,8 @@ import {
   type Recipe,
   splitRows,
 } from '@lockstep/shared';
-import type { Previewer, RunDescription } from '../common/output-kind.ts';
+import type { Previewer } from '../common/output-kind.ts';
+import type { RunDescription } from '../common/trained-model.ts';
 
 /**
  * With more training images, none are compared: that would take long, and so many are not learned

@@ -6,7 +6,8 @@ import {
   textFormat,
   textGenerator,
 } from '@lockstep/shared';
-import type { Previewer, RunDescription } from '../common/output-kind.ts';
+import type { Previewer } from '../common/output-kind.ts';
+import type { RunDescription } from '../common/trained-model.ts';
 import { compareAnswers, readChatFormat } from '../chat/answers.ts';
 import { joinTexts, readRunTokenizer } from './texts.ts';
 

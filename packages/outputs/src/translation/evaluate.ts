@@ -43,7 +43,7 @@ interface ScoringOptions extends TestPairFlags {
 export async function evaluateTranslation(
   tf: Tf,
   run: StoredRun,
-  flags: { readonly count?: number },
+  flags: { readonly count?: number | undefined },
   onProgress: (share: number) => void,
   { memoryBytes, log = silentLogger, ...pairFlags }: ScoringOptions = {},
 ): Promise<Evaluation> {

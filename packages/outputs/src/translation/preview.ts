@@ -9,7 +9,8 @@ import {
   type Translation,
   translationsOf,
 } from '@lockstep/shared';
-import type { Previewer, RunDescription } from '../common/output-kind.ts';
+import type { Previewer } from '../common/output-kind.ts';
+import type { RunDescription } from '../common/trained-model.ts';
 import { toPixelByte } from '../common/pixel-byte.ts';
 import { cropMiddle, encodeRows, readImage } from '../common/image-rows.ts';
 
