@@ -78,7 +78,7 @@ export async function withTestFiles(
   if (found.kind !== 'splits' || 'refusal' in found.test || spec.holdOut !== undefined) return plan;
   try {
     const reader = await loadReader(spec.reader.kind);
-    const withTest = await reader.inferTest?.(spec.reader, plan, request, rules);
+    const withTest = await reader.withTestSplit?.(spec.reader, plan, request, rules);
     return { ...plan, spec: { ...spec, reader: withTest ?? spec.reader } };
   } catch (error) {
     return { ...plan, found: { ...found, test: { refusal: asRefusal(error).message } } };

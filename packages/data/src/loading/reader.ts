@@ -27,7 +27,7 @@ export interface Reader<Spec extends ReaderSpec = ReaderSpec, Files extends Foun
    * Adds to a spec how the tables of the test split are read. It guesses only if the spec does not
    * describe these files yet: they are new, or have been replaced.
    */
-  inferTest?(
+  withTestSplit?(
     spec: Spec,
     plan: DataPlan<Files>,
     request: Pick<DataRequest, 'table'>,

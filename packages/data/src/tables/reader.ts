@@ -22,7 +22,7 @@ export const tableReader: Reader<TableSpec, FoundSplits> = {
       await tableFilesOf(found, testsBeside, listings),
       searchFor(request, request.path!, listings),
     ),
-  async inferTest(spec, { found }, request, rules) {
+  async withTestSplit(spec, { found }, request, rules) {
     const { format, paths } = filesOfSplit(found, 'test');
     if (format !== 'table' || spec.test?.sha256 === (await sha256OfFiles(paths))) return spec;
     return inferTestTable(spec, { train: found.train.paths, test: paths }, request, rules);

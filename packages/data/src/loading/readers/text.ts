@@ -17,7 +17,7 @@ export const textReader: Reader<TextSpec, FoundSplits> = {
       );
     return inferText(textsOfSplit(found, 'train'), request);
   },
-  inferTest: (spec, { found, spec: { fields } }, _, rules) =>
+  withTestSplit: (spec, { found, spec: { fields } }, _, rules) =>
     withTestFormats(spec, found, (texts) =>
       inferFormats(texts.paths, fieldIn(texts, fields).from, rules),
     ),
