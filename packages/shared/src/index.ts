@@ -414,6 +414,12 @@ export {
   updatedNetworks,
 } from './recipe/recipe.ts';
 export { defineRecipe, type RecipeFunction } from './recipe/define-recipe.ts';
+export {
+  completeRecipe,
+  type ShortEvaluation,
+  type ShortPhase,
+  type ShortRecipe,
+} from './recipe/short-recipe.ts';
 export { imageScores } from './recipe/image-scores.ts';
 export {
   findScale,

@@ -429,7 +429,7 @@ describe('recipe files', () => {
     );
     assert.match(
       await refusal(await write('empty.mjs', 'export default {};')),
-      /empty\.mjs: name is missing/,
+      /empty\.mjs: batchSize is missing/,
     );
     assert.match(
       await refusal(await write('huge.mjs', ' '.repeat(2 ** 20 + 1))),

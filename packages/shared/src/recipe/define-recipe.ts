@@ -1,6 +1,7 @@
 /** `defineRecipe`, which gives a recipe its types, and a recipe function its settings and needs. */
 import type { Needs } from './needs.ts';
 import type { RealSpec, Recipe, RecipeArguments, Settings } from './recipe.ts';
+import { completeRecipe, type ShortRecipe } from './short-recipe.ts';
 
 export interface RecipeFunction<S extends Settings = Settings> {
   (args: RecipeArguments<S>): Recipe;
@@ -12,40 +13,35 @@ export interface RecipeFunction<S extends Settings = Settings> {
 // Both cases have one return type: with a type for each, the compiler would not mark a typo where
 // it is.
 /**
- * Returns the recipe or recipe function that it is given, so that editors check it: each network,
- * input and field must exist.
+ * Returns the recipe or recipe function that it is given, with its defaults. Editors then check it:
+ * each network, input and field must exist.
  *
  * @example
  * import { defineRecipe } from 'lockstep';
  *
  * export default defineRecipe({
- *   name: 'linear',
  *   batchSize: 64,
  *   epochs: 3,
  *   data: { image: { shape: [28, 28, 1], range: [0, 1] }, label: { shape: [], dtype: 'int32', classes: 10 } },
- *   inputs: {},
  *   networks: {
  *     classifier: (tf) =>
- *       tf.sequential({ layers: [tf.layers.flatten({ inputShape: [28, 28, 1] }), tf.layers.dense({ name: 'logits', units: 10 })] }),
+ *       tf.sequential({ layers: [tf.layers.flatten({ inputShape: [28, 28, 1] }), tf.layers.dense({ units: 10 })] }),
  *   },
  *   phases: [
- *     {
- *       name: 'classify',
- *       updates: 'classifier',
- *       inputs: ['image', 'label'],
- *       loss: ({ tf, networks, image, label }) => ({ loss: tf.losses.softmaxCrossEntropy(tf.oneHot(label, 10), networks.classifier(image)) }),
- *     },
+ *     { loss: ({ tf, networks, image, label }) => tf.losses.softmaxCrossEntropy(tf.oneHot(label, 10), networks.classifier(image)) },
  *   ],
  *   optimizers: { classifier: { kind: 'adam', learningRate: 1e-3 } },
  * });
  */
 export function defineRecipe<
   const N extends string,
-  const I extends string,
+  const I extends string = never,
   const D extends string = never,
   const C extends string = never,
   const B extends string = never,
->(recipe: Recipe<N, I, D, C, B> | ((args: RecipeArguments) => Recipe)): Recipe & RecipeFunction;
+>(
+  recipe: ShortRecipe<N, I, D, C, B> | ((args: RecipeArguments) => ShortRecipe),
+): Recipe & RecipeFunction;
 /**
  * Defines a recipe function that needs `imagePairs`, so that its data has the images A and B.
  *
@@ -62,7 +58,7 @@ export function defineRecipe<
 export function defineRecipe<S extends Settings>(
   make: (
     args: RecipeArguments<S> & { readonly data: Readonly<Record<'A' | 'B', RealSpec>> },
-  ) => Recipe,
+  ) => ShortRecipe,
   settings: S,
   needs: Needs<NoInfer<S>> & { readonly imagePairs: 'paired' | 'unpaired' },
 ): RecipeFunction<S>;
@@ -81,16 +77,16 @@ export function defineRecipe<S extends Settings>(
  * );
  */
 export function defineRecipe<S extends Settings>(
-  make: (args: RecipeArguments<S>) => Recipe,
+  make: (args: RecipeArguments<S>) => ShortRecipe,
   settings: S,
   needs?: Needs<NoInfer<S>>,
 ): RecipeFunction<S>;
-export function defineRecipe(
-  recipe: object | ((args: RecipeArguments) => Recipe),
-  settings: Settings = {},
-  needs?: Needs,
-): object {
+export function defineRecipe(recipe: object, settings: Settings = {}, needs?: Needs): object {
   return typeof recipe === 'function'
-    ? Object.assign((args: RecipeArguments) => recipe(args), { settings }, needs && { needs })
-    : recipe;
+    ? Object.assign(
+        (args: RecipeArguments) => completeRecipe(recipe(args)),
+        { settings },
+        needs && { needs },
+      )
+    : completeRecipe(recipe as ShortRecipe);
 }

@@ -60,7 +60,8 @@ function refusal(value: unknown): string {
 }
 
 const cases: readonly [path: (string | number)[], value: unknown, says: RegExp][] = [
-  [['name'], undefined, /name is missing\.$/],
+  [['phases', 1, 'inputs'], undefined, /phases\[1\]\.inputs is missing\.$/],
+  [['phases', 1, 'updates'], undefined, /phases\[1\]\.updates must be the name of a network/],
   [['name'], '../escape', /name must be 1 to 64 letters/],
   [['batchSize'], 1.5, /batchSize must be a whole number, not '1\.5'/],
   [['batchSize'], 0, /batchSize cannot be '0': expected number to be >=1/],
@@ -372,5 +373,28 @@ describe('recipe validation', () => {
         }
       }),
     );
+  });
+});
+
+describe('the defaults of a recipe', () => {
+  test('a single phase updates all networks, and reads all inputs, as evaluations do', () => {
+    const evaluations = [{ metrics: loss }, { split: 'train', metrics: loss }];
+    const short = { ...good(), name: undefined, phases: [{ loss }], evaluations };
+    const inputs = ['real', 'image', 'label', 'z'];
+    assert.deepEqual(checkRecipe(short, 'Recipe'), {
+      ...short,
+      name: 'g',
+      phases: [{ name: 'g', updates: ['g', 'd'], inputs, loss }],
+      evaluations: [
+        { name: 'test', inputs, metrics: loss },
+        { name: 'train', split: 'train', inputs, metrics: loss },
+      ],
+    });
+  });
+
+  test('a phase is named after its network, and a recipe needs no random inputs', () => {
+    const phases = ['d', 'g'].map((updates) => ({ updates, inputs: ['real'], loss }));
+    const recipe = checkRecipe({ ...good(), inputs: undefined, phases, evaluations: [] }, 'Recipe');
+    assert.deepEqual([recipe.inputs, recipe.phases.map(({ name }) => name)], [{}, ['d', 'g']]);
   });
 });

@@ -12,6 +12,7 @@ import { findScale, isImageSpec } from './image-translation.ts';
 import { optimizer } from './optimizers.ts';
 import { findMostFrequent, groupByBatch, runsInEveryStep } from './phase-steps.ts';
 import { type RecipeArguments, type Recipe, stepName, textGenerator } from './recipe.ts';
+import { completeRecipe, type ShortRecipe } from './short-recipe.ts';
 
 /** Names in a recipe, which become directories, metric labels and JSON keys. */
 const name = z
@@ -305,10 +306,11 @@ const textFields = fields.extend({ generate: text });
 type Fields = z.infer<typeof fields> | z.infer<typeof textFields>;
 
 /**
- * Throws `recipe-invalid` if a value is no recipe, with a sentence that begins with `subject`, such
- * as "Recipe 'gan'".
+ * Returns a recipe with its defaults. Throws `recipe-invalid` if the value is none, with a sentence
+ * that begins with `subject`, such as "Recipe 'gan'".
  */
-export function checkRecipe(value: unknown, subject: string): Recipe {
+export function checkRecipe(written: unknown, subject: string): Recipe {
+  const value: unknown = completeRecipe(written as ShortRecipe);
   const fail = (field: string, problem: string): never => {
     throw new LockstepError(
       'recipe-invalid',

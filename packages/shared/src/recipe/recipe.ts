@@ -441,8 +441,8 @@ export interface Recipe<
   readonly real?: RealSpec;
   readonly inputs: Readonly<Record<I, InputSpec>>;
   /**
-   * Functions that create the networks. Layers must have names, since checkpoints and exported
-   * models name the weights by them.
+   * Functions that create the networks. Checkpoints and exported models name the weights by their
+   * layers. Layers without a name are numbered within their network.
    */
   readonly networks: Readonly<Record<N, (tf: Tf) => LayersModel | Promise<LayersModel>>>;
   /**

@@ -1,5 +1,11 @@
 import { builtInRecipe } from '@lockstep/models';
-import { isRecipeFunction, type Recipe, recipeFor, type RecipeFunction } from '@lockstep/shared';
+import {
+  completeRecipe,
+  isRecipeFunction,
+  type Recipe,
+  recipeFor,
+  type RecipeFunction,
+} from '@lockstep/shared';
 import type { ExportedRun } from '../exported-run.ts';
 
 /** Loads the recipe of an export. Its files lie beside every bundle that has this function. */
@@ -8,5 +14,7 @@ export async function recipeOf({ recipe, recipeFile, given }: ExportedRun): Prom
   const { default: exported } = (await import(new URL(recipeFile, import.meta.url).href)) as {
     readonly default: Recipe | RecipeFunction;
   };
-  return isRecipeFunction(exported) ? recipeFor(exported, given!, recipe) : exported;
+  return completeRecipe(
+    isRecipeFunction(exported) ? recipeFor(exported, given!, recipe) : exported,
+  );
 }

@@ -152,7 +152,7 @@ describe('evaluation on a worker', () => {
       error.code === 'recipe-invalid' &&
       pattern.test(error.message);
     await assert.rejects(
-      fingerprint(() => ({ big: tf.ones([2]) })),
+      fingerprint(() => ({ big: tf.ones([2, 3]) })),
       refused(/^Recipe 'evaluated', evaluation 'test': metric 'big' must be a float32 scalar/),
     );
     await assert.rejects(

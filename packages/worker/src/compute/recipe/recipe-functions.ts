@@ -96,19 +96,39 @@ export function callLoss(
 ): PhaseResult {
   const { tf, recipe } = model;
   const fail = failAt(whereIs(recipe, 'phase', phase));
-  const result = callWith(
+  const returned = callWith(
     model,
     `phase '${phase.name}'`,
     networks,
     inputs,
     (context: Parameters<Phase['loss']>[0]) => phase.loss(context),
-  ) as PhaseResult | undefined;
+  ) as PhaseResult | Tensor | undefined;
+  const written = returned instanceof tf.Tensor ? { loss: returned } : returned;
+  // With a weight, only the recipe knows what to divide by.
+  const result = written?.weight === undefined ? withMeans(tf, written, inputs) : written;
   if (!isScalar(tf, result?.loss))
     fail(
-      'its loss function must return { loss } with a float32 scalar, such as tf.mean(...), and must not be async',
+      'its loss function must return a float32 scalar, such as tf.mean(...), or { loss } with one, and must not be async',
     );
   checkStats(tf, result?.metrics ?? {}, result?.weight, fail);
   return result!;
+}
+
+/**
+ * Averages each value that has one number for each sample, as the losses and metrics of Keras do,
+ * also in `metrics`. All else stays as it is.
+ */
+function withMeans<Values>(tf: Tf, values: Values, inputs: PhaseInputs['inputs']): Values {
+  if (values instanceof tf.Tensor) {
+    const count = Object.values(inputs).find(({ rank }) => rank > 0)?.shape[0];
+    const isPerSample = values.shape[0] === count && values.size === count;
+    return (isPerSample ? tf.mean(tf.cast(values, 'float32')) : values) as Values;
+  }
+  if (values?.constructor !== Object) return values;
+  const entries = Object.entries(values);
+  return Object.fromEntries(
+    entries.map(([name, each]) => [name, withMeans(tf, each, inputs)]),
+  ) as Values;
 }
 
 export function callMetrics(
@@ -122,9 +142,10 @@ export function callMetrics(
   const fail = failAt(whereIs(recipe, 'evaluation', spec));
   type Context = Parameters<typeof spec.metrics>[0];
   const what = `evaluation '${spec.name}'`;
-  const metrics: unknown = callWith(model, what, networks, inputs, (context: Context) =>
+  const returned: unknown = callWith(model, what, networks, inputs, (context: Context) =>
     spec.metrics(context),
   );
+  const metrics = spec.weight === undefined ? withMeans(tf, returned, inputs) : returned;
   if (
     typeof metrics !== 'object' ||
     metrics === null ||

@@ -9,10 +9,14 @@ import { type Context, cpu, type Loss, ready, tiny } from '../testing.ts';
 const losses: Record<string, { loss: (context: Context) => unknown; says: RegExp }> = {
   'a loss that is not a scalar': {
     loss: ({ networks, z }) => ({ loss: networks['generator']!(z) }),
-    says: /must return \{ loss \} with a float32 scalar/,
+    says: /must return a float32 scalar, .* or \{ loss \} with one/,
+  },
+  'a loss for each sample beside a weight': {
+    loss: ({ networks, z }) => ({ loss: networks['generator']!(z).mean([1, 2]), weight: z.sum() }),
+    says: /must return a float32 scalar/,
   },
   'an async loss': { loss: async () => ({}), says: /must not be async/ },
-  'a loss that returns nothing': { loss: () => undefined, says: /must return \{ loss \}/ },
+  'a loss that returns nothing': { loss: () => undefined, says: /must return a float32 scalar/ },
   'a loss that does not reach the updated network': {
     loss: ({ networks, z, tf: library }) => ({
       loss: networks['discriminator']!(library.zeros([z.shape[0], 2, 2])).mean(),
