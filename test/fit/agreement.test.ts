@@ -20,6 +20,29 @@ const x = normal([45, 3], 1);
 const y = normal([45, 1], 2);
 
 describe('fit against model.fit', () => {
+  test('matches for self-attention and a decoder with an initial state, without a warning', async (t) => {
+    const printed = t.mock.method(console, 'warn', () => {});
+    const { layers } = tf;
+    const [ours, theirs] = twins(() => {
+      const inputs = tf.input({ shape: [3, 1] });
+      const encoder = layers.gru({ units: 2, returnSequences: true, returnState: true });
+      const [steps, state] = encoder.apply(inputs) as [SymbolicTensor, SymbolicTensor];
+      const decoder = layers.gru({ units: 2, returnSequences: true });
+      const decoded = decoder.apply(steps, { initialState: [state] }) as SymbolicTensor;
+      const scores = layers.dot({ axes: [2, 2] }).apply([decoded, decoded]) as SymbolicTensor;
+      const mixed = layers.dot({ axes: [2, 1] }).apply([scores, decoded]);
+      const outputs = layers.globalAveragePooling1d().apply(mixed) as SymbolicTensor;
+      const model = tf.model({ inputs, outputs });
+      model.compile({ optimizer: 'sgd', loss: 'meanSquaredError' });
+      return model;
+    });
+    const [sequences, targets] = [normal([16, 3, 1], 1), normal([16, 2], 2)];
+    const args = { ...quiet, epochs: 2, batchSize: 16 };
+    const found = await fit(ours, sequences, targets, { ...args, lockstep });
+    assertClose(found.history, (await theirs.fit(sequences, targets, args)).history);
+    assert.equal(printed.mock.callCount(), 0);
+  });
+
   test('matches for a classifier with validation, class weights and a regularizer', async (t) => {
     const warnings = warningsOf(t);
     const [ours, theirs] = twins(() => {

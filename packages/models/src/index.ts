@@ -120,7 +120,10 @@ export {
 } from './inference/composed-layers.ts';
 export { createGrowingTexts } from './inference/growing-texts.ts';
 export { watchPositions } from './inference/kv-cache.ts';
-export { inputOf, type Layer } from './inference/layer.ts';
+export { innerLayers, inputOf, type Layer, layersOf } from './inference/layer.ts';
+export { configOf } from './inference/model-config.ts';
+export { correctRepeatedInputs } from './inference/repeated-inputs.ts';
+export { isAutomaticName, nameWeights, topologyOf } from './inference/topology.ts';
 export {
   checkedTensor,
   describeTensor,

@@ -2,7 +2,7 @@
  * Checks that workers train the script's model on the script's data. The script's side of the
  * comparison takes its samples from `Field.head`, so a fault in reading or sending them shows too.
  */
-import { lossAndMetrics } from '@lockstep/models';
+import { correctRepeatedInputs, lossAndMetrics } from '@lockstep/models';
 import type { LayersModel, Tensor, Tf } from '@lockstep/shared';
 import { checkRealTargets, type Sharding } from './differences.ts';
 import type { Results } from './pool/turn.ts';
@@ -58,6 +58,7 @@ function scriptLoss(tf: Tf, model: LayersModel, rows: Rows): number {
   });
   const batch = Object.fromEntries(tensors);
   const inputs = model.inputs.map((_, index) => batch[`x${index}`]!);
+  correctRepeatedInputs(tf);
   // `predictOnBatch` would insist on the size of a `batchInputShape`, which `model.fit` does not.
   const outputs = model.predict(inputs, { batchSize: count });
   return lossAndMetrics(tf, model, [outputs].flat(), batch)[0].dataSync()[0]!;

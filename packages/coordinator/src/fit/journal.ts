@@ -6,7 +6,7 @@
  */
 import { createHash } from 'node:crypto';
 import { resolve } from 'node:path';
-import { weightsInOrder } from '@lockstep/models';
+import { configOf, weightsInOrder } from '@lockstep/models';
 import { type LayersModel, LockstepError, makeDirectory, sha256, type Tf } from '@lockstep/shared';
 import { acquireLock } from '../storage/disk/lock.ts';
 import type { Results } from './pool/turn.ts';
@@ -57,7 +57,7 @@ function hashOfRows({ fields }: Rows): string {
 
 function hashOfSetup({ tf, call: { model, options } }: Script, args: unknown): string {
   const { seed, shards, precision, wire } = options;
-  const connections = (model.getConfig()['layers'] as { inboundNodes: unknown }[]).map(
+  const connections = (configOf(model)['layers'] as { inboundNodes: unknown }[]).map(
     (each) => each.inboundNodes,
   );
   const parts = [describeModel(tf, model), connections, learningRateOf(model.optimizer), args];

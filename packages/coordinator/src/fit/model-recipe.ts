@@ -2,6 +2,7 @@
 import {
   allLayers,
   type CompiledModel,
+  configOf,
   isOwnClass,
   type Layer,
   layerSettings,
@@ -138,7 +139,7 @@ export function modelKey(tf: Tf, model: LayersModel, description: Description): 
   const text = JSON.stringify([
     description,
     config.write(
-      withoutInitializers({ ...model.getConfig(), name: '' }),
+      withoutInitializers({ ...configOf(model), name: '' }),
       'The result of getConfig()',
     ),
     config.statements(),
@@ -159,7 +160,7 @@ export function recipeText(
   batch: Pick<CompiledModel, 'batchSize' | 'data'>,
 ): string {
   const { writer, code, isTrained, optimizer } = inspect(tf, model);
-  const config = writer.write(model.getConfig(), 'The result of getConfig()');
+  const config = writer.write(configOf(model), 'The result of getConfig()');
   const weights = weightNames(model).map((name, index) => ({ name, isTrained: isTrained[index]! }));
   const facts: CompiledModel = {
     ...batch,

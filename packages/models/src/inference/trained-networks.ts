@@ -3,7 +3,9 @@
  * builds them, as it did for training, since a model.json cannot hold a layer's code.
  */
 import type { Apply, LayersModel, Recipe, Tensor, Tf } from '@lockstep/shared';
+import { correctRepeatedInputs } from './repeated-inputs.ts';
 import { withNoise, withSeededRandom } from './seeded-random.ts';
+import { nameWeights } from './topology.ts';
 
 export type NetworkBuilder = Recipe['networks'][string];
 
@@ -14,7 +16,11 @@ export async function buildTrained(
   weights: Readonly<Record<string, Tensor>>,
 ): Promise<LayersModel> {
   try {
-    const model = await withoutInitializers(tf, () => build(withSeededRandom(tf)));
+    correctRepeatedInputs(tf);
+    const buildEmpty = (): ReturnType<NetworkBuilder> =>
+      withoutInitializers(tf, () => build(withSeededRandom(tf)));
+    const model = await buildEmpty();
+    await nameWeights(model, buildEmpty);
     const mismatch = findMismatch(model, weights);
     if (mismatch !== undefined) {
       model.dispose();

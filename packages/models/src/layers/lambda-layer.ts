@@ -8,7 +8,7 @@ type Initializer = ReturnType<typeof initializers.zeros>;
 type GetWeight = (name: string, shape: readonly number[], initializer: Initializer) => Tensor;
 
 interface LambdaSettings {
-  /** A layer with weights needs a name. */
+  /** The name by which checkpoints know the layer's weights. Default: a numbered one. */
   readonly name?: string;
   /** The shape of one sample, for the first layer of `tf.sequential`. */
   readonly inputShape?: Shape;

@@ -1,7 +1,12 @@
 /** Loads trained networks in Node, where TensorFlow.js does not read files. */
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { buildTrained, type NetworkBuilder, registerLayers } from '@lockstep/models';
+import {
+  buildTrained,
+  correctRepeatedInputs,
+  type NetworkBuilder,
+  registerLayers,
+} from '@lockstep/models';
 import { LockstepError, type LayersModel, type Tf } from '@lockstep/shared';
 
 interface ModelFile {
@@ -75,6 +80,7 @@ export async function modelFrom(
     if (userDefinedMetadata !== undefined) model.setUserDefinedMetadata(userDefinedMetadata);
     return model;
   }
+  correctRepeatedInputs(tf);
   return tf.loadLayersModel({
     load: async () => ({
       modelTopology,

@@ -51,6 +51,12 @@ describe('gradient overrides', () => {
     );
   });
 
+  test('unstack has a gradient for a single slice, as for several', () => {
+    const restacked = (x: Tensor): Tensor => tf.stack(tf.unstack(x, 1), 1);
+    assert.deepEqual([...gradient(true, [2, 1, 2], restacked)], [0, 1, 2, 3]);
+    assert.deepEqual([...gradient(true, [1, 2, 2], restacked)], [0, 1, 2, 3]);
+  });
+
   test('the upsampling gradient sums over the copies of each pixel', () => {
     const enlarged = (x: Tensor): Tensor =>
       tf.image.resizeNearestNeighbor(x as ReturnType<typeof tf.tensor4d>, [4, 2]);

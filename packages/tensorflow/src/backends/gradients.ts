@@ -130,6 +130,10 @@ const castGradient: GradientOf = (tf, former) => (dy, saved, attributes) =>
     ? { x: () => tf.zeros((dy as Tensor).shape) }
     : former.gradFunc(dy, saved, attributes);
 
+/** For a single slice, TF.js gives its gradient a tensor where that expects a list. */
+const unstackGradient: GradientOf = (_, stock) => (dy, saved, attributes) =>
+  stock.gradFunc([dy].flat(), saved, attributes);
+
 /**
  * Our gradients: the kernel, the switch of the arithmetic that turns it on, and what it makes of
  * the gradient before it.
@@ -138,6 +142,7 @@ const gradients: readonly (readonly [string, ArithmeticSwitch | 'always', Gradie
   ['Conv2D', 'always', dilatedGradient],
   ['AvgPool', 'always', averagePoolGradient],
   ['AvgPool3D', 'always', averagePoolGradient],
+  ['Unpack', 'always', unstackGradient],
   ['Tile', 'shortensGradients', tileGradient],
   ['ResizeNearestNeighbor', 'shortensGradients', resizeGradient],
   ['ResizeNearestNeighbor', 'correctsOperations', centredResizeGradient('resizeNearestNeighbor')],

@@ -2,9 +2,8 @@
  * Makes an error inside a layer name that layer: while a network is built, in the forward pass, and
  * in the backward passes, which run long after the layer has returned.
  */
-import type { Layer } from '@lockstep/models';
+import { isAutomaticName, type Layer } from '@lockstep/models';
 import { LockstepError, type Tensor, type Tf } from '@lockstep/shared';
-import { isAutomaticName } from './topology.ts';
 
 type Shape = readonly (number | null)[];
 type Apply = (this: Layer, inputs: unknown, ...rest: unknown[]) => unknown;

@@ -1,7 +1,6 @@
-import { withNoise } from '@lockstep/models';
+import { layersOf, withNoise } from '@lockstep/models';
 import type { LayersModel, Tf } from '@lockstep/shared';
 import { applyModel } from './network-inputs.ts';
-import { layersOf } from './network-rules.ts';
 import { plainPass } from './pass.ts';
 
 /**

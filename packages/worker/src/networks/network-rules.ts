@@ -1,13 +1,12 @@
 /**
  * Refuses networks with state or hidden randomness, since a worker must be a pure function of
- * weights, samples and declared noise, with names that are shared or made by TF.js, and with
+ * weights, samples and declared noise, with names that are shared, and with
  * options that training would silently ignore. The fingerprint finds a user's own layer class that
  * draws other random numbers than those of `withSeededRandom`.
  */
 import { type LayersModel, LockstepError, maximumParameters } from '@lockstep/shared';
-import type { Layer } from '@lockstep/models';
+import { innerLayers, type Layer, layersOf } from '@lockstep/models';
 import { isBatchNormalization } from './batch-normalization.ts';
-import { isAutomaticName } from './topology.ts';
 
 type Refuse = (problem: string) => never;
 
@@ -19,24 +18,12 @@ export function refuse(where: string, problem: string): never {
   throw new LockstepError('recipe-invalid', `${where} ${problem}.`);
 }
 
-/**
- * Throws 'recipe-invalid' if a network cannot be trained reproducibly. `explicitNames`: names from the
- * recipe that look like TF.js's own.
- */
-export function checkNetwork(
-  model: LayersModel,
-  where: string,
-  explicitNames: ReadonlySet<string>,
-): void {
-  for (const layer of layersOf(model)) {
-    const refuseLayer: Refuse = (problem) =>
-      refuse(`${where}, layer '${layer.name}' (${layer.getClassName()})`, problem);
-    checkLayer(layer, refuseLayer);
-    if (hasAutomaticName(layer) && !explicitNames.has(layer.name))
-      refuseLayer(
-        "has no name of its own, and parameters are stored by name: give it one, as in tf.layers.dense({ name: 'hidden1', ... })",
-      );
-  }
+/** Throws 'recipe-invalid' if a network cannot be trained reproducibly. */
+export function checkNetwork(model: LayersModel, where: string): void {
+  for (const layer of layersOf(model))
+    checkLayer(layer, (problem) =>
+      refuse(`${where}, layer '${layer.name}' (${layer.getClassName()})`, problem),
+    );
   const names = model.weights.map((weight) => weight.originalName);
   const shared = names.find((name, index) => names.indexOf(name) !== index);
   if (shared !== undefined)
@@ -76,14 +63,6 @@ function checkLayer(layer: Layer, refuseLayer: Refuse): void {
     );
 }
 
-export function hasAutomaticName(layer: Layer): boolean {
-  return (
-    innerLayers(layer) === undefined &&
-    layer.weights.length > 0 &&
-    isAutomaticName(layer.name, layer.getClassName())
-  );
-}
-
 /**
  * Counts the weights that a layer or its cell declares as not trainable, frozen or not. TF.js has
  * no public name for them.
@@ -94,29 +73,4 @@ function ownUntrained(layer: Layer): number {
     cell?: Layer;
   };
   return own.length + (cell === undefined ? 0 : ownUntrained(cell));
-}
-
-/**
- * Lists the layers of a model, of nested models and inside wrappers. `enters` can leave out a layer
- * with all that is inside it.
- */
-export function layersOf(
-  container: { readonly layers: readonly Layer[] },
-  enters: (layer: Layer) => boolean = () => true,
-): Layer[] {
-  return container.layers
-    .filter(enters)
-    .flatMap((layer) => [
-      layer,
-      ...layersOf({ layers: innerLayers(layer) ?? wrappedLayers(layer) }, enters),
-    ]);
-}
-
-function innerLayers(layer: Layer): readonly Layer[] | undefined {
-  return (layer as { layers?: readonly Layer[] }).layers;
-}
-
-function wrappedLayers(layer: Layer): readonly Layer[] {
-  const { layer: wrapped } = layer as { layer?: Layer };
-  return wrapped === undefined ? [] : [wrapped];
 }

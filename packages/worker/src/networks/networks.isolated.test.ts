@@ -2,9 +2,11 @@ import assert from 'node:assert/strict';
 import { createRequire } from 'node:module';
 import { describe, test } from 'node:test';
 import type { LayersModel, Recipe, Tensor, Tf } from '@lockstep/shared';
-import { builtInRecipe } from '@lockstep/models';
+import type { SymbolicTensor } from '@tensorflow/tfjs';
+import { buildTrained, builtInRecipe } from '@lockstep/models';
 import { LockstepError } from '@lockstep/shared';
 import { buildNetworks, manifestsOf } from './networks.ts';
+import { inferencePass } from './pass.ts';
 
 const tf = createRequire(import.meta.url)('@tensorflow/tfjs') as Tf;
 await tf.setBackend('cpu');
@@ -68,10 +70,6 @@ const refused: Record<string, { build: (library: Tf) => unknown; says: RegExp }>
   'a builder that loads a file': {
     build: () => tf.loadLayersModel('file:///nowhere/model.json'),
     says: /cannot be built: fetch failed\. It loads a file: build the layers only .*--init-from model\.json/,
-  },
-  'a nameless layer with weights': {
-    build: () => stack(layers.dense({ units: 1 })),
-    says: /has no name of its own.*name: 'hidden1'/,
   },
   'shared names': {
     build: () =>
@@ -175,6 +173,73 @@ describe('building networks', () => {
     await buildNetworks(tf, builtInRecipe('gan'));
     assert.deepEqual(manifestsOf(await buildNetworks(tf, unnamed)), first);
     assert.match(JSON.stringify(first), /leaky_re_lu_LeakyReLU1/);
+  });
+
+  test('weights of unnamed layers are named alike in the manifest, its topology and a rebuilt network', async () => {
+    const build = (): LayersModel => {
+      const inner = tf.sequential({ layers: [layers.dense({ units: 2, inputShape: [2] })] });
+      const input = tf.input({ shape: [3, 1] });
+      const outputs = [
+        layers.timeDistributed({ layer: layers.dense({ units: 1 }) }),
+        layers.bidirectional({ layer: layers.gru({ units: 1 }) }),
+        inner,
+        layers.batchNormalization(),
+        layers.dense({ units: 1, name: 'end' }),
+      ].reduce((x, layer) => layer.apply(x) as SymbolicTensor, input);
+      return tf.model({ inputs: input, outputs });
+    };
+    const { net } = await buildNetworks(tf, withNetwork(build));
+    const { manifest } = net!;
+    assert.deepEqual((await buildNetworks(tf, withNetwork(build)))['net']!.manifest, manifest);
+    const all = [...manifest.parameters, ...manifest.state!.parameters];
+    assert.deepEqual(
+      [...new Set(all.map(({ name }) => name.replace(/\/\w+$/, '')))],
+      [
+        'time_distributed_TimeDistributed1',
+        'bidirectional_Bidirectional1/forward_gru_GRU1',
+        'bidirectional_Bidirectional1/backward_gru_GRU1',
+        'dense_Dense2',
+        'batch_normalization_BatchNormalization1',
+        'end',
+      ],
+    );
+    const weights = Object.fromEntries(
+      all.map(({ name, shape }, index) => [name, tf.ones([...shape]).mul((index + 1) / 20)]),
+    );
+    const loaded = await tf.models.modelFromJSON({ modelTopology: manifest.topology } as never);
+    loaded.loadWeights(weights);
+    const input = tf.ones([1, 3, 1]);
+    const wanted = net!.withWeights(Object.values(weights), inferencePass)(input).dataSync();
+    for (const model of [loaded, await buildTrained(tf, build, weights)])
+      assert.deepEqual((model.predict(input) as Tensor).dataSync(), wanted);
+  });
+
+  test('a layer may take one tensor twice, which a later layer reads too', async () => {
+    const build = (): LayersModel => {
+      const input = tf.input({ shape: [3] });
+      const sum = layers.dense({ units: 1, useBias: false }).apply(input) as SymbolicTensor;
+      const square = layers.multiply().apply([sum, sum]) as SymbolicTensor;
+      return tf.model({
+        inputs: input,
+        outputs: layers.add().apply([square, sum]) as SymbolicTensor,
+      });
+    };
+    const nested = (): LayersModel => tf.sequential({ layers: [build()] });
+    const [kernel, input] = [tf.ones([3, 1]), tf.ones([1, 3])];
+    for (const each of [build, nested]) {
+      const { net } = await buildNetworks(tf, withNetwork(each));
+      const rebuilt = await buildTrained(tf, each, { 'dense_Dense1/kernel': kernel.clone() });
+      const before = tf.memory().numTensors;
+      const outputs = [
+        net!.withWeights([kernel], inferencePass)(input),
+        rebuilt.predict(input) as Tensor,
+      ];
+      assert.deepEqual(
+        outputs.map((output) => output.arraySync()),
+        [[[12]], [[12]]],
+      );
+      assert.equal(tf.memory().numTensors, before + 2);
+    }
   });
 
   test('keeps explicit layer names that look auto-generated', async () => {

@@ -31,8 +31,12 @@ import {
   composeGelu,
   composeLayerNormalization,
   composeSwish,
+  correctRepeatedInputs,
   findBackwardLayers,
   type Layer,
+  layersOf,
+  nameWeights,
+  topologyOf,
   watchPositions,
   withNoise,
   withSeededRandom,
@@ -45,17 +49,17 @@ import {
   reportMoments,
   updateInEachCall,
 } from './batch-normalization.ts';
+import { exportedFields } from './exported-fields.ts';
 import { nameLayersInErrors } from './layer-errors.ts';
 import { mayCallRandom } from './may-call-random.ts';
 import { applyModel, checkInputs } from './network-inputs.ts';
-import { checkNetwork, hasAutomaticName, layersOf, refuse } from './network-rules.ts';
+import { checkNetwork, refuse } from './network-rules.ts';
 import { feedNoise } from './noise-layers.ts';
 import { type Pass, plainPass } from './pass.ts';
 import { composeRecurrent } from './recurrent/compose-recurrent.ts';
 import { composeRelu6 } from './relu6.ts';
 import { normalizeKernels, kernelsOf, vectorOf } from './spectral-normalization.ts';
 import { sourceLineOf, subjectOf } from './subjects.ts';
-import { exportedFields, topologyOf } from './topology.ts';
 import { forgetSettings, isSetByRecipe, notingSettings, settingsOf } from './weight-settings.ts';
 
 /** Tensors of one network: its parameters in manifest order, then its state, if it has any. */
@@ -102,6 +106,7 @@ export async function buildNetworks(
   isPrivate = false,
 ): Promise<Readonly<Record<string, Network>>> {
   nameLayersInErrors(tf);
+  correctRepeatedInputs(tf);
   const built: Record<string, Network> = {};
   for (const name of Object.keys(recipe.networks))
     built[name] = await buildNetwork(tf, recipe, name, arithmetic, isPrivate);
@@ -218,9 +223,9 @@ async function buildModel(tf: Tf, recipe: Recipe, name: string, where: string) {
   const build = (): Promise<LayersModel> => callBuilder(tf, recipe, name, where);
   const [model, explicitNames] = await notingSettings(tf, async () => {
     const built = await build();
-    return [built, await explicitNamesOf(built, build)] as const;
+    return [built, await nameWeights(built, build)] as const;
   });
-  checkNetwork(model, where, explicitNames);
+  checkNetwork(model, where);
   checkWeights(model, where);
   return [model, explicitNames] as const;
 }
@@ -259,22 +264,6 @@ function withNamedWeights(call: object, { parameters, state }: Manifest, all: We
   const weights = named((_, index) => index < parameters.length);
   const frozenWeights = named((parameter) => 'frozen' in parameter);
   return Object.defineProperties(call, { weights, frozenWeights }) as Apply;
-}
-
-/**
- * Finds names that look automatic and come from the recipe, as from a model.json: a second build
- * gives the same ones.
- */
-async function explicitNamesOf(
-  model: LayersModel,
-  build: () => Promise<LayersModel>,
-): Promise<ReadonlySet<string>> {
-  const layers = layersOf(model);
-  if (!layers.some(hasAutomaticName)) return new Set();
-  const again = await build();
-  const names = layersOf(again).map(({ name }) => name);
-  again.dispose();
-  return new Set(layers.flatMap(({ name }, index) => (names[index] === name ? name : [])));
 }
 
 const loadingAdvice =
