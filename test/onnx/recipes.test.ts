@@ -103,8 +103,10 @@ const examples: Readonly<Record<string, (argsOf: (flags: string) => string[]) =>
   'cars.mjs': () => ['--data', example('cars.csv')],
   'colour-vae.mjs': () => ['--data', example('shapes-data.mjs')],
   'fine-tune.mjs': () => ['--data', example('digits-5-9.mjs')],
+  'forecast.mjs': (argsOf) => argsOf('--data windows.csv'),
   'head-on-base.mjs': (argsOf) => argsOf('--data book.txt --init-from llama'),
   'lsgan.mjs': () => [],
+  'next-frames.mjs': (argsOf) => argsOf('--data clips --set frames=4 side=8 width=4'),
   'picture-classifier.mjs': (argsOf) => argsOf('--data photos --picture-size 16'),
   'points.mjs': () => ['--data', example('points.npy')],
   'waves.mjs': () => ['--data', example('waves-data.mjs')],
@@ -218,6 +220,41 @@ describe('ONNX export of recipes', () => {
       );
       assert.deepEqual(readdirSync(to).toSorted(), ['generate', 'predict']);
       assert.equal((await assertAgrees(t, to)).operators['Loop'], 1);
+    },
+  );
+
+  test(
+    'free lengths get their own names, or are fixed as in training',
+    { skip: noRuntime },
+    async (t) => {
+      const recipe = join(root, 'test/fixtures/free-lengths.mjs');
+      const { directory: runDir } = await trainHere(t, {
+        args: ['--recipe', recipe, '--data', example('waves-data.mjs'), ...brief],
+        skipsFingerprint: true,
+      });
+      const run = await readTrainedRun(
+        { runDir, step: undefined, recipe: undefined },
+        silentLogger,
+      );
+      const to = join(await temporaryDirectory(t), 'export');
+      const lines: string[] = [];
+      const note = (line: unknown): void => void lines.push(String(line));
+      await exportForOnnx(to, toStoredRun(run), { ...silentLogger, info: note, warn: note });
+      await assertAgrees(t, to);
+      assert.deepEqual(
+        lines.flatMap(
+          (line) => /^ {2}input \w+: float32 \[batch, (\w+), 1\]/.exec(line)?.[1] ?? [],
+        ),
+        [
+          ['length', 'length2'],
+          ['length', 'length'],
+          ['3', 'length'],
+          ['length', '7'],
+        ].flat(),
+      );
+      const fixed = lines.filter((line) => line.includes('its size in training'));
+      assert.equal(fixed.length, 2);
+      assert.match(fixed[0]!, /^Axis 1 of 'first' in the network 'recurrent' is fixed at 3,/);
     },
   );
 

@@ -5,7 +5,7 @@ import assert from 'node:assert/strict';
 import { join } from 'node:path';
 import { describe, test } from 'node:test';
 import { iterate, type Tensor } from '@lockstep/shared';
-import { type AxisSizes, toOnnx } from '@lockstep/tensorflow';
+import { type AxisSizes, toOnnx, tracedSizes } from '@lockstep/tensorflow';
 import { temporaryDirectory } from '../support/harness.ts';
 import { wasm } from '../support/numerics.ts';
 import { check, noRuntime, writeModel } from './runtimes.ts';
@@ -142,8 +142,8 @@ describe('ONNX tracing', () => {
       const directory = await temporaryDirectory(t);
       const cases = Object.entries(exportable);
       const inputs = [
-        { batch: 1, length: 2, height: 1, width: 1 },
-        { batch: 7, length: 9, height: 1, width: 1 },
+        { ...tracedSizes[0]!, batch: 1, length: 2 },
+        { ...tracedSizes[0]!, batch: 7, length: 9 },
       ].map((sizes) => () => inputsFor(sizes));
       for (const [name, [, sampler]] of cases)
         await writeModel(tf, join(directory, name), modelOf(sampler), runOf(sampler), inputs);

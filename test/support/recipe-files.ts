@@ -31,6 +31,7 @@ const files = {
     'label.npy': npy('<f4', [8, 3], oneHot),
   }),
   'points.npy': npy('<f4', [8, 2], Float32Array.from(pixels(16))),
+  'windows.csv': 'past2,past1,ahead,value\n1,2,1,4\n1,2,2,3\n2,4,1,3\n2,4,2,5\n',
   'homes.csv': [
     'town,price,area',
     ...Array.from({ length: 40 }, (_, row) => `${'ABC'[row % 3]},${row * 7.5},${row * 2.5}`),

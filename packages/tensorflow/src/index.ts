@@ -54,7 +54,7 @@ export {
 } from './store/installation.ts';
 export type { Graph, Value } from './onnx/graph.ts';
 export type { Port } from './onnx/model-file.ts';
-export { type AxisSizes, tracedSizes } from './onnx/sizes.ts';
+export { type AxisSizes, lengthAxes, tracedSizes } from './onnx/sizes.ts';
 export { type ModelInput, type ModelOutput, type OnnxModel, toOnnx } from './onnx/to-onnx.ts';
 export { downloadBytes } from './installer/pins.ts';
 export { storeDirectory } from './store/store-directory.ts';

@@ -6,25 +6,28 @@ import { isDeepStrictEqual } from 'node:util';
 import { refuse } from './refuse.ts';
 
 /**
- * The size of each free axis: the number of samples, of the tokens of a text, and the height and
+ * The size of each free axis: the number of samples, the lengths of sequences, and the height and
  * width of images, which an input may have any multiple of.
  */
 export type AxisSizes = Readonly<Record<Axis, number>>;
-export type Axis = 'batch' | 'length' | 'height' | 'width';
+export type Axis = 'batch' | (typeof lengthAxes)[number] | 'height' | 'width';
+
+/** The names of the lengths that a model can have, independently of each other. */
+export const lengthAxes = ['length', 'length2', 'length3', 'length4'] as const;
 
 /**
  * The sizes at which a function is traced. Two give a formula, and the third checks it. None is 1,
  * which would broadcast.
  */
 export const tracedSizes: readonly AxisSizes[] = [
-  { batch: 2, length: 3, height: 2, width: 3 },
-  { batch: 3, length: 5, height: 3, width: 4 },
-  { batch: 5, length: 6, height: 4, width: 2 },
+  { batch: 2, length: 3, length2: 5, length3: 9, length4: 8, height: 2, width: 3 },
+  { batch: 3, length: 5, length2: 10, length3: 7, length4: 9, height: 3, width: 4 },
+  { batch: 5, length: 6, length2: 9, length3: 4, length4: 3, height: 4, width: 2 },
 ];
 
 /**
  * The products of axes that a formula may have. At the traced sizes, no two of them fit the same
- * three numbers.
+ * three numbers, and none fits a sum of lengths.
  */
 const products: readonly (readonly Axis[])[] = [
   ['batch'],
@@ -38,6 +41,13 @@ const products: readonly (readonly Axis[])[] = [
   ['batch', 'height'],
   ['batch', 'width'],
   ['batch', 'height', 'width'],
+  ...lengthAxes
+    .slice(1)
+    .flatMap((axis, index) =>
+      [[axis], ...lengthAxes.slice(0, index + 2).map((other) => [other, axis])].flatMap(
+        (lengths): Axis[][] => [lengths, ['batch', ...lengths]],
+      ),
+    ),
 ];
 
 abstract class Unknown {

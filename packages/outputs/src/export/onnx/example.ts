@@ -8,7 +8,15 @@ import type { ExportedFunction } from './functions.ts';
 import { type Elements, tensorsOf } from './inputs.ts';
 
 /** Not among the sizes that are traced, so the example shows that the axes are free. */
-const sizes: AxisSizes = { batch: 4, length: 4, height: 5, width: 5 };
+const sizes: AxisSizes = {
+  batch: 4,
+  length: 4,
+  length2: 7,
+  length3: 6,
+  length4: 5,
+  height: 5,
+  width: 5,
+};
 /**
  * How far a runtime's float32 may be from Lockstep's, as a share of the largest: it adds in another
  * order.

@@ -41,7 +41,7 @@ export async function exportForOnnx(directory: string, run: StoredRun, log: Logg
   const loaded = openNetworks(tf, run);
   try {
     const functions = await loaded.withNetworks((networks) =>
-      functionsOf(tf, run, networks, loaded.models).map((each) => ({
+      functionsOf(tf, run, networks, loaded.models, (each) => ({
         ...each,
         ...compute(tf, run, each),
       })),
@@ -63,6 +63,7 @@ export async function exportForOnnx(directory: string, run: StoredRun, log: Logg
       log.warn(
         `The recipe '${run.recipe.name}' has neither predict nor generate, so its networks are exported without preprocessing: they take the tensors that the recipe's losses pass to them, not your raw data.`,
       );
+    for (const line of functions.flatMap(({ fixedAxes = [] }) => fixedAxes)) log.warn(line);
     for (const line of lines) log.info(line);
     const program = shellWord(join(folderOf(directory, functions[0]!), 'run.py'));
     log.info(

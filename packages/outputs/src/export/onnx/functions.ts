@@ -31,6 +31,7 @@ import { findSizeStep } from '../../predict/translator.ts';
 import type { Networks } from '../../predict/load-networks.ts';
 import type { StoredNetwork, StoredRun } from '../../common/stored-run.ts';
 import { describeClasses, type ExportedClasses } from '../exported-classes.ts';
+import { type AxisChoice, findNullAxes, findTrainedShapes, withFreeAxes } from './free-axes.ts';
 import {
   anySizeImageInput,
   conditionInput,
@@ -66,6 +67,8 @@ export interface ExportedFunction {
   readonly origins?: readonly InputOrigin[];
   /** The classes that a model which generates can be asked for. */
   readonly classes?: ExportedClasses | undefined;
+  /** Sentences for the log on the free axes that had to be fixed. */
+  readonly fixedAxes?: readonly string[];
 }
 
 interface Source {
@@ -75,12 +78,14 @@ interface Source {
   readonly call: (recipeFunction: (context: never) => Tensor, inputs: Tensors) => Tensor;
 }
 
-export function functionsOf(
+/** `translate` makes a model of a function, and throws `recipe-invalid` if it cannot. */
+export function functionsOf<Translated>(
   tf: Tf,
   run: StoredRun,
   networks: Networks,
   models: ReadonlyMap<string, LayersModel>,
-): ExportedFunction[] {
+  translate: (exported: ExportedFunction) => Translated,
+): Translated[] {
   const { recipe } = run;
   const source: Source = {
     tf,
@@ -98,10 +103,20 @@ export function functionsOf(
     ...(pictureGenerator(recipe) === undefined ? [] : [sampler(source)]),
     ...(text === undefined ? [] : [languageModel(source, text)]),
   ];
-  return declared.length > 0
-    ? declared.map(withDistinctNames)
-    : // Reading a network loads its model.
-      run.networks.map((stored) => network(stored, networks[stored.name] as Apply, models));
+  if (declared.length > 0) return declared.map(withDistinctNames).map(translate);
+  return run.networks.map((stored) => {
+    // Reading a network loads its model.
+    const apply = networks[stored.name] as Apply;
+    const model = models.get(stored.name)!;
+    const axes = findNullAxes(model);
+    const findSizes = (): number[] | undefined => {
+      const shapes = findTrainedShapes(tf, recipe, networks, stored.name);
+      return shapes && axes.map(({ input, axis }) => shapes[input]![axis]!);
+    };
+    return withFreeAxes(axes.length, findSizes, (choice) =>
+      translate(network(stored, apply, model, choice)),
+    );
+  });
 }
 
 const fieldName = (name: string): string => (name === realName ? 'image' : name);
@@ -258,22 +273,29 @@ type Ends = Record<'input_layers' | 'output_layers', readonly (readonly [string]
 function network(
   { name, manifest }: StoredNetwork,
   apply: Apply,
-  models: ReadonlyMap<string, LayersModel>,
+  model: LayersModel,
+  choice: AxisChoice,
 ): ExportedFunction {
-  const model = models.get(name)!;
   // The stored names do not depend on how many layers this process has made.
   const ends = manifest.topology['config'] as Ends;
   const nameOf = (kind: 'input' | 'output', index: number): string =>
     model[`${kind}s`].length === 1 ? kind : ends[`${kind}_layers`][index]![0];
+  const chosen = [...choice];
   const inputs = model.inputs.map(({ dtype, shape }, index) =>
     plainInput({
       name: nameOf('input', index),
       type: dtype === 'int32' ? dtype : 'float32',
-      shape: shape.map((size, axis) => (axis === 0 ? 'batch' : (size ?? 'length'))),
+      shape: shape.map((size, axis) => (axis === 0 ? 'batch' : (size ?? chosen.shift()!))),
     }),
+  );
+  const fixedAxes = findNullAxes(model).flatMap(({ input, axis }, index) =>
+    typeof choice[index] === 'number'
+      ? `Axis ${axis} of '${nameOf('input', input)}' in the network '${name}' is fixed at ${choice[index]}, its size in training, since the network's operations change with that size, as those of a recurrent layer do. For other sizes, use --format tfjs.`
+      : [],
   );
   return {
     name,
+    fixedAxes,
     inputs: Object.fromEntries(inputs.map((input) => [input.port.name, input])),
     run(feeds) {
       const results = [
