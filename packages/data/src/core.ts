@@ -58,6 +58,7 @@ export { type ClassOrder, classOrderTopic } from './common/class-order.ts';
 export { createListings, type Listings } from './common/listings.ts';
 export type { DataPlan } from './loading/found.ts';
 export { type DatasetSpec, datasetSpecSchema, holdsArrays } from './loading/spec.ts';
+export { planOtherData } from './plan-other-data.ts';
 export { loadDataset, planData, type PlanRequest } from './plan-data.ts';
 export { knownTableOf } from './legacy/known-data.ts';
 export { type ColumnSchema, type TableSchema } from './specs/table-schema.ts';

@@ -7,6 +7,9 @@ import type * as QualityFeatures from './image/quality-features.ts';
 export * from './core.ts';
 export type { GenerateRequest } from '@lockstep/shared';
 export { findOutputKind, outputKinds } from './kinds.ts';
+export { describeModel } from './common/describe-model.ts';
+export { refuseOtherFlags } from './common/flags.ts';
+export type { Evaluation } from './common/output-kind.ts';
 export { refuseCommand } from './common/refuse-command.ts';
 export { renderReport } from './common/report.ts';
 

@@ -5,7 +5,7 @@ export const commandPurposes = {
   inspect: 'Show how a data set is read, and some samples',
   sample: 'Generate images, texts, tables, music, sound or video',
   predict: 'Predict for new rows or images with a trained model',
-  evaluate: 'Score generated images, tables, music, sound or video',
+  evaluate: 'Score a model on held-out data, and what it generates',
   export: 'Write a trained model and a web page that uses it',
   status: "Show a run's progress and checkpoints",
   checkpoint: 'Ask a run in progress to write a checkpoint',

@@ -9,7 +9,7 @@ export function refuseCommand({ recipe, path }: RunDescription, output: string |
   const why = output === undefined ? 'has no generate' : `generates ${output}`;
   const advice =
     output === undefined && recipe.evaluations !== undefined
-      ? `To measure it on held-out data, train it with --evaluate-every epoch, and with --hold-out 0.1 if the data has no test split.${(recipe.predict ?? recipe.describe) ? ` To answer for new samples: ${commandFor('coordinator')} predict --run-dir ${shellWord(path)} --data PATH` : ''}`
+      ? `To measure it on held-out data, use '${commandFor('coordinator')} evaluate'.${(recipe.predict ?? recipe.describe) ? ` To answer for new samples: ${commandFor('coordinator')} predict --run-dir ${shellWord(path)} --data PATH` : ''}`
       : 'Give --run-dir a run that does.';
   throw new LockstepError(
     'usage',

@@ -1,6 +1,6 @@
 /**
- * `coordinator evaluate`: writes the scores of what a model generates, as evaluation.json and
- * report.html. The same seed gives the same digits.
+ * `coordinator evaluate`: writes the scores of what a model generates and of its recipe's
+ * evaluations, as evaluation.json and report.html. The same seed gives the same digits.
  */
 import { readFile, realpath } from 'node:fs/promises';
 import { basename, join } from 'node:path';
@@ -33,6 +33,7 @@ import {
   tileTable,
   withTrained,
 } from '../trained/with-trained.ts';
+import { findOtherData, withRecipeEvaluations } from './recipe-evaluations.ts';
 
 /** The options for a model that was trained on files of pairs. */
 const pairTable = {
@@ -53,13 +54,13 @@ const evaluateTable = {
     ...optionTable.data,
     defaultDescription: 'where the run had it',
     describe:
-      'Where the data of the run is now, if it has moved. For image-to-image models, also any other pairs',
+      'Where the data of the run is now, if it has moved. Or other samples, for the evaluations of the recipe; for image-to-image models, other pairs',
   },
   ...pairTable,
   ...tileTable,
   count: {
     defaultDescription: '10000, or 1000 without a test split, and fewer of media',
-    describe: 'Number of samples to generate and compare',
+    describe: 'Number of samples to generate and compare, and the most that an evaluation reads',
     check: whole(64, 50_000),
   },
 } as const satisfies OptionTable;
@@ -71,19 +72,27 @@ const usage = {
   synopsis: '[RUN] [OPTIONS]',
   positional: 'runDir',
   purpose:
-    'Scores the images, the table, the music, the sound or the video that a trained model generates, or the images that it translates: evaluation.json, and report.html with how each score was computed.',
-  examples: [['coordinator evaluate --run-dir runs/mine', 'scores of the newest checkpoint']],
+    'Scores the images, the table, the music, the sound or the video that a trained model generates, the images that it translates, and held-out data by the evaluations of its recipe: evaluation.json, and report.html with how each score was computed.',
+  examples: [
+    ['coordinator evaluate --run-dir runs/mine', 'scores of the newest checkpoint'],
+    ['coordinator evaluate --data later.csv', "the recipe's evaluations on other samples"],
+  ],
 } as const;
 
 export async function evaluate(argv: readonly string[]): Promise<number> {
   const { options, flags } = await readCommandFlags('evaluate', argv, evaluateTable, usage);
   const opensOwnData = await kindOpensOwnData(options);
-  const reading = opensOwnData ? withoutData : { readsData: true };
+  const otherData = opensOwnData ? undefined : await findOtherData(options);
+  const ownData = otherData === undefined ? { readsData: true } : { data: undefined };
+  const reading = opensOwnData ? withoutData : ownData;
   return withTrained({ ...options, ...reading }, async (task) => {
     const { kind, context, run, directoryIn } = task;
     const { log } = context;
-    const isInProcess = kind?.evaluatesInProcess === true;
-    const applies = { fields: opensOwnData, splits: opensOwnData, memoryMb: isInProcess };
+    const applies = {
+      fields: opensOwnData,
+      splits: opensOwnData,
+      memoryMb: kind?.evaluatesInProcess,
+    };
     for (const name of ['fields', 'splits', 'memoryMb'] as const)
       if (options[name] !== undefined && !applies[name])
         throw new LockstepError(
@@ -91,16 +100,24 @@ export async function evaluate(argv: readonly string[]): Promise<number> {
           `${flagOf(name)} is for models that translate files of images. Drop it.`,
         );
     const files = openResultFiles({ flag: '--to', log, resemblesResult: resemblesEvaluation });
-    const input = await describeInput(opensOwnData ? options : {});
-    // The scores of other pairs do not replace those of the test split.
-    const suffix = opensOwnData && options.data !== undefined ? basename(options.data) : undefined;
+    const scored = opensOwnData ? options : { data: otherData };
+    const input = await describeInput(scored);
+    // The scores of other data do not replace those of the test split.
+    const suffix = scored.data && basename(scored.data);
     const wanted = directoryIn('evaluation', suffix);
     const directory = options.to === undefined ? await findOwnFolder(wanted, input, files) : wanted;
     const [scoresPath, reportPath] = [join(directory, scoresName), join(directory, 'report.html')];
     await files.check([scoresPath, reportPath]);
-    const inProcess = isInProcess ? await prepareProcess(run, options, log) : undefined;
-    const { results, page, summary } = await (kind?.evaluate?.({ ...context, inProcess }, flags) ??
-      refuseCommand(run, kind?.name));
+    // Generated samples are compared with the run's own data alone.
+    const scorer = otherData === undefined ? kind : undefined;
+    const inProcess = scorer?.evaluatesInProcess
+      ? await prepareProcess(run, options, log)
+      : undefined;
+    const ofKind = await scorer?.evaluate?.({ ...context, inProcess }, flags);
+    const { results, page, summary } =
+      (inProcess === undefined
+        ? await withRecipeEvaluations(ofKind, task, flags, otherData)
+        : ofKind) ?? refuseCommand(run, kind?.name);
     for (const line of summary) log.info(line);
     if (page.notice !== undefined) log.warn(page.notice);
     try {

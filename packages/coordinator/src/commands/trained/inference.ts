@@ -2,6 +2,7 @@
  * Computes with trained models on a local worker, which serves one call after the other. Only one
  * model has a worker at a time, since two would share a GPU's memory.
  */
+import type { PlanRequest } from '@lockstep/data/core';
 import type { GenerateResult } from '@lockstep/outputs';
 import {
   type GenerateRequest,
@@ -10,6 +11,7 @@ import {
   silentLogger,
   systemClock,
 } from '@lockstep/shared';
+import type { EvaluationLine } from '../../training/arithmetic/evaluation.ts';
 import { openHeldOut } from '../../training/data/held-out.ts';
 import type { EvaluationRequest, WorkerPool } from '../../training/worker-pool.ts';
 import { type LocalPoolOptions, openLocalPool } from './local-pool.ts';
@@ -18,6 +20,13 @@ import type { TrainedRun } from './trained-run.ts';
 
 export interface Inference {
   generate(run: TrainedRun, request: GenerateRequest): Promise<GenerateResult>;
+  /** Computes the recipe's evaluation of this index, on the first samples of the request's split. */
+  evaluate(
+    run: TrainedRun,
+    evaluation: number,
+    request: PlanRequest,
+    mostSamples?: number,
+  ): Promise<EvaluationLine>;
   /** Computes the evaluation `quality` of a checkpoint, as its run does. */
   scoreQuality(run: TrainedRun): Promise<QualityScores>;
   /** Ends the worker. Calls that are under way, and later ones, reject. */
@@ -37,6 +46,36 @@ export function createInference(options: Omit<LocalPoolOptions, 'onJoin'>): Infe
     return open.pool;
   }
 
+  async function evaluate(
+    run: TrainedRun,
+    evaluation: number,
+    request: PlanRequest,
+    mostSamples = Infinity,
+  ): Promise<EvaluationLine> {
+    const { recipe, plan } = run.prepared;
+    const { seed, batchSize } = plan.run;
+    // What there is to say of the training split was said when the run was read.
+    const log = request === plan.request ? silentLogger : options.log;
+    const reading = { request, recipe, seed, batchSize, recompute: false, log };
+    const alone = await (evaluation === qualityIndex(recipe)
+      ? openHeldOut([], reading, run.options.qualityImages)
+      : openHeldOut([{ ...recipe.evaluations![evaluation]!, split: request.split }], reading));
+    // The evaluations before it are not opened.
+    const source: EvaluationRequest['source'] = {
+      ...alone,
+      until: (batch) => alone.until({ ...batch, evaluation: 0 }),
+      at: (batch) => alone.at({ ...batch, evaluation: 0 }),
+    };
+    try {
+      const samples = Math.min(alone.counts[0]!, mostSamples);
+      await source.until({ evaluation, start: 0, count: Math.min(batchSize, samples) });
+      const pool = await poolFor(run);
+      return await pool.evaluate({ evaluation, samples, source, isReported: false });
+    } finally {
+      await alone.close();
+    }
+  }
+
   return {
     async generate(run, request) {
       // Text that is printed as it comes shows its own progress.
@@ -46,28 +85,10 @@ export function createInference(options: Omit<LocalPoolOptions, 'onJoin'>): Infe
       const values = await (await poolFor(run)).infer({ ...request, onProgress });
       return { values, backend };
     },
+    evaluate,
     async scoreQuality(run) {
       const { recipe, plan } = run.prepared;
-      const { seed, batchSize } = plan.run;
-      const samples = run.options.qualityImages!;
-      // What there is to say of the data was said when the run was read.
-      const reading = { request: plan.request, recipe, seed, batchSize, recompute: false };
-      const alone = await openHeldOut([], { ...reading, log: silentLogger }, samples);
-      // The evaluations before it are not opened.
-      const source: EvaluationRequest['source'] = {
-        ...alone,
-        until: (batch) => alone.until({ ...batch, evaluation: 0 }),
-        at: (batch) => alone.at({ ...batch, evaluation: 0 }),
-      };
-      try {
-        const evaluation = qualityIndex(recipe);
-        await source.until({ evaluation, start: 0, count: Math.min(batchSize, samples) });
-        const pool = await poolFor(run);
-        const line = await pool.evaluate({ evaluation, samples, source, isReported: false });
-        return line.metrics;
-      } finally {
-        await alone.close();
-      }
+      return (await evaluate(run, qualityIndex(recipe), plan.request)).metrics;
     },
     async close() {
       closed.abort();

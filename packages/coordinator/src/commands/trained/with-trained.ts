@@ -102,12 +102,15 @@ interface CommandOptions extends ValuesOf<typeof samplingTable>, TrainedRunReque
   readonly mayPrint?: boolean;
 }
 
-interface CommandTask {
+export interface CommandTask {
   /** Undefined for a recipe that generates nothing. */
   readonly kind: OutputKind | undefined;
   readonly context: CommandContext;
   /** The model of `context`, with its weights for use in this process. */
   readonly run: StoredRun;
+  /** The same run as `inference` takes it. */
+  readonly trained: TrainedRun;
+  readonly inference: Inference;
   /** Returns the directory for the files: --to, or a new one in this folder of the run. */
   readonly directoryIn: (folder: string, suffix?: string) => string;
 }
@@ -130,7 +133,8 @@ export async function withTrained(
   const inference = createInference({ backend, log, logLevel });
   const openModel = async (request: TrainedRunRequest): Promise<TrainedModel & StoredRun> =>
     asModel(await readTrainedRun(request, log), inference);
-  const model = await openModel(options);
+  const trained = await readTrainedRun(options, log);
+  const model = asModel(trained, inference);
   const kind = findOutputKind(model.recipe);
   if (kind?.printsSamples !== true) output = process.stdout;
   const context: CommandContext = {
@@ -144,7 +148,7 @@ export async function withTrained(
     const name = `${stepName(model.step)}-seed-${seed}${suffix === undefined ? '' : `-${suffix}`}`;
     return resolve(to ?? join(model.path, folder, name));
   };
-  const working = work({ kind, context, run: model, directoryIn });
+  const working = work({ kind, context, run: model, trained, inference, directoryIn });
   try {
     const stop = await Promise.race([working.then(() => undefined), signalled]);
     return stop?.code === undefined ? 0 : errorTable[stop.code].exitCode;

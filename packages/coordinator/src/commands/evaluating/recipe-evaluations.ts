@@ -1,0 +1,149 @@
+/** The part of `coordinator evaluate` that computes the `evaluations` of a recipe. */
+import {
+  counted,
+  hasTestSplit,
+  loadDataset,
+  planData,
+  planOtherData,
+  type PlanRequest,
+} from '@lockstep/data/core';
+import { describeModel, type Evaluation, refuseOtherFlags } from '@lockstep/outputs';
+import { LockstepError, type Logger, silentLogger } from '@lockstep/shared';
+import type { EvaluationLine } from '../../training/arithmetic/evaluation.ts';
+import { readTrainedRun, type TrainedRun, type TrainedRunRequest } from '../trained/trained-run.ts';
+import type { CommandTask } from '../trained/with-trained.ts';
+
+interface Scored extends Pick<EvaluationLine, 'evaluation' | 'samples' | 'metrics'> {
+  /** The data, as the log names it. */
+  readonly dataset: string;
+}
+
+/** Returns `--data` if it is not the run's own data in a new place, and evaluations can score it. */
+export async function findOtherData(request: TrainedRunRequest): Promise<string | undefined> {
+  if (request.data === undefined) return undefined;
+  const withoutData = { ...request, data: undefined, ignoresData: true };
+  const { recipe } = (await readTrainedRun(withoutData, silentLogger)).prepared;
+  if (!recipe.evaluations?.length) return undefined;
+  try {
+    await readTrainedRun({ ...request, readsData: true }, silentLogger);
+    return undefined;
+  } catch (error) {
+    // The run itself has just been read, so what is refused is the data.
+    if (error instanceof LockstepError) return request.data;
+    throw error;
+  }
+}
+
+/**
+ * Scores the run's held-out data, or `otherData`, and adds that to the scores of what the model
+ * generates. Undefined if there are neither.
+ */
+export async function withRecipeEvaluations(
+  ofSamples: Evaluation | undefined,
+  task: CommandTask,
+  flags: { readonly count?: number },
+  otherData: string | undefined,
+): Promise<Evaluation | undefined> {
+  const { run, context } = task;
+  if (!run.recipe.evaluations?.length) return ofSamples;
+  if (ofSamples === undefined)
+    refuseOtherFlags(
+      flags,
+      [],
+      () => `is not for the evaluations of the recipe '${run.recipe.name}'`,
+    );
+  const splits = await (otherData === undefined
+    ? findOwnSplits(task.trained, ofSamples === undefined, context.log)
+    : findOtherSplits(task.trained, otherData));
+  const scored: Scored[] = [];
+  for (const [index, request] of splits) {
+    const dataset = await loadDataset(request);
+    dataset.close();
+    const line = await task.inference.evaluate(task.trained, index, request, flags.count);
+    const { evaluation, samples, metrics } = line;
+    scored.push({ evaluation, dataset: dataset.source, samples, metrics });
+  }
+  const { results, page, summary } = ofSamples ?? (await withoutScores(task));
+  return {
+    results: { ...results, evaluations: scored },
+    page: { ...page, scores: [...page.scores, ...scored.flatMap(listScores)] },
+    summary: [...summary, ...scored.map(summarize)],
+  };
+}
+
+/** The data of each evaluation that is computed, by its index in the recipe. */
+type Splits = readonly (readonly [index: number, request: PlanRequest])[];
+
+/** Without a test split, its evaluations are left out, or refused if no other score remains. */
+async function findOwnSplits(
+  { prepared }: TrainedRun,
+  isAlone: boolean,
+  log: Logger,
+): Promise<Splits> {
+  const { recipe, plan } = prepared;
+  const all = recipe.evaluations!.map(
+    ({ split = 'test' }, index) => [index, { ...plan.request, split }] as const,
+  );
+  const ofTraining = all.filter(([, { split }]) => split === 'train');
+  if (ofTraining.length === all.length || (await opensTestSplit(plan.request))) return all;
+  const sentence = `The run's data has no test split for the evaluations of the recipe '${recipe.name}'. Give --data other samples to score, or train with --hold-out 0.1.`;
+  if (isAlone && ofTraining.length === 0) throw new LockstepError('data-invalid', sentence);
+  log.info(sentence);
+  return ofTraining;
+}
+
+async function opensTestSplit(request: PlanRequest): Promise<boolean> {
+  const plan = await planData(request);
+  if (await hasTestSplit(plan)) return true;
+  // Only opening it tells whether a data module has the split.
+  try {
+    (await loadDataset({ ...plan, split: 'test' })).close();
+    return true;
+  } catch (error) {
+    if (error instanceof LockstepError && error.code === 'data-invalid') return false;
+    throw error;
+  }
+}
+
+/** Evaluations of the training split read other data only if the recipe has no others. */
+async function findOtherSplits({ prepared }: TrainedRun, path: string): Promise<Splits> {
+  const { recipe, plan, dataset } = prepared;
+  const fields = [
+    ...dataset.fields.map((field) => [field.name, field] as const),
+    ...Object.entries(recipe.data ?? {}),
+  ];
+  const classOrder = fields.flatMap(([name, field]) =>
+    'names' in field && field.names !== undefined ? [[name, field.names] as const] : [],
+  );
+  const request = await planOtherData(plan.request, path, Object.fromEntries(classOrder));
+  const all = [...recipe.evaluations!.entries()];
+  const ofTests = all.filter(([, { split }]) => split !== 'train');
+  return (ofTests.length > 0 ? ofTests : all).map(([index]) => [index, request]);
+}
+
+async function withoutScores({ run }: CommandTask): Promise<Evaluation> {
+  const model = await describeModel(run);
+  const facts = [['Model', `${model.recipe} after step ${model.step}`]] as const;
+  const page = { title: `Evaluation of ${run.runId}`, facts, scores: [], images: [] };
+  return { results: model, page, summary: [] };
+}
+
+function listScores({
+  evaluation,
+  dataset,
+  samples,
+  metrics,
+}: Scored): Evaluation['page']['scores'] {
+  return Object.entries(metrics).map(([name, value]) => ({
+    name,
+    value,
+    unit: '',
+    method: `Computed on ${counted(samples, 'sample')} of ${dataset}.`,
+    source: `The recipe's evaluation '${evaluation}'`,
+  }));
+}
+
+function summarize({ evaluation, dataset, samples, metrics }: Scored): string {
+  const values = Object.entries(metrics).map(([name, value]) => `${name} ${value.toPrecision(4)}`);
+  return `Evaluation ${evaluation} on ${counted(samples, 'sample')} of ${dataset}: ${values.join(', ')}.`;
+}

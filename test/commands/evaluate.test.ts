@@ -1,0 +1,153 @@
+/** `coordinator evaluate` computes the evaluations of a recipe, on held-out data or on `--data`. */
+import assert from 'node:assert/strict';
+import { execFileSync } from 'node:child_process';
+import { cp, readFile, rm } from 'node:fs/promises';
+import { join } from 'node:path';
+import { describe, test, type TestContext } from 'node:test';
+import { sequence, uniform } from '@lockstep/shared';
+import { evaluate } from '../../packages/coordinator/src/commands/evaluating/evaluate.ts';
+import { writeFiles } from '../../packages/data/src/testing.ts';
+import { longOnly } from '../support/form.ts';
+import { root, start, temporaryDirectory } from '../support/harness.ts';
+import { trainHere } from '../support/here.ts';
+import { png, writeRecipeData } from '../support/recipe-data.ts';
+
+interface Scored {
+  readonly evaluation: string;
+  readonly samples: number;
+  readonly metrics: Readonly<Record<string, number>>;
+}
+
+async function scoresOf(t: TestContext, runDir: string, ...flags: string[]): Promise<Scored[]> {
+  const to = await temporaryDirectory(t);
+  await evaluate([runDir, '--to', to, '--backend', 'wasm', '--log-level', 'error', ...flags]);
+  const text = await readFile(join(to, 'evaluation.json'), 'utf8');
+  return (JSON.parse(text) as { evaluations: Scored[] }).evaluations;
+}
+
+/** A recipe without names or lists of inputs. Its metric is the mean index of a field's classes. */
+const recipeOn = (field: string): string => `export default ({ data }) => ({
+  batchSize: 4, epochs: 1, data: { ${field}: data.${field} },
+  networks: { line: (tf) => tf.sequential({ layers: [tf.layers.dense({ units: 1, inputShape: [1] })] }) },
+  phases: [{ loss: ({ networks, ${field} }) => networks.line(${field}.toFloat().expandDims(1)).square() }],
+  evaluations: [{ metrics: ({ ${field} }) => ({ index: ${field} }) }],
+  optimizers: { line: { kind: 'sgd', learningRate: 0.01 } },
+});`;
+
+async function trainOnTowns(t: TestContext, ...flags: string[]) {
+  const folder = await temporaryDirectory(t);
+  const rows = Array.from(
+    { length: 30 },
+    (_, row) => `${['Bonn', 'Oslo', 'Rome'][row % 3]},${row}.5`,
+  );
+  await writeFiles(folder, {
+    'recipe.mjs': recipeOn('town'),
+    'towns.csv': ['town,area', ...rows].join('\n'),
+    'later.csv': 'area,town\n1.5,Rome\n2.5,Rome\n3.5,Oslo\n4.5,Rome\n',
+  });
+  const data = ['--recipe', join(folder, 'recipe.mjs'), '--data', join(folder, 'towns.csv')];
+  const run = await trainHere(t, { args: [...data, '--steps', '2', ...flags] });
+  return { folder, run };
+}
+
+describe('evaluate, for the evaluations of a recipe', () => {
+  test('reads another table with the categories of the run', async (t) => {
+    const { folder, run } = await trainOnTowns(t, '--hold-out', '0.2');
+    const [scored] = await scoresOf(t, run.directory, '--data', join(folder, 'later.csv'));
+    assert.deepEqual([scored!.samples, scored!.metrics], [4, { index: 1.75 }]);
+  });
+
+  test("repeats the run's own scores, also if its data has moved", async (t) => {
+    const { folder, run } = await trainOnTowns(t, '--hold-out', '0.2', '--evaluate-every', '0');
+    const line = await readFile(join(run.directory, 'evaluations.jsonl'), 'utf8');
+    await cp(join(folder, 'towns.csv'), join(folder, 'moved.csv'));
+    await rm(join(folder, 'towns.csv'));
+    const [scored] = await scoresOf(t, run.directory, '--data', join(folder, 'moved.csv'));
+    assert.deepEqual([scored!.samples, scored!.metrics], [6, (JSON.parse(line) as Scored).metrics]);
+  });
+
+  test('says what to do without a test split, or with data of another kind', async (t) => {
+    const { run } = await trainOnTowns(t);
+    await assert.rejects(scoresOf(t, run.directory), /no test split .* Give --data other samples/);
+    await assert.rejects(
+      scoresOf(t, run.directory, '--data', join(root, 'examples/points.npy')),
+      /points\.npy is read as arrays, and the data of the run as table/,
+    );
+    await assert.rejects(scoresOf(t, run.directory, '--features', 'none'), /--features is not for/);
+  });
+
+  test(
+    'keeps the classes of the run for a folder that lacks one',
+    { skip: longOnly },
+    async (t) => {
+      const { folder } = await writeRecipeData(t);
+      const images = (set: string, classes: readonly string[]) =>
+        classes.flatMap((name) => [0, 1].map((index) => [`${set}/${name}/${index}.png`, png(16)]));
+      await writeFiles(folder, {
+        'recipe.mjs': recipeOn('label'),
+        ...Object.fromEntries(images('pets', ['cat', 'dog', 'eel'])),
+        ...Object.fromEntries(images('later', ['dog', 'eel'])),
+      });
+      const { directory } = await trainHere(t, {
+        args: [
+          '--recipe',
+          join(folder, 'recipe.mjs'),
+          '--data',
+          join(folder, 'pets'),
+          '--steps',
+          '2',
+        ],
+      });
+      const [scored] = await scoresOf(t, directory, '--data', join(folder, 'later'));
+      assert.deepEqual([scored!.samples, scored!.metrics], [4, { index: 1.5 }]);
+    },
+  );
+});
+
+describe('examples/forecast.mjs', () => {
+  /** Trains on a series of 600 values, and returns its error as a share of the last value's. */
+  async function forecast(t: TestContext, valueAt: (step: number, noise: number) => number) {
+    const folder = await temporaryDirectory(t);
+    const bits = sequence(1, 0, 0, 0);
+    const values = Array.from({ length: 600 }, (_, step) => valueAt(step, uniform(bits) - 0.5));
+    await writeFiles(folder, { 'series.csv': ['level', ...values].join('\n') });
+    const windows = [join(root, 'examples/windows.mjs'), 'series.csv', 'level', 'series', '8', '2'];
+    execFileSync(process.execPath, windows, { cwd: folder });
+    const { directory } = await trainHere(t, {
+      args: ['--recipe', join(root, 'examples/forecast.mjs'), '--data', join(folder, 'series')],
+    });
+    const [{ metrics }] = (await scoresOf(t, directory)) as [Scored];
+    return { folder, directory, share: metrics['error']! / metrics['baseline_error']! };
+  }
+
+  test(
+    'beats the last value on seasons, and gives the next ones',
+    { skip: longOnly },
+    async (t) => {
+      const { folder, directory, share } = await forecast(
+        t,
+        (step, noise) => 10 * (step % 4) + noise,
+      );
+      assert.ok(share < 0.2, String(share));
+      const [next, answers] = [join(folder, 'series-next.csv'), join(folder, 'answers.csv')];
+      const predicting = start(t, 'coordinator', [
+        'predict',
+        directory,
+        '--data',
+        next,
+        '--to',
+        answers,
+      ]);
+      assert.equal((await predicting.exited).code, 0);
+      const rows = (await readFile(answers, 'utf8')).trim().split('\n').slice(1);
+      const tens = rows.map((row) => Math.abs(Math.round(Number(row.split(',').at(-1)) / 10)));
+      assert.deepEqual(tens, [0, 1]);
+    },
+  );
+
+  test('does not beat the last value on a random walk', { skip: longOnly }, async (t) => {
+    let level = 100;
+    const { share } = await forecast(t, (_, noise) => (level += noise));
+    assert.ok(share > 0.95, String(share));
+  });
+});
