@@ -85,7 +85,7 @@ const programs = {
     pairs: 'pairs/index',
     tables: 'tables/index',
   },
-  models: { index: 'index', authoring: 'recipes/authoring' },
+  models: { index: 'index', core: 'core', authoring: 'recipes/authoring' },
   tensorflow: {
     index: 'index',
     'lockstep-native': 'installer/main',

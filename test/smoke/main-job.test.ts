@@ -45,11 +45,8 @@ function readMetric(metrics: string, name: string, label = ''): number {
 }
 
 const isForOtherData = (file: string): boolean =>
-  !file.startsWith('models/') &&
-  (/\/(media|sound|video)\//.test(file) ||
-    Object.values(kindsOfData).some(({ folders }) =>
-      folders.some((each) => file.startsWith(each)),
-    ));
+  /\/(media|sound|video)\//.test(file) ||
+  Object.values(kindsOfData).some(({ folders }) => folders.some((each) => file.startsWith(each)));
 
 describe('the default GAN on four workers', () => {
   test('trains on jit to the stored weight hashes, and its metrics match its files', async (t) => {

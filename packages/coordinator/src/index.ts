@@ -65,7 +65,7 @@ export {
   resnetBase,
   resnetFeatures,
   type ResNetOptions,
-} from '@lockstep/models';
+} from '@lockstep/models/core';
 export { loadModel, type Prediction, type Predictor } from '@lockstep/outputs/predict';
 export { loadTensorFlow, type TensorFlowOptions } from '@lockstep/tensorflow';
 export type { StepLine } from './reporting/run-events.ts';

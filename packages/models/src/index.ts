@@ -1,7 +1,8 @@
 /**
- * This package's exports to the coordinator and the workers. All of it is internal
+ * All exports of this package, with every built-in recipe. All of it is internal
  * (docs/reference/upgrading.md).
  */
+export * from './core.ts';
 export { type Dtype, dtypes } from './export/dtypes.ts';
 export {
   type FineTuned,
@@ -11,140 +12,7 @@ export {
   transformersFiles,
 } from './export/language-model.ts';
 export { writeTensorFile } from './export/tensor-file.ts';
-export { recipeDescriptions } from './families/descriptions.ts';
 export { gpt } from './families/gpt/gpt.ts';
-export { builtInRecipe, recipeNames } from './families/index.ts';
-export { readLayersModel } from './formats/layers-model.ts';
-export { type Matches, matchNames, parametersOf } from './formats/match-names.ts';
-export type { NamedWeight } from './formats/named-weight.ts';
-export {
-  indexFile,
-  isPublishedModel,
-  readPublishedModel,
-  weightsFile,
-} from './formats/published-model.ts';
-export { findPeftAdapter, type PeftAdapter } from './formats/peft-adapter.ts';
-export { readPeftWeights } from './bases/peft-weights.ts';
-export { invalid } from './formats/source-file.ts';
-export {
-  fetchAdapter,
-  fetchConfig,
-  fetchFile,
-  fetchModel,
-  fetchTokenizer,
-  listWeightFiles,
-  pinRevision,
-} from './hub/hugging-face.ts';
-export { sizeText } from '@lockstep/shared';
-export { asRemote, isRemote } from './hub/source.ts';
-export { copyAdvice, copyOf } from './recipes/built-in-copy.ts';
-export {
-  loadBuiltInRecipe,
-  type LoadedRecipe,
-  loadRecipe,
-  openRecipe,
-  type RecipeDefinition,
-  recipeModules,
-  isRecipePath,
-  readRecipeFiles,
-  type RecipeFiles,
-  placeInFrames,
-  recipePlace,
-  whereIn,
-} from './recipes/recipe-file.ts';
-export { isCopiedPackageFile } from './recipes/recipe-copy.ts';
-export { type Adapter, adapterOf, mergeAdapter } from './families/llama/adapter.ts';
-export { isLlamaFamily, type LlamaConfig, parseLlamaConfig } from './families/llama/config.ts';
-export {
-  checkBaseConfig,
-  describeBase,
-  findBaseFile,
-  readBaseConfig,
-  tensorsOfBase,
-} from './bases/base-files.ts';
-export {
-  type BaseTensor,
-  quantizationOf,
-  readQuantized,
-  readStoredRows,
-  readValues,
-} from './bases/base-tensors.ts';
-export { ggufAt, unpackTokenizer } from './bases/gguf-base.ts';
-export { isGguf } from './formats/gguf.ts';
-export { float32Of, listTensors, readTensor, type StoredTensor } from './formats/safetensors.ts';
-export {
-  type AdaptedLlama,
-  adapterFor,
-  adaptLlama,
-  type LlamaOptions,
-} from './families/llama/adapt-llama.ts';
-export { llamaNeeds } from './families/llama/needs.ts';
-export { defaultRecipes } from './families/default-recipes.ts';
-export { impliedNeeds } from './recipes/implied-needs.ts';
-export { trainedParameters, trainingBytes, type TrainingShape } from './families/llama/memory.ts';
-export { resnetBase, resnetFeatures, type ResNetOptions } from './families/resnet/resnet.ts';
-export { readBaseWeights } from './bases/base-weights.ts';
-export { causalAttention, registerLayers } from './layers/causal-attention.ts';
-export { clipConstraint } from './layers/clip-constraint.ts';
-export { lambdaLayer } from './layers/lambda-layer.ts';
-export { modulatedConv2d } from './layers/modulated-conv2d.ts';
-export { plainBase } from './layers/plain-base.ts';
-export { obtainBases } from './bases/obtain-bases.ts';
-export type { Architecture } from './families/family.ts';
-export { portableLog } from '@lockstep/shared';
-export { untrainedTokens } from './bases/untrained-tokens.ts';
-export { findBackwardLayers } from './recipes/backward-layers.ts';
-export {
-  type CompiledModel,
-  lossAndMetrics,
-  nameRecipeFile,
-  type ScriptModel,
-} from './recipes/compiled-model.ts';
-export {
-  allLayers,
-  isOwnClass,
-  layerSettings,
-  type Weight,
-  weightsInOrder,
-} from './recipes/layer-settings.ts';
-export { maximumRecipeBytes } from './recipes/recipe-modules.ts';
-export { chooseToken } from './inference/choose-token.ts';
-export {
-  composeAttention,
-  composeConvolution,
-  composeDense,
-  composeEmbedding,
-  composeGelu,
-  composeLayerNormalization,
-  composeSwish,
-} from './inference/composed-layers.ts';
-export { createGrowingTexts } from './inference/growing-texts.ts';
-export { watchPositions } from './inference/kv-cache.ts';
-export { innerLayers, inputOf, type Layer, layersOf } from './inference/layer.ts';
-export { configOf } from './inference/model-config.ts';
-export { correctRepeatedInputs } from './inference/repeated-inputs.ts';
-export { isAutomaticName, nameWeights, topologyOf } from './inference/topology.ts';
-export {
-  checkedTensor,
-  describeTensor,
-  logitsOf,
-  readAndDispose,
-  vocabularyOf,
-} from './inference/recipe-logits.ts';
-export {
-  drawsInInference,
-  dropout,
-  dropoutMask,
-  withNoise,
-  withSeededRandom,
-} from './inference/seeded-random.ts';
-export {
-  applyOf,
-  buildTrained,
-  loadOnDemand,
-  type NetworkBuilder,
-} from './inference/trained-networks.ts';
-export { type NextLogits, writeTexts } from './inference/write-texts.ts';
-export { outerVariables } from './recipes/outer-variables.ts';
-export { rememberVariables } from './recipes/recipe-variables.ts';
-export { type StatefulCall, watchCalls } from './recipes/watch-calls.ts';
+export { builtInRecipe } from './families/index.ts';
+export { copyOf } from './recipes/built-in-copy.ts';
+export { loadBuiltInRecipe } from './recipes/built-in-recipe.ts';

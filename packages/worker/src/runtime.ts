@@ -19,7 +19,7 @@ import {
   type Timer,
   withPauses,
 } from '@lockstep/shared';
-import { obtainBases } from '@lockstep/models';
+import { obtainBases } from '@lockstep/models/core';
 import { createJobs, type JobsOptions } from './compute/jobs.ts';
 import type { Effect, Event, Run } from './core/events.ts';
 import { createState, nextDeadlineMs, type Options, type State } from './core/state.ts';

@@ -2,7 +2,7 @@
  * Checks that workers train the script's model on the script's data. The script's side of the
  * comparison takes its samples from `Field.head`, so a fault in reading or sending them shows too.
  */
-import { correctRepeatedInputs, lossAndMetrics } from '@lockstep/models';
+import { correctRepeatedInputs, lossAndMetrics } from '@lockstep/models/core';
 import type { LayersModel, Tensor, Tf } from '@lockstep/shared';
 import { checkRealTargets, type Sharding } from './differences.ts';
 import type { Results } from './pool/turn.ts';

@@ -1,5 +1,5 @@
 /** Where training in shards would differ from `model.fit`: it is avoided if possible, else said. */
-import { allLayers, findBackwardLayers } from '@lockstep/models';
+import { allLayers, findBackwardLayers } from '@lockstep/models/core';
 import { type LayersModel, type Tf, defaultShardCount } from '@lockstep/shared';
 import { warnOnce } from './notices.ts';
 import {

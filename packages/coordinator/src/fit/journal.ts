@@ -6,7 +6,7 @@
  */
 import { createHash } from 'node:crypto';
 import { resolve } from 'node:path';
-import { configOf, weightsInOrder } from '@lockstep/models';
+import { configOf, weightsInOrder } from '@lockstep/models/core';
 import { type LayersModel, LockstepError, makeDirectory, sha256, type Tf } from '@lockstep/shared';
 import { acquireLock } from '../storage/disk/lock.ts';
 import type { Results } from './pool/turn.ts';

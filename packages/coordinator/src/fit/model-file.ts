@@ -1,5 +1,5 @@
 /** A script's model and optimizer as the content of a file: the values of all their variables. */
-import { type Weight, weightsInOrder } from '@lockstep/models';
+import { type Weight, weightsInOrder } from '@lockstep/models/core';
 import {
   flatFromLittleEndian,
   type LayersModel,

@@ -8,7 +8,7 @@ import {
   layerSettings,
   maximumRecipeBytes,
   weightsInOrder,
-} from '@lockstep/models';
+} from '@lockstep/models/core';
 import { type LayersModel, sha256, sizeText, type Tf } from '@lockstep/shared';
 import { optimizerSpec } from './script-optimizer.ts';
 import { internalsOf, refuse, trainedWeights } from './script-tf.ts';

@@ -2,7 +2,7 @@
  * Refuses code of a script that does something else in each call. Workers record a step once and
  * repeat it, so a counter would stand still, and a coin be tossed once.
  */
-import { watchCalls } from '@lockstep/models';
+import { watchCalls } from '@lockstep/models/core';
 import type { LayersModel, Tf } from '@lockstep/shared';
 import { describeModel, firstChange } from './model-recipe.ts';
 import { layerProbes, lossProbe, type Probe, runProbe } from './probes.ts';

@@ -1,7 +1,7 @@
 /**
  * Calls the losses, metrics and own layers of a script's model on made-up numbers, to judge them.
  */
-import { allLayers, isOwnClass, type Layer, lossAndMetrics } from '@lockstep/models';
+import { allLayers, isOwnClass, type Layer, lossAndMetrics } from '@lockstep/models/core';
 import { elementCount, inputRows, type LayersModel, type Tensor, type Tf } from '@lockstep/shared';
 import { type Field, type Rows, tensorsOf } from './rows.ts';
 

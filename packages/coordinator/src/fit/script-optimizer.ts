@@ -1,5 +1,5 @@
 /** The optimizers of TensorFlow.js in Lockstep's terms: their settings and their state. */
-import type { Weight } from '@lockstep/models';
+import type { Weight } from '@lockstep/models/core';
 import type { LayersModel, OptimizerSpec, Tf } from '@lockstep/shared';
 import { internalsOf, refuse } from './script-tf.ts';
 

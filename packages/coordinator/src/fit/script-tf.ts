@@ -1,6 +1,6 @@
 /** The script's own TensorFlow.js, and the private parts of its models that `fit` needs. */
 import { createRequire } from 'node:module';
-import type { Weight } from '@lockstep/models';
+import type { Weight } from '@lockstep/models/core';
 import { type LayersModel, LockstepError, type Tensor, type Tf } from '@lockstep/shared';
 
 export interface Internals {

@@ -3,7 +3,7 @@
  * class brings along the outer variables that it uses, with the values that they have now.
  */
 import { Script } from 'node:vm';
-import { isOwnClass, outerVariables } from '@lockstep/models';
+import { isOwnClass, outerVariables } from '@lockstep/models/core';
 import { LockstepError, type Tensor, type Tf } from '@lockstep/shared';
 import { refuse } from './script-tf.ts';
 

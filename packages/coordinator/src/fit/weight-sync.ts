@@ -1,5 +1,5 @@
 /** Keeps the script's model and optimizer equal to those of a run, while the run is idle. */
-import { type Weight, weightsInOrder } from '@lockstep/models';
+import { type Weight, weightsInOrder } from '@lockstep/models/core';
 import { atOnce, elementCount, type LayersModel, oneThread, type Tf } from '@lockstep/shared';
 import type { Network } from '../training/arithmetic/model.ts';
 import { prepareToChange } from '../training/arithmetic/sent-weights.ts';

@@ -1,5 +1,5 @@
 /** Notices when code of the script uses the weights of a model, as `predict` and `save` do. */
-import { weightsInOrder } from '@lockstep/models';
+import { weightsInOrder } from '@lockstep/models/core';
 import type { LayersModel } from '@lockstep/shared';
 
 let isPaused = false;

@@ -29,7 +29,7 @@ import {
   type ValuesOf,
   whole,
 } from '@lockstep/shared';
-import { defaultRecipes } from '@lockstep/models';
+import { defaultRecipes } from '@lockstep/models/core';
 import { gpuList } from './gpu-list.ts';
 
 export type OptionGroup =

@@ -20,7 +20,7 @@ import {
   type OptionTable,
   runsOn,
 } from '@lockstep/shared';
-import { recipeNames } from '@lockstep/models';
+import { recipeNames } from '@lockstep/models/core';
 import { changesSchema, type OptionChange, sortChanges, steerableOptions } from './changes.ts';
 import type { CommandLine } from './command-line.ts';
 import { formerTable, withPresentNames } from './former-names.ts';

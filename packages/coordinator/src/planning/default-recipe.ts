@@ -10,7 +10,7 @@ import {
   maximumFields,
   silentLogger,
 } from '@lockstep/shared';
-import { isLlamaFamily, isRemote, defaultRecipes } from '@lockstep/models';
+import { isLlamaFamily, isRemote, defaultRecipes } from '@lockstep/models/core';
 import { type Dataset, describeData } from '@lockstep/data/core';
 import { type DataFlags, requestOf, tableChoicesOf } from '../training/data/open-data.ts';
 import { readWeights } from './initial-weights/read.ts';

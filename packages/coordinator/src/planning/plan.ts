@@ -7,7 +7,7 @@ import type {
   Decision,
   StoredTokenizer,
 } from '@lockstep/data/core';
-import type { LoadedRecipe, RecipeDefinition } from '@lockstep/models';
+import type { LoadedRecipe, RecipeDefinition } from '@lockstep/models/core';
 import type {
   DeviceKind,
   PretrainedBase,

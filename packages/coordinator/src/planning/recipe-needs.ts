@@ -1,5 +1,5 @@
 import type { DataRequest } from '@lockstep/data/core';
-import { impliedNeeds, type RecipeDefinition } from '@lockstep/models';
+import { impliedNeeds, type RecipeDefinition } from '@lockstep/models/core';
 import { LockstepError, type Needs, type PretrainedBase, type Settings } from '@lockstep/shared';
 
 /** Returns the needs that a recipe declares, or else those that its settings imply. */

@@ -1,7 +1,13 @@
 /** Finds the tokenizer of a run. */
 import { dirname, join } from 'node:path';
 import { readTokenizer, type StoredTokenizer } from '@lockstep/data/core';
-import { fetchConfig, fetchTokenizer, ggufAt, isRemote, unpackTokenizer } from '@lockstep/models';
+import {
+  fetchConfig,
+  fetchTokenizer,
+  ggufAt,
+  isRemote,
+  unpackTokenizer,
+} from '@lockstep/models/core';
 import { exists, isDirectory, type Logger, tokenizerName } from '@lockstep/shared';
 import type { Options } from '../options/option-table.ts';
 import { locateModel, type ModelLocation } from './initial-weights/source.ts';

@@ -1,6 +1,6 @@
 /** Finds tokens of a chat template that a base has never trained, so that a recipe trains them. */
 import type { StoredTokenizer } from '@lockstep/data/core';
-import { untrainedTokens } from '@lockstep/models';
+import { untrainedTokens } from '@lockstep/models/core';
 import type { Logger, Needs, RecipeArguments, RunBases } from '@lockstep/shared';
 import { type BaseSources, findBases } from './initial-weights/bases.ts';
 

@@ -1,5 +1,5 @@
 /** Calls a recipe function while a run is planned, to learn what the recipe reads and needs. */
-import { checkBaseConfig, type LoadedRecipe, type RecipeDefinition } from '@lockstep/models';
+import { checkBaseConfig, type LoadedRecipe, type RecipeDefinition } from '@lockstep/models/core';
 import type { PretrainedBase, RecipeArguments } from '@lockstep/shared';
 import type { InitSource } from './initial-weights/source.ts';
 

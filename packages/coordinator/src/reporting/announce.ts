@@ -2,7 +2,7 @@
  * The first log lines of a coordinator: what it trains, and where to see it. Default addresses get
  * no line.
  */
-import { defaultRecipes } from '@lockstep/models';
+import { defaultRecipes } from '@lockstep/models/core';
 import {
   commandFor,
   leavesHost,

@@ -19,9 +19,9 @@ export const recipeDescriptions: Readonly<Record<string, string>> = {
   diffusion: 'Diffusion model for images: a U-Net with 12 sampling steps',
   flow: 'Normalizing flow (RealNVP) for images, with exact likelihoods',
   pictures: 'Diffusion model for images of any size, by class or by caption',
-  table: 'Generates synthetic rows of a table',
-  numbers: 'Predicts one column of a table from the others',
   points: 'Generates rows of numbers, such as points or short series',
+  numbers: 'Predicts one column of a table from the others',
+  table: 'Generates synthetic rows of a table',
   gpt: 'Small GPT, trained from scratch on text',
   distilgpt2: 'DistilGPT-2, to fine-tune on text with --init-from',
   gpt2: 'GPT-2, to fine-tune on text with --init-from',
@@ -31,3 +31,5 @@ export const recipeDescriptions: Readonly<Record<string, string>> = {
   sound: 'Diffusion model for short sounds',
   video: 'Autoencoder and flow model for short video clips',
 };
+
+export const recipeNames: readonly string[] = Object.keys(recipeDescriptions);

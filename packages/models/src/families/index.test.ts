@@ -1,18 +1,18 @@
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import { checkRecipe, LockstepError } from '@lockstep/shared';
-import { recipeDescriptions } from './descriptions.ts';
-import { builtInRecipe, families, recipeNames } from './index.ts';
+import { recipeDescriptions, recipeNames } from './descriptions.ts';
+import { builtInRecipe, families } from './index.ts';
 
 describe('built-in recipes', () => {
   test('every recipe is valid and registered under its own name', () => {
     const released =
       'digits aae gan gan-seed dcgan wgan-gp conditional-gan vae classifier dense-gan diffusion flow pictures numbers points gpt distilgpt2 gpt2';
     for (const name of released.split(' ')) assert.ok(recipeNames.includes(name), name);
-    assert.equal(
-      families.flatMap(({ recipes }) => Object.keys(recipes)).length,
-      recipeNames.length,
-      'no name is in two families',
+    assert.deepEqual(
+      families.flatMap(({ recipes }) => Object.keys(recipes)),
+      recipeNames,
+      'each has one family and a description',
     );
     for (const name of recipeNames) assert.equal(checkRecipe(builtInRecipe(name), name).name, name);
   });

@@ -11,6 +11,7 @@ import {
 } from '@lockstep/shared';
 import { autoencoders } from './autoencoder/index.ts';
 import { classifiers } from './classifier/index.ts';
+import { recipeNames } from './descriptions.ts';
 import { diffusions } from './diffusion/index.ts';
 import type { Family, PublishedForm } from './family.ts';
 import { gans } from './gan/index.ts';
@@ -56,8 +57,6 @@ export function publishedFormOf({
     gpts.published!
   );
 }
-
-export const recipeNames: readonly string[] = Object.keys(all);
 
 /**
  * Finds a built-in recipe or recipe function by its name, in any letter case. Throws

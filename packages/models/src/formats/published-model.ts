@@ -1,7 +1,6 @@
 import { dirname, join } from 'node:path';
 import { exists } from '@lockstep/shared';
 import { z } from 'zod';
-import { publishedFormOf } from '../families/index.ts';
 import type { NamedWeight } from './named-weight.ts';
 import { readSafetensors } from './safetensors.ts';
 import { besides, invalid, readJsonFile } from './source-file.ts';
@@ -27,6 +26,7 @@ export async function readPublishedModel(path: string) {
     : {};
   const refuse = (problem: string): never =>
     invalid(configPath, `it is not a model's config.json: ${problem}`);
+  const { publishedFormOf } = await import('../families/index.ts');
   const { nameOf, convert, architecture } = publishedFormOf(config).translation(config, refuse);
   const weights: NamedWeight[] = [];
   for (const file of await filesOf(path)) weights.push(...(await readSafetensors(file, nameOf)));

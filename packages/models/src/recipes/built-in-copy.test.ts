@@ -5,7 +5,8 @@ import { join } from 'node:path';
 import { after, describe, test } from 'node:test';
 import { loadRecipe } from './recipe-file.ts';
 import { copyOf } from './built-in-copy.ts';
-import { builtInRecipe, recipeNames } from '../families/index.ts';
+import { builtInRecipe } from '../families/index.ts';
+import { recipeNames } from '../families/descriptions.ts';
 
 const directory = await mkdtemp(join(tmpdir(), 'lockstep-copies-'));
 after(() => rm(directory, { recursive: true, force: true }));

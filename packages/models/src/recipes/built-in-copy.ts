@@ -5,7 +5,6 @@
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { dirname, join } from 'node:path';
-import { commandFor } from '@lockstep/shared';
 import { builtInRecipe, families } from '../families/index.ts';
 import * as authoring from './authoring.ts';
 
@@ -54,9 +53,4 @@ function textOf(path: string, imported: Set<string>, copied: Set<string>): strin
     },
   );
   return text + beside;
-}
-
-/** Says how a built-in recipe is changed: the user has to make a copy first. */
-export function copyAdvice(name: string): string {
-  return `To change the recipe, make a copy of it: '${commandFor('coordinator')} recipe ${name} > ${name}.ts' writes one, for --recipe ./${name}.ts.`;
 }

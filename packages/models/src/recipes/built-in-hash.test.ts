@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import { mnistArguments } from '@lockstep/shared';
-import { loadBuiltInRecipe } from './recipe-file.ts';
+import { loadBuiltInRecipe } from './built-in-recipe.ts';
 
 describe('built-in recipe hash', () => {
   test('does not depend on class counts, so older runs still match', () => {

@@ -23,6 +23,7 @@ import {
   type Recipe,
   recipeFor,
   type RecipeArguments,
+  type RecipeFunction,
   type Settings,
 } from '@lockstep/shared';
 import * as authoring from './authoring.ts';
@@ -35,7 +36,7 @@ import {
 } from './recipe-modules.ts';
 import { importable, rule, whereHint } from './recipe-source.ts';
 import { areDefaults, builtInHash } from './built-in-hash.ts';
-import { builtIn } from '../families/index.ts';
+import { loadBuiltIn } from '../families/load-built-in.ts';
 
 export interface LoadedRecipe {
   readonly recipe: Recipe;
@@ -120,9 +121,9 @@ function toRecipeFiles({ modules, hash, formerHashes, ownHash }: RecipeModules):
  */
 export async function openRecipe(nameOrFile: string): Promise<RecipeDefinition> {
   if (isRecipePath(nameOrFile)) return fromFile(nameOrFile);
-  const found = builtIn(nameOrFile);
+  const found = await loadBuiltIn(nameOrFile);
   const { settings, needs } = isRecipeFunction(found) ? found : {};
-  return { settings, needs, make: (args) => loadBuiltInRecipe(nameOrFile, args) };
+  return { settings, needs, make: (args) => makeBuiltIn(nameOrFile, found, args) };
 }
 
 /** Finds a recipe as `openRecipe` does, and makes it. */
@@ -136,13 +137,13 @@ export async function loadRecipe(
   );
 }
 
-/**
- * Loads a built-in recipe by its name. The name may come from another machine, since this never
- * loads a file.
- */
-export function loadBuiltInRecipe(name: string, args?: RecipeArguments): LoadedRecipe {
+/** Checks a built-in recipe, or makes it from its function, and computes its hash. */
+export function makeBuiltIn(
+  name: string,
+  found: Recipe | RecipeFunction,
+  args?: RecipeArguments,
+): LoadedRecipe {
   const subject = `Recipe '${name}'`;
-  const found = builtIn(name);
   if (!isRecipeFunction(found))
     return { recipe: checkRecipe(found, subject), hash: builtInHash(found) };
   const gets = args ?? mnistArguments(found.settings);

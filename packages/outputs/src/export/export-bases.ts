@@ -2,7 +2,7 @@
 import { constants } from 'node:fs';
 import { copyFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
-import { indexFile, listTensors, weightsFile } from '@lockstep/models';
+import { indexFile, listTensors, weightsFile } from '@lockstep/models/core';
 import {
   makeDirectory,
   onDisk,

@@ -1,6 +1,6 @@
 /** Collects the settings with which the exported page classifies images. */
 import { join } from 'node:path';
-import { readBaseWeights } from '@lockstep/models';
+import { readBaseWeights } from '@lockstep/models/core';
 import {
   type BaseSpec,
   dataInputs,

@@ -1,7 +1,7 @@
 /** Exports a run for TensorFlow.js: the model, and a page that runs it in a browser. */
 import { copyFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { recipeModules } from '@lockstep/models';
+import { recipeModules } from '@lockstep/models/core';
 import {
   type BaseSpec,
   exists,

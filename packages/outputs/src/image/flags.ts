@@ -1,4 +1,4 @@
-import { resnetBase } from '@lockstep/models';
+import { resnetBase } from '@lockstep/models/core';
 import { filePath, type OptionTable, text, whole } from '@lockstep/shared';
 import { classFlag, editingFlags, promptFlag } from '../common/flags.ts';
 import { styleFlags } from './styles.ts';

@@ -9,14 +9,8 @@ import {
   readBaseWeights,
   resnetBase,
   resnetFeatures,
-} from '@lockstep/models';
-import {
-  type BackendChoice,
-  type Base,
-  type Logger,
-  type Tensor4D,
-  type Tf,
-} from '@lockstep/shared';
+} from '@lockstep/models/core';
+import type { BackendChoice, Base, Logger, Tensor4D, Tf } from '@lockstep/shared';
 import { loadTensorFlow } from '@lockstep/tensorflow';
 import type { ImageShape } from '../common/grid.ts';
 import type { Score } from '../common/report.ts';

@@ -6,7 +6,7 @@ import {
   correctRepeatedInputs,
   type NetworkBuilder,
   registerLayers,
-} from '@lockstep/models';
+} from '@lockstep/models/core';
 import { LockstepError, type LayersModel, type Tf } from '@lockstep/shared';
 
 interface ModelFile {

@@ -2,7 +2,7 @@
  * The networks and bases of a trained run, in this process, as the functions of its recipe get them
  * outside of training.
  */
-import { applyOf, loadOnDemand, plainBase, readBaseWeights, whereIn } from '@lockstep/models';
+import { applyOf, loadOnDemand, plainBase, readBaseWeights, whereIn } from '@lockstep/models/core';
 import {
   type Apply,
   type Base,

@@ -1,6 +1,6 @@
 /** A trained model that translates images, in this process. */
 import { type ImageSize, type PixelImage, type RasterImage, toPixels } from '@lockstep/data/core';
-import { checkedTensor, readAndDispose, whereIn } from '@lockstep/models';
+import { checkedTensor, readAndDispose, whereIn } from '@lockstep/models/core';
 import {
   elementCount,
   type LayersModel,

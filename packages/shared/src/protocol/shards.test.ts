@@ -1,7 +1,8 @@
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import fc from 'fast-check';
-import { builtInRecipe, recipeNames } from '../../../models/src/families/index.ts';
+import { builtInRecipe } from '../../../models/src/families/index.ts';
+import { recipeNames } from '../../../models/src/families/descriptions.ts';
 import { shardSizes, shardStarts, defaultShardCount } from './shards.ts';
 
 const cuts = fc.tuple(fc.integer({ min: 1, max: 5000 }), fc.integer({ min: 1, max: 200 }));

@@ -4,12 +4,12 @@
  */
 import { dirname, join } from 'node:path';
 import {
-  loadBuiltInRecipe,
   type LoadedRecipe,
   loadRecipe,
   nameRecipeFile,
+  openRecipe,
   recipeNames,
-} from '@lockstep/models';
+} from '@lockstep/models/core';
 import { exists, LockstepError, type Recipe, type RunSettings } from '@lockstep/shared';
 
 /**
@@ -22,7 +22,7 @@ export async function findRecipe(
 ): Promise<Recipe> {
   const { recipe, hash } =
     recipeFile === undefined
-      ? builtIn(wanted)
+      ? await builtIn(wanted)
       : await loadRecipe(recipeFile, wanted.given && (() => wanted.given!));
   if (hash === wanted.hash) return recipe;
   if (recipe.isFromScript) return findScriptRecipe(wanted, dirname(recipeFile!));
@@ -52,8 +52,8 @@ async function findScriptRecipe({ hash }: RunSettings['recipe'], folder: string)
  * Loads a built-in recipe by name, never by path: otherwise the coordinator could make this worker
  * run any local module.
  */
-function builtIn({ name, given }: RunSettings['recipe']): LoadedRecipe {
-  if (recipeNames.includes(name)) return loadBuiltInRecipe(name, given);
+async function builtIn({ name, given }: RunSettings['recipe']): Promise<LoadedRecipe> {
+  if (recipeNames.includes(name)) return (await openRecipe(name)).make(given);
   throw new LockstepError(
     'recipe-mismatch',
     `The run uses the recipe '${name}', which is not built in: start the worker with --recipe FILE.`,

@@ -1,6 +1,6 @@
 /** The weights that a worker holds: one version of each network, as tensors. */
 import { LockstepError, memoryError, movedLength } from '@lockstep/shared';
-import { recipePlace } from '@lockstep/models';
+import { recipePlace } from '@lockstep/models/core';
 import { type Backend, gpuFailure } from '@lockstep/tensorflow';
 import type { Weights } from '../networks/networks.ts';
 import type { Networks, WeightsByNetwork } from './recipe/recipe-functions.ts';

@@ -10,7 +10,7 @@ import {
   readStoredRows,
   readValues,
   tensorsOfBase,
-} from '@lockstep/models';
+} from '@lockstep/models/core';
 import {
   type Apply,
   type Base,

@@ -11,7 +11,7 @@ import {
   type Tensor,
   type Tf,
 } from '@lockstep/shared';
-import { inputOf, type Layer } from '@lockstep/models';
+import { inputOf, type Layer } from '@lockstep/models/core';
 import type { Pass } from './pass.ts';
 
 export type LayerVariable = Omit<LayersModel['weights'][number], 'val'> & { val: Tensor };

@@ -2,7 +2,7 @@
  * Makes an error inside a layer name that layer: while a network is built, in the forward pass, and
  * in the backward passes, which run long after the layer has returned.
  */
-import { isAutomaticName, type Layer } from '@lockstep/models';
+import { isAutomaticName, type Layer } from '@lockstep/models/core';
 import { LockstepError, type Tensor, type Tf } from '@lockstep/shared';
 
 type Shape = readonly (number | null)[];

@@ -1,4 +1,4 @@
-import { layersOf, withNoise } from '@lockstep/models';
+import { layersOf, withNoise } from '@lockstep/models/core';
 import type { LayersModel, Tf } from '@lockstep/shared';
 import { applyModel } from './network-inputs.ts';
 import { plainPass } from './pass.ts';

@@ -5,7 +5,7 @@
  * draws other random numbers than those of `withSeededRandom`.
  */
 import { type LayersModel, LockstepError, maximumParameters } from '@lockstep/shared';
-import { innerLayers, type Layer, layersOf } from '@lockstep/models';
+import { innerLayers, type Layer, layersOf } from '@lockstep/models/core';
 import { isBatchNormalization } from './batch-normalization.ts';
 
 type Refuse = (problem: string) => never;

@@ -3,25 +3,23 @@
  * one call, the tensors of a TF.js model's variables are exchanged for the given ones. Nothing is
  * ever written into a tensor: TF.js takes its values as constant.
  */
-import type {
-  Apply,
-  Arithmetic,
-  Layout,
-  LayersModel,
-  Manifest,
-  Manifests,
-  Parameter,
-  Recipe,
-  StateParameter,
-  Tensor,
-  Tf,
-} from '@lockstep/shared';
 import {
+  type Apply,
+  type Arithmetic,
   arithmeticHas,
   elementCount,
+  type LayersModel,
+  type Layout,
   LockstepError,
+  type Manifest,
+  type Manifests,
   mostGivenValues,
   newestArithmetic,
+  type Parameter,
+  type Recipe,
+  type StateParameter,
+  type Tensor,
+  type Tf,
 } from '@lockstep/shared';
 import {
   composeAttention,
@@ -40,7 +38,7 @@ import {
   watchPositions,
   withNoise,
   withSeededRandom,
-} from '@lockstep/models';
+} from '@lockstep/models/core';
 import type { Backend } from '@lockstep/tensorflow';
 import {
   isBatchNormalization,

@@ -4,7 +4,7 @@
  * is ignored: the run's seed decides.
  */
 import type { Tensor, Tf } from '@lockstep/shared';
-import { dropout, dropoutMask, inputOf, type Layer } from '@lockstep/models';
+import { dropout, dropoutMask, inputOf, type Layer } from '@lockstep/models/core';
 import type { Pass } from './pass.ts';
 
 /**

@@ -1,4 +1,4 @@
-import { inputOf, type Layer } from '@lockstep/models';
+import { inputOf, type Layer } from '@lockstep/models/core';
 import type { Tensor, Tf } from '@lockstep/shared';
 
 interface Activated {

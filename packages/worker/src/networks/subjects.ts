@@ -1,5 +1,5 @@
 /** How errors name the part of a recipe that has failed. */
-import { whereIn } from '@lockstep/models';
+import { whereIn } from '@lockstep/models/core';
 import type { Recipe } from '@lockstep/shared';
 
 export type NamedRecipe = Pick<Recipe, 'name' | 'isFromScript'>;

@@ -4,7 +4,7 @@
  */
 import { join } from 'node:path';
 import { LockstepError, tasksOnNode } from '@lockstep/shared';
-import { recipeNames } from '@lockstep/models';
+import { recipeNames } from '@lockstep/models/core';
 import type { Options } from '../../options/option-table.ts';
 
 export const roles = ['coordinator', 'worker'] as const;

@@ -1,7 +1,7 @@
 /** The variants that a script's pool holds, and the recipe files from which workers build them. */
 import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { type LoadedRecipe, loadRecipe, nameRecipeFile } from '@lockstep/models';
+import { type LoadedRecipe, loadRecipe, nameRecipeFile } from '@lockstep/models/core';
 import { exists, onDisk, sha256 } from '@lockstep/shared';
 import { type Options, optionTable } from '../../options/option-table.ts';
 import { collectRunSettings } from '../../planning/stages/plan-numerics.ts';

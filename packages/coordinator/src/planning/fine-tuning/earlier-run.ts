@@ -13,7 +13,7 @@ import {
   type Logger,
   type Settings,
 } from '@lockstep/shared';
-import { defaultRecipes } from '@lockstep/models';
+import { defaultRecipes } from '@lockstep/models/core';
 import { formatFlags } from '../../options/advice.ts';
 import { type Options, optionTable } from '../../options/option-table.ts';
 import {

@@ -4,7 +4,7 @@
  */
 import { readFile } from 'node:fs/promises';
 import { dirname, join, resolve } from 'node:path';
-import { describeBase, findBaseFile, isRemote, readBaseConfig } from '@lockstep/models';
+import { describeBase, findBaseFile, isRemote, readBaseConfig } from '@lockstep/models/core';
 import {
   type BaseFile,
   type BaseSpec,

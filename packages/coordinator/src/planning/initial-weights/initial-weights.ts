@@ -15,7 +15,7 @@ import {
   matchNames,
   type NamedWeight,
   parametersOf,
-} from '@lockstep/models';
+} from '@lockstep/models/core';
 import { type Axis, copyByNames, describeNew, placementOf } from './axes.ts';
 
 const maximumNamed = 24;

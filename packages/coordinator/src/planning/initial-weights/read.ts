@@ -27,7 +27,7 @@ import {
   readPeftWeights,
   readPublishedModel,
   weightsFile,
-} from '@lockstep/models';
+} from '@lockstep/models/core';
 import { latestCheckpoint, readCheckpoint } from '../../storage/checkpoint/read.ts';
 import { nameBestCheckpoint } from '../../storage/run/review-run.ts';
 import type { InitialWeights } from './initial-weights.ts';

@@ -8,7 +8,7 @@ import {
   isRemote,
   type PeftAdapter,
   pinRevision,
-} from '@lockstep/models';
+} from '@lockstep/models/core';
 import { exists, isDirectory, type Logger } from '@lockstep/shared';
 import type { Options } from '../../options/option-table.ts';
 import type { Base } from '../../options/resolve-options.ts';

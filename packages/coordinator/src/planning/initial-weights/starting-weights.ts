@@ -1,5 +1,5 @@
 /** Reads the weights of `--init-from` for a run that starts at its beginning. */
-import { isRemote, loadRecipe } from '@lockstep/models';
+import { isRemote, loadRecipe } from '@lockstep/models/core';
 import { LockstepError, type Logger, type RecipeArguments } from '@lockstep/shared';
 import { changedSources } from '../config-file.ts';
 import { inheritedTopic, readEarlierRun } from '../fine-tuning/earlier-run.ts';

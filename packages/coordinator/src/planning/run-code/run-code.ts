@@ -9,7 +9,7 @@ import {
   isRecipePath,
   readRecipeFiles,
   type RecipeFiles,
-} from '@lockstep/models';
+} from '@lockstep/models/core';
 import {
   commandFor,
   decodeText,

@@ -2,7 +2,7 @@
  * Makes the recipe. A trial recipe says which batch and bases it has. These may change its
  * arguments: so that it fits into memory, and trains the tokens that its base has never seen.
  */
-import { type LoadedRecipe, defaultRecipes } from '@lockstep/models';
+import { type LoadedRecipe, defaultRecipes } from '@lockstep/models/core';
 import { LockstepError, type MemoryNeed, type Needs, type RecipeArguments } from '@lockstep/shared';
 import type { Options } from '../../options/option-table.ts';
 import { type BatchFlags, chooseBatch } from '../batch.ts';

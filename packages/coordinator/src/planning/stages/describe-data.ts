@@ -14,7 +14,7 @@ import {
   measureImages,
   planData,
 } from '@lockstep/data/core';
-import { isRecipePath, type RecipeDefinition } from '@lockstep/models';
+import { isRecipePath, type RecipeDefinition } from '@lockstep/models/core';
 import {
   type DataInput,
   dataInputs,

@@ -1,5 +1,5 @@
 /** Makes the recipe of a stored run with the arguments in its config.json. It decides nothing. */
-import { openRecipe, recipeNames, defaultRecipes } from '@lockstep/models';
+import { openRecipe, recipeNames, defaultRecipes } from '@lockstep/models/core';
 import { LockstepError } from '@lockstep/shared';
 import type { Options } from '../../options/option-table.ts';
 import type { ConfiguredModel, ResolvedDataFlags } from '../plan.ts';

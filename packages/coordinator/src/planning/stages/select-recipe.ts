@@ -1,5 +1,5 @@
 /** Opens the recipe of `--recipe`, or else the default for the pretrained model or the data. */
-import { openRecipe, type RecipeDefinition } from '@lockstep/models';
+import { openRecipe, type RecipeDefinition } from '@lockstep/models/core';
 import type { DeviceKind, Needs } from '@lockstep/shared';
 import type { Options } from '../../options/option-table.ts';
 import type { DataFlags } from '../../training/data/open-data.ts';

@@ -1,6 +1,6 @@
 /** Suggests, after a run, the commands that use its model. */
 import { hasTestSplit, planData } from '@lockstep/data/core';
-import { adapterOf } from '@lockstep/models';
+import { adapterOf } from '@lockstep/models/core';
 import { loadOutputKind } from '@lockstep/outputs/core';
 import {
   commandFor,

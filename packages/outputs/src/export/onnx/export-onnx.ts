@@ -4,7 +4,7 @@
  */
 import { copyFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { sizeText } from '@lockstep/models';
+import { sizeText } from '@lockstep/models/core';
 import {
   exists,
   LockstepError,

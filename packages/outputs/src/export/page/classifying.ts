@@ -2,7 +2,7 @@
  * The part of the page that classifies an image of the visitor's. The image stays in the browser.
  */
 import { scaleInto } from '@lockstep/data/core';
-import { plainBase } from '@lockstep/models';
+import { plainBase } from '@lockstep/models/core';
 import { type BaseWeight, type BaseWeights, elementCount, type Recipe } from '@lockstep/shared';
 import * as tf from '@tensorflow/tfjs';
 import type { ExportedRun } from '../exported-run.ts';

@@ -28,7 +28,7 @@ import {
   type NetworkBuilder,
   registerLayers,
   watchPositions,
-} from '@lockstep/models';
+} from '@lockstep/models/core';
 import type { ExportedRun } from '../exported-run.ts';
 import type { Latent } from './latent.ts';
 import { drawStyledWith } from './styles.ts';

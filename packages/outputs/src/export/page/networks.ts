@@ -1,5 +1,5 @@
 /** networks.js of an export: loads the networks that have layers which TensorFlow.js lacks. */
-import { buildTrained } from '@lockstep/models';
+import { buildTrained } from '@lockstep/models/core';
 import type { LayersModel, Tf } from '@lockstep/shared';
 import type { ExportedRun } from '../exported-run.ts';
 import { recipeOf } from './recipe.ts';

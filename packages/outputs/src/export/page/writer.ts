@@ -1,6 +1,6 @@
 /** A trained model of tokens in a browser. */
 import { type Recipe, textGenerator, type TextGenerationRequest } from '@lockstep/shared';
-import { createGrowingTexts, logitsOf, writeTexts } from '@lockstep/models';
+import { createGrowingTexts, logitsOf, writeTexts } from '@lockstep/models/core';
 import * as tf from '@tensorflow/tfjs';
 import type { ExportedRun } from '../exported-run.ts';
 import { withNetworks } from './model.ts';

@@ -11,34 +11,32 @@
  */
 import { createHash } from 'node:crypto';
 import {
-  formatsOf,
-  msg,
-  type Reason,
-  type Recipe,
-  type Tf,
-  toReason,
-  type UserMessage,
-  type WireFormat,
-} from '@lockstep/shared';
-import {
   type Arithmetic,
   arithmeticHas,
   conditionRows,
   createArenaFor,
   dataInputs,
+  formatsOf,
   free,
   gridColumns,
   gridPictures,
   initialFlat,
   inputRows,
   LockstepError,
+  msg,
   pictureGenerator,
+  type Reason,
+  type Recipe,
   sequence,
   shardSizes,
   streams,
   textGenerator,
+  type Tf,
+  toReason,
+  type UserMessage,
+  type WireFormat,
 } from '@lockstep/shared';
-import { drawsInInference, vocabularyOf } from '@lockstep/models';
+import { drawsInInference, vocabularyOf } from '@lockstep/models/core';
 import { explainRefusal, gpuFailure } from '@lockstep/tensorflow';
 import { explainFailure } from './explain-failure.ts';
 import { sourceLineOf, subjectOf } from '../../networks/subjects.ts';

@@ -13,7 +13,7 @@ import {
   type TextGenerationRequest,
 } from '@lockstep/shared';
 import type { PhaseInputs } from '@lockstep/tensorflow';
-import { checkedTensor, chooseToken, readAndDispose, vocabularyOf } from '@lockstep/models';
+import { checkedTensor, chooseToken, readAndDispose, vocabularyOf } from '@lockstep/models/core';
 import { inferencePass } from '../../networks/pass.ts';
 import type { Compute, GenerateJob } from '../compute-interface.ts';
 import type { ComputeContext } from '../compute-context.ts';

@@ -2,17 +2,20 @@
  * Generates images, texts and descriptions: functions of a recipe outside of training, on plain
  * arrays.
  */
-import type { DescribeContext, InputSpec, Recipe, Tensor } from '@lockstep/shared';
 import {
   conditionRows,
   dataInputs,
+  type DescribeContext,
   elementCount,
   free,
   gridColumns,
   gridPictures,
+  type InputSpec,
+  type Recipe,
   sampleInput,
   shardSizes,
   streams,
+  type Tensor,
   textGenerator,
 } from '@lockstep/shared';
 import {
@@ -23,7 +26,7 @@ import {
   readAndDispose,
   vocabularyOf,
   writeTexts,
-} from '@lockstep/models';
+} from '@lockstep/models/core';
 import { inferencePass } from '../../networks/pass.ts';
 import type { Compute } from '../compute-interface.ts';
 import type { ComputeContext } from '../compute-context.ts';

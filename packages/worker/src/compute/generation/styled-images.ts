@@ -19,7 +19,7 @@ import {
   type Styling,
   unblended,
 } from '@lockstep/shared';
-import { checkedTensor } from '@lockstep/models';
+import { checkedTensor } from '@lockstep/models/core';
 import type { GenerateJob } from '../compute-interface.ts';
 import type { ComputeContext } from '../compute-context.ts';
 import type { WeightsByNetwork } from '../recipe/recipe-functions.ts';

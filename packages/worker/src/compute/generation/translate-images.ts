@@ -1,5 +1,5 @@
 /** Runs a recipe's `predict` on given images, for the previews of image-to-image translation. */
-import { checkedTensor } from '@lockstep/models';
+import { checkedTensor } from '@lockstep/models/core';
 import { elementCount, realRows, translatedShapes, translationsOf } from '@lockstep/shared';
 import type { ComputeContext } from '../compute-context.ts';
 import type { GenerateJob } from '../compute-interface.ts';

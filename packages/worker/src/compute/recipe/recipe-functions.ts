@@ -1,16 +1,22 @@
 /** Calls the functions of a recipe, and checks what they return. */
-import type { Apply, EditSource, Phase, PhaseResult, Recipe, Tensor, Tf } from '@lockstep/shared';
 import {
+  type Apply,
+  type EditSource,
   elementCount,
-  LockstepError,
-  pictureGenerator,
   imageInput,
+  LockstepError,
+  type Phase,
+  type PhaseResult,
+  pictureGenerator,
   realName,
+  type Recipe,
   sampleInput,
   stepName,
+  type Tensor,
+  type Tf,
 } from '@lockstep/shared';
 import type { PhaseInputs } from '@lockstep/tensorflow';
-import { describeTensor } from '@lockstep/models';
+import { describeTensor } from '@lockstep/models/core';
 import type { Network, Weights } from '../../networks/networks.ts';
 import type { Pass } from '../../networks/pass.ts';
 import { subjectOf } from '../../networks/subjects.ts';

@@ -2,7 +2,12 @@
  * Watches a recipe's functions for state while the fingerprint calls them, in every execution mode.
  * It makes no call of its own, which would move a counter and so change the run's weights.
  */
-import { placeInFrames, rememberVariables, type StatefulCall, watchCalls } from '@lockstep/models';
+import {
+  placeInFrames,
+  rememberVariables,
+  type StatefulCall,
+  watchCalls,
+} from '@lockstep/models/core';
 import { msg, option, type Recipe, type Tensor, type Tf, type UserMessage } from '@lockstep/shared';
 import type { Network } from '../../networks/networks.ts';
 import { subjectOf } from '../../networks/subjects.ts';

@@ -2,7 +2,7 @@
  * Makes TF.js's recurrent layers compute by `scan`, with the inputs of all time steps in one product.
  * A layer or a call that this does not cover computes as in TF.js.
  */
-import type { Layer } from '@lockstep/models';
+import type { Layer } from '@lockstep/models/core';
 import type { Tensor, Tf } from '@lockstep/shared';
 import { findActivation } from './activations.ts';
 import { type Cell, gruCell, lstmCell, simpleCell } from './cells.ts';
