@@ -9,8 +9,11 @@ export const testRoots: readonly string[] = ['packages', 'test', 'bench'];
 /** The suites of `npm test`. `npm run test:all` adds the others. */
 export const quickSuites: readonly string[] = ['packages', 'repository', 'simulation', 'smoke'];
 
-/** The files of other suites that `npm test` runs too. */
+/** The files of other suites, and of side features, that `npm test` runs too. */
 export const quickFiles: readonly string[] = [
+  'packages/data/src/images/pixel-cache.test.ts',
+  'packages/data/src/pairs/infer-pairings.test.ts',
+  'packages/worker/src/networks/recurrent/scan.test.ts',
   'test/jit/random-graphs.test.ts',
   'test/lifecycle/long-runs.test.ts',
 ];
@@ -18,17 +21,15 @@ export const quickFiles: readonly string[] = [
 /**
  * The folders and files of the quick suites that `npm test` leaves to `npm run test:all`, to stay
  * within two minutes. They test features that the main job, a GAN on MNIST, does not need, or
- * what its smoke test covers too. The training loop, checkpoints, the run directory and the mirror
- * never belong here.
+ * what its smoke test covers too. The training loop, checkpoints, the run directory, the mirror,
+ * the reader of MNIST and the server of the metrics never belong here.
  */
 export const sideFeatures: readonly string[] = [
   'packages/coordinator/src/machine/local-workers/backend-check.test.ts',
-  'packages/coordinator/src/reporting/http/',
   'packages/coordinator/src/reporting/live/',
   'packages/coordinator/src/training/arithmetic/rounded-weights.test.ts',
   'packages/data/src/archives/',
   'packages/data/src/arrays/arrays.isolated.test.ts',
-  'packages/data/src/arrays/idx-dataset.isolated.test.ts',
   'packages/data/src/chats/',
   'packages/data/src/images/',
   'packages/data/src/labels/',

@@ -30,7 +30,11 @@ const optimizers = fc.constantFrom<OptimizerSpec>(
   { kind: 'sgd', learningRate: 0.1, momentum: 0.9 },
 );
 const clipping = fc.record(
-  { clipNorm: fc.constant(3), clipValue: fc.constant(0.5), average: fc.constant({ decay: 0.9 }) },
+  {
+    clipNorm: fc.constant(3),
+    clipValue: fc.constant(0.5),
+    average: fc.constantFrom({ decay: 0.9 }, { decay: 0.9, warmup: true }),
+  },
   { requiredKeys: [] },
 );
 const constraints = fc.constantFrom<Constraint | undefined>(

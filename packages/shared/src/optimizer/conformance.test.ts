@@ -4,6 +4,7 @@ import { describe, test } from 'node:test';
 import type { OptimizerKind, OptimizerSpec } from '../recipe/optimizers.ts';
 import { partLength } from '../numbers/chunked.ts';
 import { inputRows, streams } from '../numbers/rng.ts';
+import { carryOut } from '../numbers/threads/tasks.ts';
 import { LockstepError } from '../program/errors.ts';
 import type { OptimizerState } from './optimizer.ts';
 import { createTrained } from './testing.ts';
@@ -35,7 +36,11 @@ const specs: Readonly<Record<OptimizerKind | `${OptimizerKind}, ${string}`, Opti
   'sgd, Nesterov': { kind: 'sgd', learningRate: 0.1, momentum: 0.9, nesterov: true },
   sgd: { kind: 'sgd', learningRate: 0.1 },
   'sgd, with an average': { kind: 'sgd', learningRate: 0.1, average: { decay: 0.9 } },
-  'adam, with an average': { kind: 'adam', learningRate: 1e-3, average: { decay: 0.999 } },
+  'adam, with an average': {
+    kind: 'adam',
+    learningRate: 1e-3,
+    average: { decay: 0.999, warmup: true },
+  },
   'adam, reduced on a plateau': {
     kind: 'adam',
     learningRate: 1e-3,
@@ -133,6 +138,18 @@ describe('optimizer conformance', () => {
       }
       assert.deepEqual(bitsOf(parted.weights), bitsOf(whole.weights));
       assert.deepEqual(parted.state(), whole.state());
+    });
+
+    test(`${name}: the task for threads and GPUs gives the same bits`, () => {
+      const [delegated, own] = [createTrained(spec, normals(0)), createTrained(spec, normals(0))];
+      for (const step of [0, 1, 2]) {
+        const { task, complete } = delegated.begin(delegated.weights, normals(step + 1), { step });
+        carryOut(task, 0, length);
+        complete();
+        own.apply(normals(step + 1), { step });
+      }
+      assert.deepEqual(bitsOf(delegated.weights), bitsOf(own.weights));
+      assert.deepEqual(delegated.state(), own.state());
     });
 
     test(`${name}: scaling a gradient equals multiplying it in float32 first`, () => {

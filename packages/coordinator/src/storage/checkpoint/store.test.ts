@@ -127,6 +127,14 @@ describe('checkpoint store', () => {
     assert.deepEqual(fileNames(store.directory), ['step-000002', 'step-000004', 'step-000005']);
   });
 
+  test('keeps a requested checkpoint, and prunes those that follow it', async (t) => {
+    const store = await openCheckpointStore(scratchDirectory(t), 2);
+    store.keepNext();
+    for (const step of [1, 2, 3, 4, 5])
+      assert.equal((await store.write(exampleCheckpoint(step))).isKept, step === 1);
+    assert.deepEqual(fileNames(store.directory), ['step-000001', 'step-000004', 'step-000005']);
+  });
+
   test('does not count corrupt checkpoints towards retention, and prunes old ones', async (t) => {
     const store = await openCheckpointStore(scratchDirectory(t), 2);
     for (const step of [1, 2]) await store.write(exampleCheckpoint(step));

@@ -132,6 +132,14 @@ describe('decideResume', () => {
         if (decision === undefined) continue;
         if (decision.rollback?.setAside !== undefined) own.setAside.push(weightsOf(own.directory));
         own.directory = train(own.directory, decision, steps);
+        if (decision.bucketEndsAt !== undefined) {
+          const kept = { ...bucket, checkpoints: [decision.bucketEndsAt] };
+          assert.ok(
+            stepOf(decision.bucketEndsAt) > stepOf(bucket.checkpoints[0]) ||
+              weightsOf(own.directory).startsWith(weightsOf(kept)),
+            'the bucket keeps steps that the run has given up',
+          );
+        }
         if (!uploads) continue;
         const isContinued = weightsOf(own.directory).startsWith(weightsOf(bucket));
         assert.ok(
@@ -143,6 +151,17 @@ describe('decideResume', () => {
       }
     });
     fc.assert(property, runs);
+  });
+
+  test('a bucket that missed two rollbacks ends at the earlier step', () => {
+    for (const steps of [
+      [1, 2],
+      [2, 1],
+    ]) {
+      let directory = begun;
+      for (const step of steps) directory = train(directory, decide({ directory }, { step }), 2);
+      assert.equal(decide({ directory, bucket: mirrorOf(begun) }).bucketEndsAt, stepName(1));
+    }
   });
 
   test('goes back again for a new attempt, other changes, or a length that it has passed', () => {

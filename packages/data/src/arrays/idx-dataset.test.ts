@@ -11,10 +11,6 @@ import { openIdx } from './idx-dataset.ts';
 import { refused } from '../testing.ts';
 
 let directory: string;
-beforeEach(async () => {
-  directory = await mkdtemp(join(tmpdir(), 'lockstep-mnist-'));
-});
-afterEach(() => rm(directory, { recursive: true, force: true }));
 
 const images = Buffer.from([
   0, 0, 8, 3, 0, 0, 0, 3, 0, 0, 0, 2, 0, 0, 0, 2, 10, 11, 12, 13, 20, 21, 22, 23, 30, 31, 32, 33,
@@ -40,6 +36,11 @@ const shapesOf = ({ fields }: Dataset): Record<string, readonly number[]> =>
   Object.fromEntries(fields.map(({ name, shape }) => [name, shape]));
 
 describe('IDX data sets', () => {
+  beforeEach(async () => {
+    directory = await mkdtemp(join(tmpdir(), 'lockstep-mnist-'));
+  });
+  afterEach(() => rm(directory, { recursive: true, force: true }));
+
   test('the embedded default data set is the published MNIST', async () => {
     const dataset = await openIdx('train');
     assert.equal(dataset.count, 60_000);
