@@ -3,10 +3,10 @@ import assert from 'node:assert/strict';
 import { readdir, readFile, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { describe, test } from 'node:test';
-import { startRun, temporaryDirectory, tinyRecipe } from '../support/harness.ts';
+import { temporaryDirectory, tinyRecipe } from '../support/harness.ts';
 import { trainHere } from '../support/here.ts';
-import { startObjectStore } from '../support/object-store.ts';
-import { eventsNamed, quick, spawnOne } from '../support/scenarios.ts';
+import { dialects, useObjectStore } from '../support/object-store.ts';
+import { eventsNamed, quick } from '../support/scenarios.ts';
 
 const train: typeof trainHere = (t, options) =>
   trainHere(t, { ...options, skipsFingerprint: true });
@@ -58,12 +58,11 @@ describe('long runs', { concurrency: false }, () => {
   });
 
   test('a run ended by a bad batch resumes from its mirror with --on-nonfinite skip', async (t) => {
-    const store = await startObjectStore();
-    t.after(() => store.close());
-    const recipe = join(await temporaryDirectory(t), 'bad-batch.mjs');
+    const store = await useObjectStore(t, dialects[0]!);
+    const folder = await temporaryDirectory(t);
+    const recipe = join(folder, 'bad-batch.mjs');
     await writeFile(recipe, badBatch);
     const args = [
-      ...spawnOne,
       '--recipe',
       recipe,
       '--shards',
@@ -75,18 +74,15 @@ describe('long runs', { concurrency: false }, () => {
       '--mirror-to',
       's3://runs/mine',
     ];
-    const failed = await startRun(t, { args, environment: store.environment });
-    assert.equal((await failed.exited).code, 19, failed.output());
-    assert.match(failed.output(), /--resume --run-dir \S+ --on-nonfinite skip/);
+    const directory = join(folder, 'run');
+    await assert.rejects(train(t, { directory, args }), {
+      message: /--resume --run-dir \S+ --on-nonfinite skip/,
+    });
     assert.ok(store.objects.has('mine/checkpoints/step-000025/checkpoint.json'));
 
-    await rm(failed.directory, { recursive: true });
+    await rm(directory, { recursive: true });
     store.requests.length = 0;
-    const resumed = await startRun(t, {
-      args: [...args, '--resume', '--on-nonfinite', 'skip'],
-      environment: store.environment,
-    });
-    await resumed.completed();
+    const resumed = await train(t, { args: [...args, '--resume', '--on-nonfinite', 'skip'] });
     assert.equal((await eventsNamed(resumed, 'round-skipped')).length, 1);
     assert.deepEqual(
       store.requests.filter((each) => /^PUT .*step-000025/.test(each)),
