@@ -15,7 +15,7 @@ import {
   type Summary,
   temporaryDirectory,
 } from '../support/harness.ts';
-import { trainHere } from '../support/here.ts';
+import { trainBare } from '../support/here.ts';
 import { eventsNamed, type Outcome, stepsDone } from '../support/scenarios.ts';
 
 const steps = 40;
@@ -58,7 +58,7 @@ describe('bit-identical training', { concurrency: false }, () => {
   let reference: Promise<Outcome> | undefined;
   /** Weights and losses of a run with one worker that nothing disturbs; computed once. */
   const undisturbed = (t: TestContext): Promise<Outcome> =>
-    (reference ??= trainHere(t, { args: training }).then(outcomeOf));
+    (reference ??= trainBare(t, { args: training }).then(outcomeOf));
 
   // Where there are signals, the resumed run of the last test shows the same.
   test(
@@ -73,11 +73,8 @@ describe('bit-identical training', { concurrency: false }, () => {
 
   test('6 workers with unequal shards give the same weights as 1', async (t) => {
     const args = [...short, '--shards', '6', '--batch-size', '20', '--steps', '2'];
-    const six = await trainHere(t, { args: [...args, '--workers', '6'], skipsFingerprint: true });
-    assert.deepEqual(
-      await outcomeOf(six),
-      await outcomeOf(await trainHere(t, { args, skipsFingerprint: true })),
-    );
+    const six = await trainBare(t, { args: [...args, '--workers', '6'] });
+    assert.deepEqual(await outcomeOf(six), await outcomeOf(await trainBare(t, { args })));
     assert.equal(Object.keys(await shardsCommitted(six)).length, 6);
   });
 
@@ -85,10 +82,7 @@ describe('bit-identical training', { concurrency: false }, () => {
     const train = async (seed: string) =>
       bits(
         await (
-          await trainHere(t, {
-            args: [...short, '--steps', '1', '--seed', seed],
-            skipsFingerprint: true,
-          })
+          await trainBare(t, { args: [...short, '--steps', '1', '--seed', seed] })
         ).completed(),
       );
     const other = await train('2');

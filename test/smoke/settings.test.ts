@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { describe, test, type TestContext } from 'node:test';
 import { flagOf, type SettingName, settingNames, settingTable } from '@lockstep/shared';
 import { type Finished, root } from '../support/harness.ts';
-import { trainHere } from '../support/here.ts';
+import { trainBare } from '../support/here.ts';
 import { assertLent } from '../support/replicas.ts';
 
 interface Trial {
@@ -41,12 +41,7 @@ const usual = {
 
 function train(t: TestContext, options: object, directory?: string): Promise<Finished> {
   const args = Object.entries(options).map(([name, value]) => `${flagOf(name)}=${String(value)}`);
-  return trainHere(t, {
-    args,
-    inherits: true,
-    skipsFingerprint: true,
-    ...(directory && { directory }),
-  });
+  return trainBare(t, { args, inherits: true, ...(directory && { directory }) });
 }
 
 const weightsOf = async (run: Finished): Promise<object> => (await run.completed()).weightsSha256;

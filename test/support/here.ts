@@ -14,6 +14,7 @@ import { parseCommandLine } from '../../packages/coordinator/src/options/command
 import { createConsole } from '../../packages/coordinator/src/reporting/console.ts';
 import { createLogFile } from '../../packages/coordinator/src/reporting/log-file.ts';
 import { readRequest } from '../../packages/coordinator/src/planning/request.ts';
+import { generatedLength } from '../../packages/coordinator/src/training/arithmetic/generation.ts';
 import type { Backend } from '../../packages/tensorflow/src/backends/backend.ts';
 import { backendFor } from '../../packages/tensorflow/src/backends/execution.ts';
 import { createCompute } from '../../packages/worker/src/compute/compute.ts';
@@ -46,8 +47,13 @@ interface HereArguments extends Pick<RunArguments, 'args' | 'directory'> {
   readonly ballot?: Ballot;
   /** Takes the warnings of the workers' computations. */
   readonly warn?: (sentence: string) => void;
-  /** Saves the workers' checks at their start, which take longer than a tiny run. */
+  /**
+   * Saves the workers' checks at their start, which take longer than a tiny run. The workers then
+   * neither refuse a recipe nor warn of it, and only such workers can resume the run.
+   */
   readonly skipsFingerprint?: boolean;
+  /** The workers generate zeros: every run ends with a preview, even with `--grid-every 0`. */
+  readonly skipsPreviews?: boolean;
   /** Asked at the start and after each step, with the steps of this command: true stops it as Ctrl-C does. */
   readonly stopsAfter?: (steps: number) => boolean;
 }
@@ -131,6 +137,14 @@ export async function trainHere(
 }
 
 /**
+ * Trains as `trainHere` does, but without the workers' checks and with blank previews. Each takes
+ * longer than the steps of a tiny run.
+ */
+export function trainBare(t: TestContext, options: HereArguments): Promise<Finished> {
+  return trainHere(t, { skipsFingerprint: true, skipsPreviews: true, ...options });
+}
+
+/**
  * Sets the directory where this process, and those that the test starts, keep what they know of
  * data.
  */
@@ -149,7 +163,7 @@ export function cacheIn(t: TestContext, directory: string): void {
  */
 async function work(
   name: string,
-  { backendOf = wasm, ballot, warn, skipsFingerprint }: Omit<HereArguments, 'args'>,
+  { backendOf = wasm, ballot, warn, skipsFingerprint, skipsPreviews }: Omit<HereArguments, 'args'>,
   endpoint: string,
   recipeFile: string | undefined,
   stopRequested: Promise<Stop>,
@@ -172,13 +186,15 @@ async function work(
     stopTimeoutMs: 25_000,
     sharing: createSharing(),
     createCompute: async (run) => {
-      const compute = await createCompute({
-        backend: backendFor(run, backend),
-        recipe: await findRecipe(run.recipe, recipeFile),
-        run,
-        warn,
-      });
-      return skipsFingerprint ? { ...compute, fingerprint: async () => '0'.repeat(64) } : compute;
+      const recipe = await findRecipe(run.recipe, recipeFile);
+      const compute = await createCompute({ backend: backendFor(run, backend), recipe, run, warn });
+      return {
+        ...compute,
+        ...(skipsFingerprint && { fingerprint: async () => '0'.repeat(64) }),
+        ...(skipsPreviews && {
+          generate: async (job) => new Float32Array(generatedLength(recipe, job)),
+        }),
+      };
     },
     openMesh: async () =>
       createMesh(

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import type { OptimizerKind, OptimizerSpec } from '../recipe/optimizers.ts';
-import { partLength } from '../numbers/chunked.ts';
+import { blockLength } from '../numbers/kernels/workspace.ts';
 import { inputRows, streams } from '../numbers/rng.ts';
 import { carryOut } from '../numbers/threads/tasks.ts';
 import { LockstepError } from '../program/errors.ts';
@@ -52,6 +52,8 @@ const specs: Readonly<Record<OptimizerKind | `${OptimizerKind}, ${string}`, Opti
 const length = 37;
 const normals = (round: number): Float32Array =>
   inputRows({ shape: [length], distribution: 'normal' }, 5, streams.inputs, round, 0, 1);
+/** Like the parts of a real update, it consists of several blocks of the kernels. */
+const partLength = 2 * blockLength;
 const long = partLength * 2 + 13;
 /** Initial weights and two gradients of several parts. Drawing them takes longer than the tests. */
 const longRows = [0, 1, 2].map((round) =>
