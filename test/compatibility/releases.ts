@@ -1,9 +1,11 @@
 /** The releases that tests compare with, and their programs. */
 import { execFile } from 'node:child_process';
+import { unlink } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { TestContext } from 'node:test';
 import { promisify } from 'node:util';
 import { extract } from 'tar';
+import { writeFiles } from '../../packages/data/src/testing.ts';
 import { linkPackages } from '../support/clean-copy.ts';
 import { root, temporaryDirectory } from '../support/harness.ts';
 
@@ -39,6 +41,10 @@ export async function buildRelease(
   await execute('git', 'archive', '--output', file, commit);
   await extract({ file, cwd: directory });
   await linkPackages(directory);
+  // TypeScript only writes the declarations, which take most of a build and which no program needs.
+  const typescript = join(directory, 'node_modules/typescript');
+  await unlink(typescript);
+  await writeFiles(typescript, { 'package.json': '{}', 'bin/tsc': '' });
   await execute(process.execPath, join(directory, 'scripts/build.mjs'));
   return join(directory, 'packages/coordinator/bin/coordinator.js');
 }

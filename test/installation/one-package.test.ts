@@ -21,7 +21,7 @@ const pnpm = ['--yes', '--package=pnpm@10.34.10', '--', 'pnpm'];
 const yarn = ['--yes', '--package=@yarnpkg/cli-dist@4.18.1', '--', 'yarn'];
 const timeout = 840_000;
 const train =
-  '--workers 2 --spawn --backend wasm --steps 4 --grid-every 0 --bind tcp://127.0.0.1:0 --metrics-port 0 --run-dir run'.split(
+  `--workers ${isLong ? 2 : 1} --spawn --backend wasm --steps 4 --grid-every 0 --bind tcp://127.0.0.1:0 --metrics-port 0 --run-dir run`.split(
     ' ',
   );
 let scratch = '';

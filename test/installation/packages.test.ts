@@ -15,7 +15,8 @@ import { recipeNames } from '@lockstep/models';
 import { version } from '@lockstep/shared';
 import { copyOf } from '../../packages/models/src/recipes/built-in-copy.ts';
 import { isLong, longOnly } from '../support/form.ts';
-import { startRun, root, type Summary } from '../support/harness.ts';
+import { root, type Summary } from '../support/harness.ts';
+import { trainBare } from '../support/here.ts';
 import { lockedVersions } from './locked-versions.ts';
 import { allDigits } from '../support/few-digits.ts';
 
@@ -154,7 +155,7 @@ describe('an installed package', { timeout: 10 * 60_000 }, () => {
     const installed = JSON.parse(
       await readFile(join(project, 'run/summary.json'), 'utf8'),
     ) as Summary;
-    const cloned = await startRun(t, { args: [...workers, ...length, ...allDigits] });
+    const cloned = await trainBare(t, { args: [...length, ...allDigits] });
     assert.deepEqual(installed.weightsSha256, (await cloned.completed()).weightsSha256);
     weights = installed.weightsSha256;
     assert.ok(existsSync(join(project, 'run/model/generator/model.json')));
@@ -288,21 +289,17 @@ describe('an installed package', { timeout: 10 * 60_000 }, () => {
       ...types,
     };
     await writeFile(join(project, 'program.ts'), await documentedProgram());
-    const files = ['my-recipe.ts', 'shapes.ts', 'program.ts', ...(await examplesInTypeScript())];
-    await writeFile(join(project, 'tsconfig.json'), JSON.stringify({ compilerOptions, files }));
-    await succeeded(bin('tsc'), ['-p', '.']);
     const text = await readFile(join(project, 'my-recipe.ts'), 'utf8');
     await writeFile(
       join(project, 'misspelt.ts'),
       text.replace("updates: 'generator'", "updates: 'generater'"),
     );
-    await writeFile(
-      join(project, 'tsconfig.json'),
-      JSON.stringify({ compilerOptions, files: ['misspelt.ts'] }),
-    );
+    const examples = await examplesInTypeScript();
+    const files = ['my-recipe.ts', 'shapes.ts', 'program.ts', 'misspelt.ts', ...examples];
+    await writeFile(join(project, 'tsconfig.json'), JSON.stringify({ compilerOptions, files }));
     const { code, output } = await run(bin('tsc'), ['-p', '.']);
     assert.notEqual(code, 0);
-    // One line, at the typo itself.
+    // The only error in all files is one line, at the typo itself.
     assert.match(
       output,
       /^misspelt\.ts.*'"generater"' is not assignable to .* Did you mean '"generator"'\?\n$/,
@@ -366,7 +363,7 @@ function ofPackagesApart(text: string): string {
 const stoppingProgram = `
   import { LockstepError, train } from '@lockstep/coordinator';
   const options = {
-    recipe: './my-recipe.ts', workers: 2, spawn: true, backend: 'wasm', runDir: 'stopped', gridEvery: 0, bind: 'tcp://127.0.0.1:0', metricsPort: 0,
+    recipe: './my-recipe.ts', workers: ${isLong ? 2 : 1}, spawn: true, backend: 'wasm', runDir: 'stopped', gridEvery: 0, bind: 'tcp://127.0.0.1:0', metricsPort: 0,
   };
   const failure = (training) => training.result.catch((error) => error instanceof LockstepError ? error.code : error);
   const refused = [];
