@@ -15,7 +15,7 @@ import { exportModel } from '../../packages/coordinator/src/commands/exporting/e
 import { writeFiles } from '../../packages/data/src/testing.ts';
 import { writeTinyResNet } from '../../packages/models/src/families/resnet/testing.ts';
 import { root, start, temporaryDirectory } from '../support/harness.ts';
-import { cacheIn, trainHere } from '../support/here.ts';
+import { cacheIn, trainBare } from '../support/here.ts';
 import { recipeFile, writeCaptioned, writeImages } from '../support/scenarios.ts';
 import { tinyStylegan } from '../support/tiny-stylegan.ts';
 import {
@@ -51,7 +51,7 @@ interface Exported {
 
 async function trainAndExport(t: TestContext, args: readonly string[]): Promise<Exported> {
   const data = args.includes('--data') ? [] : fewDigits;
-  const run = await trainHere(t, { args: [...training, ...data, ...args] });
+  const run = await trainBare(t, { args: [...training, ...data, ...args] });
   await run.completed();
   const directory = join(await temporaryDirectory(t), 'export');
   await exportModel(['--run-dir', run.directory, '--to', directory, '--log-level', 'error']);

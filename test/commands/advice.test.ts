@@ -33,7 +33,7 @@ import { readRequest } from '../../packages/coordinator/src/planning/request.ts'
 import { writeFiles } from '../../packages/data/src/testing.ts';
 import { fewDigits } from '../support/few-digits.ts';
 import { start, temporaryDirectory } from '../support/harness.ts';
-import { trainHere } from '../support/here.ts';
+import { trainBare } from '../support/here.ts';
 import { listGpus, needsShell } from '../support/listed-gpus.ts';
 import { png, writeRecipeFiles } from '../support/recipe-files.ts';
 
@@ -90,7 +90,7 @@ const adviseLater = (line: string, findIn: (plan: RunPlan) => Finding | undefine
   });
 
 const train = (t: TestContext, line: string, directory?: string) =>
-  trainHere(t, { args: words(line), inherits: true, ...(directory && { directory }) });
+  trainBare(t, { args: words(line), inherits: true, ...(directory && { directory }) });
 
 const digits = fewDigits.join(' ');
 const smallGan = `${digits} --set width=2 classes=false --batch-size 8 --shards 4 --steps 1`;

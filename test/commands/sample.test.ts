@@ -13,7 +13,7 @@ import {
   start,
   temporaryDirectory,
 } from '../support/harness.ts';
-import { cacheIn, trainHere } from '../support/here.ts';
+import { cacheIn, trainBare, trainHere } from '../support/here.ts';
 import { assertFilesAreListed } from '../support/listed-files.ts';
 import { writeImages } from '../support/scenarios.ts';
 import { trainedRun, training } from './trained-run.ts';
@@ -79,7 +79,7 @@ describe('sampling images', { concurrency: 1 }, () => {
   test("scores samples in the features of another run's classifier", async (t) => {
     const run = await trainedRun(t);
     const { steps } = await run.summary();
-    const judge = await trainHere(t, {
+    const judge = await trainBare(t, {
       args: [...training, ...fewDigits, '--recipe', 'classifier'],
     });
     const { weightsSha256 } = await judge.completed();
@@ -134,7 +134,7 @@ describe('sampling images', { concurrency: 1 }, () => {
     const cache = { XDG_CACHE_HOME: folder, HF_HUB_CACHE: folder, HF_HUB_OFFLINE: '1' };
     await writeImages(data);
     const recipe = join(root, 'test/fixtures/any-images.mjs');
-    const run = await trainHere(t, {
+    const run = await trainBare(t, {
       args: [...training, '--recipe', recipe, '--data', data, '--picture-size', '8'],
     });
     await run.completed();
@@ -176,7 +176,7 @@ describe('sampling images', { concurrency: 1 }, () => {
     assert.ok(scores[0].value > 0 && scores[1].value > 0, 'noise is far from blank images');
     assert.match(features.sha256, /^[0-9a-f]{64}$/);
 
-    const withTestSplit = await trainHere(t, {
+    const withTestSplit = await trainBare(t, {
       args: [
         ...training,
         '--recipe',
@@ -227,7 +227,7 @@ describe('sampling images', { concurrency: 1 }, () => {
       '--set',
       'drawingSteps=3',
     ];
-    const run = await trainHere(t, { args });
+    const run = await trainBare(t, { args });
     await run.completed();
     assert.match(run.output(), /With only 8 images, --recipe stylegan/);
     const sample = (...more: string[]) =>

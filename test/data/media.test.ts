@@ -60,8 +60,13 @@ describe('training on media', () => {
       const resumed = await trainHere(t, {
         directory,
         args: ['--resume', '--workers', isLong ? '3' : '2', '--checkpoint-every', '0', ...steps],
+        skipsPreviews: true,
       });
-      const alone = await trainHere(t, { args: [...args, ...steps], inherits: true });
+      const alone = await trainHere(t, {
+        args: [...args, ...steps],
+        inherits: true,
+        skipsFingerprint: true,
+      });
 
       await t.test(
         'a run that is killed, and resumed with more workers, gives the weights of one worker',

@@ -12,7 +12,7 @@ import {
 import { isLong, longOnly } from '../support/form.ts';
 import { wasm } from '../support/numerics.ts';
 import { start, temporaryDirectory, within } from '../support/harness.ts';
-import { cacheIn, trainHere } from '../support/here.ts';
+import { cacheIn, trainBare } from '../support/here.ts';
 
 async function trained(
   t: TestContext,
@@ -29,7 +29,7 @@ async function trained(
   const secret = join(folder, 'secret');
   await writeFile(secret, `${'07'.repeat(32)}\n`, { mode: 0o600 });
   const repeatable = args.includes('--epsilon') ? ['--privacy-secret', secret] : [];
-  const { directory } = await trainHere(t, {
+  const { directory } = await trainBare(t, {
     args: ['--data', data, '--shards', '1', '--grid-every', '0', ...repeatable, ...args],
   });
   return { folder, directory, rows };

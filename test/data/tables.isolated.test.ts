@@ -11,7 +11,7 @@ import * as tf from '@tensorflow/tfjs';
 import { PNG } from 'pngjs';
 import { writeFiles } from '../../packages/data/src/testing.ts';
 import { refusal, root, start, startRun, temporaryDirectory } from '../support/harness.ts';
-import { trainHere } from '../support/here.ts';
+import { trainBare, trainHere } from '../support/here.ts';
 
 tf.enableProdMode();
 
@@ -66,7 +66,7 @@ describe('training on tables', () => {
         '--shards',
         '2',
       ];
-      const run = await trainHere(t, { args: [...args, '--steps', '12', '--evaluate-every', '0'] });
+      const run = await trainBare(t, { args: [...args, '--steps', '12', '--evaluate-every', '0'] });
       const metrics = (await run.evaluations())[0]!['metrics'] as Record<string, number>;
       await rm(join(scratch, 'data'), { recursive: true });
 
@@ -178,7 +178,7 @@ describe('training on tables', () => {
     ];
     const run = await startRun(t, { args });
     start(t, 'worker', ['--connect', await run.endpoint(), '--backend', 'wasm', '--data', data]);
-    const baseline = await trainHere(t, { args });
+    const baseline = await trainBare(t, { args });
     assert.deepEqual(
       (await run.completed()).weightsSha256,
       (await baseline.completed()).weightsSha256,
@@ -204,7 +204,7 @@ describe('training on tables', () => {
       'new/broken.png': 'no image',
       'new/more/b.png': image(1, 7),
     });
-    const run = await trainHere(t, {
+    const run = await trainBare(t, {
       args: [
         '--recipe',
         'classifier',

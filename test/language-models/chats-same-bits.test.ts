@@ -8,7 +8,7 @@ import { join } from 'node:path';
 import { test } from 'node:test';
 import { tinyChats, writeTinyLlama } from '../../packages/models/src/families/llama/testing.ts';
 import { eventually, startRun, temporaryDirectory, within } from '../support/harness.ts';
-import { cacheIn, trainHere } from '../support/here.ts';
+import { cacheIn, trainBare, trainHere } from '../support/here.ts';
 
 test('chat fine-tuning is bit-identical after a crash and a resume with more workers', async (t) => {
   const folder = await temporaryDirectory(t);
@@ -48,9 +48,10 @@ test('chat fine-tuning is bit-identical after a crash and a resume with more wor
   const resumed = await trainHere(t, {
     directory,
     args: ['--resume', '--workers', '3', '--checkpoint-every', '0'],
+    skipsPreviews: true,
   });
   // Computing activations again changes no bit either.
-  const alone = await trainHere(t, { args: [...small, '--set', 'recompute=true'] });
+  const alone = await trainBare(t, { args: [...small, '--set', 'recompute=true'] });
   assert.deepEqual(
     (await resumed.completed()).weightsSha256,
     (await alone.completed()).weightsSha256,

@@ -9,7 +9,7 @@ import { describe, test, type TestContext } from 'node:test';
 import { copyOf } from '@lockstep/models';
 import { tinyConfig, writeTinyLlama } from '../../packages/models/src/families/llama/testing.ts';
 import { start, temporaryDirectory, within } from '../support/harness.ts';
-import { cacheIn, trainHere } from '../support/here.ts';
+import { cacheIn, trainBare, trainHere } from '../support/here.ts';
 
 const colours = { sky: 'blue', coal: 'black', rose: 'red' };
 
@@ -108,7 +108,7 @@ describe('chat fine-tuning', () => {
       '0',
     ];
     const first = await trainHere(t, { args: [...args, '--init-from', model, '--steps', '30'] });
-    const second = await trainHere(t, {
+    const second = await trainBare(t, {
       args: [...args, '--init-from', first.directory, '--steps', '3'],
     });
     const losses = await Promise.all(

@@ -8,7 +8,7 @@ import { tinyChats, writeTinyLlama } from '../../packages/models/src/families/ll
 import { families, writeFamily } from './export-families.ts';
 import { longOnly } from '../support/form.ts';
 import { temporaryDirectory } from '../support/harness.ts';
-import { cacheIn, trainHere } from '../support/here.ts';
+import { cacheIn, trainBare } from '../support/here.ts';
 
 async function setUp(t: TestContext) {
   const folder = await temporaryDirectory(t);
@@ -34,7 +34,7 @@ async function setUp(t: TestContext) {
       ...rate,
       ...flags,
     ];
-    const run = await trainHere(t, { args });
+    const run = await trainBare(t, { args });
     return {
       run,
       loss: ((await run.evaluations()).at(-1) as unknown as { metrics: { loss: number } }).metrics
@@ -125,7 +125,7 @@ describe('GGUF base models', () => {
       if (base !== blob) continue;
       await rename(blob, `${blob}.gguf`);
       await rm(join(folder, 'lockstep/tokenizers'), { recursive: true });
-      await trainHere(t, {
+      await trainBare(t, {
         directory: run.directory,
         inherits: true,
         args: ['--resume', '--steps', '3', '--init-from', `base=${blob}.gguf`],

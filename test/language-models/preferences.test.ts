@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { describe, test, type TestContext } from 'node:test';
 import { writeTinyLlama } from '../../packages/models/src/families/llama/testing.ts';
 import { type Line, start, temporaryDirectory, within } from '../support/harness.ts';
-import { cacheIn, trainHere } from '../support/here.ts';
+import { cacheIn, trainBare, trainHere } from '../support/here.ts';
 
 const colours = Object.entries({ sky: 'blue', coal: 'black', rose: 'red' });
 
@@ -129,11 +129,11 @@ describe('preference training', () => {
       ...small,
     ];
     const train = (...more: string[]) =>
-      trainHere(t, { args: [...args, '--data', pairs, '--steps', '4', ...more] });
+      trainBare(t, { args: [...args, '--data', pairs, '--steps', '4', ...more] });
     const alone = await train();
     const two = await train('--workers', '2');
     const begun = await train('--steps', '2', '--schedule-steps', '4');
-    const three = await trainHere(t, {
+    const three = await trainBare(t, {
       directory: begun.directory,
       args: ['--resume', '--workers', '3', '--steps', '4'],
     });
@@ -182,6 +182,7 @@ describe('preference training', () => {
     const train = (workers: string) =>
       trainHere(t, {
         args: [...args, ...secretly, '--learning-rate', '0.01', '--workers', workers],
+        skipsPreviews: true,
       });
     const one = await train('1');
     const two = await train('2');

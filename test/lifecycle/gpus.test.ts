@@ -7,6 +7,7 @@ import { describe, test, type TestContext } from 'node:test';
 import { longOnly } from '../support/form.ts';
 import { gpus, library, machine } from '../support/gpu-machine.ts';
 import { eventually, type Run, start, startRun, tinyRecipe, within } from '../support/harness.ts';
+import { trainBare } from '../support/here.ts';
 import { eventsNamed, quick } from '../support/scenarios.ts';
 import { fewDigits } from '../support/few-digits.ts';
 
@@ -153,9 +154,7 @@ describe('machines with GPUs', () => {
     const args = ['--recipe', 'gan', ...fewDigits, '--steps', '1', '--grid-every', '0'];
     const run = await startRun(t, { args, environment: await machine(t, gpus(1)) });
     start(t, 'worker', ['--backend', 'wasm', '--connect', await run.endpoint()]);
-    const elsewhere = await startRun(t, {
-      args: [...args, '--spawn', '--backend', 'wasm', '--workers', '1'],
-    });
+    const elsewhere = await trainBare(t, { args: [...args, '--workers', '1'] });
     assert.deepEqual(
       (await run.completed()).weightsSha256,
       (await elsewhere.completed()).weightsSha256,

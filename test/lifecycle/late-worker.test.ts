@@ -11,7 +11,7 @@ import {
   startWorker,
   temporaryDirectory,
 } from '../support/harness.ts';
-import { trainHere } from '../support/here.ts';
+import { trainBare } from '../support/here.ts';
 import { eventsNamed, hold, stepsDone, waitForLate } from '../support/scenarios.ts';
 
 const short = ['--grid-every', '0', '--checkpoint-every', '0'];
@@ -23,7 +23,7 @@ test(
     const recipe = join(await temporaryDirectory(t), 'large.mjs');
     await writeFile(recipe, largeRecipe(6e6).text);
     const args = ['--recipe', recipe, '--batch-size', '4', '--steps', '16'];
-    const one = await trainHere(t, { args: [...short, ...args, '--threads', '1'] });
+    const one = await trainBare(t, { args: [...short, ...args, '--threads', '1'] });
     const run = await startRun(t, {
       args: [
         ...args,

@@ -20,7 +20,7 @@ import {
   tinyRecipe,
   within,
 } from '../support/harness.ts';
-import { trainHere } from '../support/here.ts';
+import { trainBare, trainHere } from '../support/here.ts';
 import { assertLent, everyUpdateRun, resultOf } from '../support/replicas.ts';
 import { eventsNamed, stepsDone } from '../support/scenarios.ts';
 
@@ -85,10 +85,10 @@ describe('data-parallel replicas', { concurrency: false }, () => {
   for (const wire of ['float32', 'fp8-int8', ...(isLong ? ['int8-both', 'bf16', 'bf16-both'] : [])])
     test(`match the parameter server with --wire ${wire}, over shared memory and messages`, async (t) => {
       const args = [...(await everyUpdateRun(t)), '--wire', wire];
-      const expected = await resultOf(await trainHere(t, { args: [...args, ...star] }));
+      const expected = await resultOf(await trainBare(t, { args: [...args, ...star] }));
       const ways = ['--workers 1', '--workers 3', '--workers 2 --carrier inline'];
       for (const way of wire === 'float32' ? ways : ways.slice(1)) {
-        const run = await trainHere(t, { args: [...args, ...mesh, ...way.split(' ')] });
+        const run = await trainBare(t, { args: [...args, ...mesh, ...way.split(' ')] });
         assert.deepEqual(await resultOf(run), expected, way);
         await assertLent(run);
       }

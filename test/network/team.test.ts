@@ -9,12 +9,14 @@ import { isLong, longOnly } from '../support/form.ts';
 import {
   endless,
   eventually,
+  type Finished,
   type Program,
   refusal,
   type Run,
   startRun,
   startWorker,
 } from '../support/harness.ts';
+import { trainBare } from '../support/here.ts';
 import { freeze, needsProc, processState, until } from '../support/processes.ts';
 import { bytesPerStep, eventsNamed, type Outcome, stepsDone } from '../support/scenarios.ts';
 
@@ -30,7 +32,7 @@ const short = [
   String(steps),
 ];
 
-async function outcomeOf(run: Run): Promise<Outcome> {
+async function outcomeOf(run: Finished): Promise<Outcome> {
   const { weightsSha256 } = await run.completed();
   return { weightsSha256, losses: await run.losses() };
 }
@@ -52,9 +54,7 @@ const team = (t: TestContext, run: Run, processes: number, name = 'team'): Promi
 describe('a multi-process worker', { concurrency: false, skip: needsProc }, () => {
   let reference: Promise<Outcome>;
   const undisturbed = (t: TestContext): Promise<Outcome> =>
-    (reference ??= startRun(t, {
-      args: [...short, '--workers', '1', '--spawn', '--backend', 'wasm'],
-    }).then(outcomeOf));
+    (reference ??= trainBare(t, { args: short }).then(outcomeOf));
 
   // In messages and in a mesh: test/clusters/hosts.test.ts.
   test(
@@ -126,7 +126,7 @@ describe('a multi-process worker', { concurrency: false, skip: needsProc }, () =
 
   test('sends as many bytes as a single-process worker', async (t) => {
     const bytes: number[] = [];
-    for (const processes of [1, 4]) {
+    for (const processes of [1, isLong ? 4 : 2]) {
       const run = await startRun(t, {
         args: [
           ...short,

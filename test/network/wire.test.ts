@@ -6,7 +6,7 @@ import assert from 'node:assert/strict';
 import { describe, test, type TestContext } from 'node:test';
 import { isLong } from '../support/form.ts';
 import { endless, eventually, type Finished, refusal, startRun } from '../support/harness.ts';
-import { trainHere } from '../support/here.ts';
+import { trainBare } from '../support/here.ts';
 import { eventsNamed, type Outcome, recipeFile } from '../support/scenarios.ts';
 
 const steps = 8;
@@ -50,7 +50,7 @@ describe('--wire bf16', { concurrency: false }, () => {
   let reference: Promise<Outcome> | undefined;
   const withOne = (t: TestContext): Promise<Outcome> =>
     (reference ??= recipeOf(t).then(async (recipe) =>
-      outcomeOf(await trainHere(t, { args: [...short, ...bf16, ...recipe] })),
+      outcomeOf(await trainBare(t, { args: [...short, ...bf16, ...recipe] })),
     ));
 
   const ways: Readonly<Record<string, readonly string[]>> = {
@@ -66,7 +66,7 @@ describe('--wire bf16', { concurrency: false }, () => {
   };
   for (const [name, args] of Object.entries(ways)) {
     test(`is bit-identical to one worker with ${name}`, async (t) => {
-      const run = await trainHere(t, {
+      const run = await trainBare(t, {
         args: [...short, ...bf16, ...args, ...(await recipeOf(t))],
       });
       assert.deepEqual(await outcomeOf(run), await withOne(t));
@@ -77,11 +77,11 @@ describe('--wire bf16', { concurrency: false }, () => {
 
   test('differs from float32 and stays fixed across a resume', async (t) => {
     const recipe = await recipeOf(t);
-    const plain = await outcomeOf(await trainHere(t, { args: [...short, ...recipe] }));
+    const plain = await outcomeOf(await trainBare(t, { args: [...short, ...recipe] }));
     const { weightsSha256, losses } = await withOne(t);
     for (const [network, hash] of Object.entries(weightsSha256))
       assert.notEqual(plain.weightsSha256[network], hash);
-    const first = await trainHere(t, { args: [...short, ...bf16, ...recipe, '--steps', '4'] });
+    const first = await trainBare(t, { args: [...short, ...bf16, ...recipe, '--steps', '4'] });
     const { directory } = first;
     const changed = await refusal(t, 'coordinator', [
       '--run-dir',
@@ -94,7 +94,7 @@ describe('--wire bf16', { concurrency: false }, () => {
       changed.output,
       /--wire cannot change when a run is resumed: the run has "bf16"\. Drop the flag, or continue from its weights in a new run: 'npx .* --wire float32 .*--init-from \S+ --init-optimizer'\./,
     );
-    const second = await trainHere(t, {
+    const second = await trainBare(t, {
       directory,
       args: ['--resume', '--steps', String(steps), '--workers', '2'],
     });
@@ -167,14 +167,14 @@ describe('rounded weights', { concurrency: false }, () => {
     test(`${both.join(' ')} matches one worker over shared memory and in a resumed mesh`, async (t) => {
       // Grids are computed with the float32 weights, so workers change between both forms.
       const shape = [...short, ...(await recipeOf(t)), '--grid-every', '3'];
-      const expected = await outcomeOf(await trainHere(t, { args: [...shape, ...both] }));
-      const other = await outcomeOf(await trainHere(t, { args: [...shape, ...bf16] }));
+      const expected = await outcomeOf(await trainBare(t, { args: [...shape, ...both] }));
+      const other = await outcomeOf(await trainBare(t, { args: [...shape, ...bf16] }));
       assert.notDeepEqual(other.weightsSha256, expected.weightsSha256);
 
-      const first = await trainHere(t, {
+      const first = await trainBare(t, {
         args: [...shape, ...both, ...spawned(2), '--steps', '4'],
       });
-      const run = await trainHere(t, {
+      const run = await trainBare(t, {
         directory: first.directory,
         args: ['--resume', '--steps', String(steps), ...spawned(3), '--topology', 'mesh'],
       });

@@ -18,7 +18,7 @@ import { npy, writeFiles } from '../../packages/data/src/testing.ts';
 import { tinyChats, writeTinyLlama } from '../../packages/models/src/families/llama/testing.ts';
 import { isLong } from '../support/form.ts';
 import { temporaryDirectory } from '../support/harness.ts';
-import { cacheIn, trainHere } from '../support/here.ts';
+import { cacheIn, trainBare } from '../support/here.ts';
 
 const secret = { bytes: new Uint8Array(32).fill(7), save: async () => {} };
 
@@ -329,14 +329,14 @@ describe('neighbouring data sets in private runs', () => {
       writeFile(others, tinyChats(21)),
     ]);
     const short = ['--steps', '1', '--grid-every', '0', '--recipe', 'llama', '--batch-size', '1'];
-    const first = await trainHere(t, { args: ['--init-from', model, '--data', chats, ...short] });
+    const first = await trainBare(t, { args: ['--init-from', model, '--data', chats, ...short] });
     const privately = (from: string, data: string): Promise<PreparedRun> =>
       prepared(['--init-from', from, '--data', data, '--epsilon', '8', ...short]);
     await assert.rejects(privately(first.directory, moved), {
       message: /trained on the same data, without privacy/,
     });
     await privately(first.directory, others);
-    const second = await trainHere(t, {
+    const second = await trainBare(t, {
       args: ['--init-from', first.directory, '--data', others, ...short],
     });
     await assert.rejects(privately(second.directory, chats), {
@@ -363,7 +363,7 @@ describe('neighbouring data sets in private runs', () => {
     });
     const data = join(folder, 'all.csv');
     const short = ['--recipe', 'numbers', '--steps', '1'];
-    const { directory } = await trainHere(t, {
+    const { directory } = await trainBare(t, {
       args: ['--data', data, '--hold-out', '0.1', ...short],
     });
     const privately = (from: string, ...args: string[]): Promise<PreparedRun> =>

@@ -17,7 +17,7 @@ import {
   startRun,
   temporaryDirectory,
 } from '../support/harness.ts';
-import { cacheIn, trainHere } from '../support/here.ts';
+import { cacheIn, trainBare, trainHere } from '../support/here.ts';
 import { writeBase } from '../support/made-up-base.ts';
 import { bytesPerStep, eventsNamed, stepsDone } from '../support/scenarios.ts';
 
@@ -130,7 +130,7 @@ describe('frozen weights', () => {
       );
     assert.doesNotMatch(back.output(), /Fetching/);
     const losses = await run.losses();
-    const alone = await trainHere(t, { args: [...args, '--steps', String(losses.length)] });
+    const alone = await trainBare(t, { args: [...args, '--steps', String(losses.length)] });
     assert.deepEqual(losses, await alone.losses());
   });
 

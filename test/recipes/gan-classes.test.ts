@@ -17,7 +17,7 @@ const count = 40;
 const tiny = '--recipe conv-gan --steps 1 --batch-size 4 --shards 2 --set width=1'.split(' ');
 
 const train = (t: TestContext, data: string, ...more: string[]): Promise<Finished> =>
-  trainHere(t, { args: ['--data', data, ...tiny, ...more] });
+  trainHere(t, { args: ['--data', data, ...tiny, ...more], skipsPreviews: true });
 
 async function saveArrays(t: TestContext, label?: Uint8Array, level = 30): Promise<string> {
   const directory = await temporaryDirectory(t);

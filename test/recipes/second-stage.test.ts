@@ -39,7 +39,11 @@ async function setUp(t: TestContext) {
     return path;
   };
   const train = (...args: string[]): Promise<Finished> =>
-    trainHere(t, { args: [...args, '--shards', '1', '--grid-every', '0'], inherits: true });
+    trainHere(t, {
+      args: [...args, '--shards', '1', '--grid-every', '0'],
+      inherits: true,
+      skipsPreviews: true,
+    });
   const goOn = (from: string, ...args: string[]): Promise<Finished> =>
     train('--init-from', from, '--steps', '1', '--learning-rate', '1e-9', ...args);
   return { folder, write, train, goOn };

@@ -39,6 +39,7 @@ describe('StyleGAN runs', () => {
     const resumed = await trainHere(t, {
       directory,
       args: ['--resume', '--workers', '3', '--checkpoint-every', '0'],
+      skipsPreviews: true,
     });
     const alone = await trainHere(t, { args });
     assert.deepEqual(

@@ -12,7 +12,7 @@ import { predict } from '../../packages/coordinator/src/commands/predicting/pred
 import { sample } from '../../packages/coordinator/src/commands/sampling/sample.ts';
 import { writeFiles } from '../../packages/data/src/testing.ts';
 import { compareImages } from '../../packages/outputs/src/scores/compare-images.ts';
-import { trainHere } from '../support/here.ts';
+import { trainBare, trainHere } from '../support/here.ts';
 import {
   evaluateImages,
   levelsApart,
@@ -209,7 +209,7 @@ describe('coordinator evaluate for pairs', () => {
     const folder = await writeImagePairs(t);
     const data = join(folder, 'larger');
     const args = ['--recipe', 'pix2pix', '--data', data, '--picture-size', '20x18'];
-    const { directory } = await trainHere(t, { args: [...args, ...tinyTranslation] });
+    const { directory } = await trainBare(t, { args: [...args, ...tinyTranslation] });
     const scores = await evaluateImages(t, directory);
     const to = await predictImages(t, directory, join(data, 'test/low'));
     let psnr = 0;
@@ -231,7 +231,7 @@ describe('coordinator evaluate for pairs', () => {
     const folder = await writeImagePairs(t);
     const [data, moved] = [join(folder, 'larger/train'), join(folder, 'moved')];
     const args = ['--recipe', 'pix2pix', '--data', data, '--hold-out', '0.25'];
-    const { directory } = await trainHere(t, { args: [...args, ...tinyTranslation, 'flip=false'] });
+    const { directory } = await trainBare(t, { args: [...args, ...tinyTranslation, 'flip=false'] });
     await cp(data, moved, { recursive: true });
     assert.equal((await evaluateImages(t, directory, '--data', moved)).count, 1);
     await rm(join(data, 'low/0.png'));
@@ -276,7 +276,7 @@ describe("a user's recipe with two image fields", () => {
       const folder = await writeImagePairs(t);
       await writeFile(join(folder, 'mine.mjs'), recipe);
       const args = ['--recipe', join(folder, 'mine.mjs'), '--data', join(folder, 'halves')];
-      const { directory } = await trainHere(t, {
+      const { directory } = await trainBare(t, {
         args: [...args, '--steps', '3', '--shards', '1', ...flags],
       });
       const lines = (await readFile(join(directory, 'losses.jsonl'), 'utf8')).trim().split('\n');

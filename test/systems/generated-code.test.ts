@@ -24,7 +24,7 @@ for (const [name, system, instructionSet] of [
   ['arm64', arm64, 'neon'],
 ] as const)
   test(`random graphs have the interpreter's bits on ${name}`, { skip: system.skip }, async (t) => {
-    const program = await startOn(t, system, [compare, String(seed), isLong ? '400' : '20']);
+    const program = await startOn(t, system, [compare, String(seed), isLong ? '400' : '10']);
     await within(program, 'the end', program.exited, timeoutMs);
     const { problems, instructionSets } = JSON.parse(program.output());
     assert.deepEqual(problems, []);

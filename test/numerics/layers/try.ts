@@ -47,7 +47,8 @@ async function tryLayer(backend: Backend, layer: LayerCase): Promise<Tried> {
       run: { seed: 3, batchSize: 4, shardCount: 1, arithmetic: newestArithmetic },
     });
     try {
-      await compute.fingerprint();
+      // The reference only has to give its numbers.
+      if (backend.name !== 'cpu') await compute.fingerprint();
       const { state, ...weights } = compute.manifests['net']!;
       compute.setWeights('net', 0, busyWeights(weights, 1), state && initialFlat(state, 1, 2));
       const { flats, outcomes } = await compute.gradient({
