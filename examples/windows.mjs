@@ -17,6 +17,8 @@ if (folder === undefined || ![window, horizon].every((size) => Number.isInteger(
 const lines = readFileSync(file, 'utf8').trim().split(/\r?\n/);
 const [names, ...rows] = lines.map((line) => line.split(','));
 if (!names.includes(column)) fail(`${file} has no column '${column}'. Choose one of ${names.join(', ')}.`);
+const uneven = rows.findIndex((row) => row.length !== names.length);
+if (uneven >= 0) fail(`${file}: line ${uneven + 2} does not have ${names.length} cells. Remove the commas within its cells.`);
 // Dates such as 2021-04-13 in the first column give the order. Without them, the oldest row must come first.
 if (rows.every(([date]) => /^\d{4}-\d\d/.test(date))) rows.sort(([one], [other]) => (one > other) - (one < other));
 const values = rows.map((row) => Number(row[names.indexOf(column)]?.trim() || NaN));
