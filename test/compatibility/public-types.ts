@@ -30,6 +30,8 @@ import {
   type TrainOptions,
 } from '@lockstep/coordinator';
 
+export type { ShortEvaluation, ShortPhase, ShortRecipe } from '@lockstep/coordinator';
+
 // These released types have since been renamed, or are now used only by other packages.
 export type { MediaFile, References, Samples, Understanding } from '@lockstep/data';
 export type { Given, RecipeGiven, Writing } from '@lockstep/shared';
