@@ -12,7 +12,7 @@ import { writeFiles } from '../../packages/data/src/testing.ts';
 import { standIn, withoutCuda } from '../gpu/stand-in/stand-in.ts';
 import { writeTinyRun } from '../histories/tiny-run.ts';
 import { fewDigits } from '../support/few-digits.ts';
-import { longOnly } from '../support/form.ts';
+import { isLong, longOnly } from '../support/form.ts';
 import {
   filesOf,
   launch,
@@ -143,19 +143,21 @@ describe('runs of releases', () => {
       await assertResumes(t, trainHere, { directory, args });
     });
 
-  // The first release recorded rollbacks in another way. In the short form, it leaves `cuda` to the last.
-  for (const release of new Set([releases[0], lastRelease]))
+  // The oldest release with the newest arithmetic stands for the later ones, whose code is nearer to
+  // today's. The first release recorded rollbacks in another way. In the short form, it leaves `cuda` out.
+  const recent = releases.find(({ arithmetic }) => arithmetic === lastRelease.arithmetic)!;
+  for (const release of isLong ? releases : new Set([releases[0], recent]))
     test(`native runs of ${release.version} resume to its weights`, async (suite) => {
       const bin = requireBuild(suite) ? await buildRelease(suite, release) : undefined;
       if (bin === undefined) return;
       if (release === releases[0])
         await suite.test('a mirrored run that has gone back', (t) => assertKeepsRollback(t, bin));
-      if (release === lastRelease)
+      if (release === recent)
         await suite.test("its worker joins today's run", (t) => assertWorkerJoins(t, bin));
       for (const { recipe, flags, backends } of nativeRuns)
         for (const backend of ['tensorflow', 'cuda']) {
           const isOnGpu = backend === 'cuda';
-          const isShort = backends.includes(backend) && (!isOnGpu || release === lastRelease);
+          const isShort = backends.includes(backend) && (!isOnGpu || release === recent);
           const skip = (!isShort && longOnly) || (isOnGpu && withoutCuda);
           await suite.test(`${recipe} on ${backend}`, { skip }, async (t) => {
             const environment = {
