@@ -478,6 +478,7 @@ export type { Give } from './recipe/arguments.ts';
 export type { MemoryNeed, Needs, RowLengths, ShardShape } from './recipe/needs.ts';
 export {
   canScoreQuality,
+  generatesImages,
   evaluationName,
   fewestQualityImages,
   mostQualityImages,

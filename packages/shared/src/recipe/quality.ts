@@ -16,16 +16,16 @@ export const qualityFeatures = 64;
 export const fewestQualityImages = 16;
 export const mostQualityImages = 50_000;
 
+/** Whether a recipe generates images. Spectrograms, clips and the rows of a table are none. */
+export function generatesImages(recipe: Recipe): boolean {
+  const input = pictureGenerator(recipe) && imageInput(recipe);
+  return input !== undefined && input.spec.medium === undefined && recipe.columns === undefined;
+}
+
 /** Whether a recipe generates images, and has left the name of this evaluation free. */
 export function canScoreQuality(recipe: Recipe): boolean {
-  const input = imageInput(recipe);
-  return (
-    pictureGenerator(recipe) !== undefined &&
-    input !== undefined &&
-    input.spec.medium === undefined &&
-    recipe.columns === undefined &&
-    (recipe.evaluations ?? []).every(({ name }) => name !== qualityName)
-  );
+  const isFree = (recipe.evaluations ?? []).every(({ name }) => name !== qualityName);
+  return generatesImages(recipe) && isFree;
 }
 
 /** The index of this evaluation in a run: it follows those of the recipe. */
