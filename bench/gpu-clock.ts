@@ -9,8 +9,8 @@ import { isMainThread } from 'node:worker_threads';
 import type { LibraryHandle } from 'koffi';
 import protobuf from 'protobufjs';
 import { loadKoffi } from '@lockstep/shared';
-import { type CApi, openCApi } from '../packages/tensorflow/src/binding/c-api.ts';
-import { inferTypes } from '../packages/tensorflow/src/binding/graphs.ts';
+import { type CApi, openCApi } from '../packages/tensorflow/src/native/binding/c-api.ts';
+import { inferTypes } from '../packages/tensorflow/src/native/binding/graphs.ts';
 import { type Kernel, kernelsOfHlo, kernelsOfNodes } from './roofline.ts';
 
 /** As much of TensorFlow's GraphDef as the model needs. */

@@ -14,10 +14,10 @@ import {
   streams,
 } from '@lockstep/shared';
 import { type Backend, backendFor, loadBackend } from '@lockstep/tensorflow';
-import { mixedPrecisionOf } from '../packages/tensorflow/src/backends/compile/backend.ts';
-import { nodeBackendOf } from '../packages/tensorflow/src/backends/compile/tfjs-node.ts';
-import { recordableOps } from '../packages/tensorflow/src/backends/compile/trace.ts';
-import { record } from '../packages/tensorflow/src/backends/recording/recording.ts';
+import { mixedPrecisionOf } from '../packages/tensorflow/src/native/graph/backend.ts';
+import { nodeBackendOf } from '../packages/tensorflow/src/native/graph/tfjs-node.ts';
+import { recordableOps } from '../packages/tensorflow/src/native/graph/trace.ts';
+import { record } from '../packages/tensorflow/src/recording/recording.ts';
 import { createCompute } from '../packages/worker/src/compute/compute.ts';
 import type { Modelled } from './gpu-prediction.ts';
 import { type Kernel, kernelsOfGraph } from './roofline.ts';

@@ -3,13 +3,10 @@
  * or of its memory traffic. Pure.
  */
 import { elementCount } from '@lockstep/shared';
-import {
-  type CompileOptions,
-  rewritten,
-} from '../packages/tensorflow/src/backends/compile/backend.ts';
-import { allTypes, type GraphNode } from '../packages/tensorflow/src/backends/compile/graph-def.ts';
-import { graphOf } from '../packages/tensorflow/src/backends/compile/trace.ts';
-import type { Recording } from '../packages/tensorflow/src/backends/recording/recording.ts';
+import { type CompileOptions, rewritten } from '../packages/tensorflow/src/native/graph/backend.ts';
+import { allTypes, type GraphNode } from '../packages/tensorflow/src/native/graph/graph-def.ts';
+import { graphOf } from '../packages/tensorflow/src/native/graph/trace.ts';
+import type { Recording } from '../packages/tensorflow/src/recording/recording.ts';
 import { a100 } from './gpu-prediction.ts';
 
 type Shape = readonly number[];

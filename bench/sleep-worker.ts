@@ -23,7 +23,7 @@ import type {
   Backend,
   PhaseFunction,
   PhaseOutputs,
-} from '../packages/tensorflow/src/backends/backend.ts';
+} from '../packages/tensorflow/src/backend/backend.ts';
 import { createCompute } from '../packages/worker/src/compute/compute.ts';
 import { openListener } from '../packages/worker/src/mesh/listener.ts';
 import { createMesh } from '../packages/worker/src/mesh/mesh.ts';

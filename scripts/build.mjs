@@ -90,7 +90,7 @@ const programs = {
     index: 'index',
     'lockstep-native': 'installer/main',
     'train-one-step': 'installer/train-one-step',
-    trial: 'machine-code/trial',
+    trial: 'jit/runtime/trial',
   },
   outputs: {
     index: 'index',

@@ -14,7 +14,7 @@ import koffi from 'koffi';
 
 const root = dirname(dirname(fileURLToPath(import.meta.url)));
 const sourceFile = 'packages/tensorflow/cuda/kernels.cu';
-const targetFile = 'packages/tensorflow/src/backends/accelerator/kernels.ptx.ts';
+const targetFile = 'packages/tensorflow/src/cuda/kernels.ptx.ts';
 const libraries = join(
   process.env.LOCKSTEP_NATIVE_DIR || join(root, '.native'),
   'cuda/nvidia/cuda_nvrtc/lib',

@@ -4,7 +4,7 @@ import { builtInRecipe } from '@lockstep/models';
 import type { Recipe } from '@lockstep/shared';
 import { furtherModels, recipeOf, tutorialModels } from '../../bench/tutorial-models.ts';
 import { findCostlyShards } from '../../packages/coordinator/src/planning/advice/costly-shards.ts';
-import { loadWasm } from '../../packages/tensorflow/src/backends/wasm.ts';
+import { loadWasm } from '../../packages/tensorflow/src/wasm/wasm.ts';
 import { buildNetworks, manifestsOf } from '../../packages/worker/src/networks/networks.ts';
 
 const { tf } = await loadWasm();

@@ -1,7 +1,7 @@
 /** Conformance of the embedded wasm backend, the default. Never skipped. */
 import assert from 'node:assert/strict';
 import { it } from 'node:test';
-import { loadBackend } from '../../packages/tensorflow/src/backends/index.ts';
+import { loadBackend } from '../../packages/tensorflow/src/load/load-backend.ts';
 import { conformance } from './suite.ts';
 
 await conformance('wasm');

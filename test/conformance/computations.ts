@@ -5,7 +5,7 @@
  * Responsible for: the list. Not responsible for: evaluating it (`suite.ts`), or tolerances.
  */
 import type { Tensor, Tf } from '@lockstep/shared';
-import type { Computation } from '../../packages/tensorflow/src/backends/testing/evaluate.ts';
+import type { Computation } from '../../packages/tensorflow/src/backend/testing/evaluate.ts';
 
 type Image = ReturnType<Tf['tensor4d']>;
 

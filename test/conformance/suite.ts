@@ -9,14 +9,14 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { type BackendName, LockstepError } from '@lockstep/shared';
-import type { Backend } from '../../packages/tensorflow/src/backends/backend.ts';
-import { loadBackend } from '../../packages/tensorflow/src/backends/index.ts';
+import type { Backend } from '../../packages/tensorflow/src/backend/backend.ts';
+import { loadBackend } from '../../packages/tensorflow/src/load/load-backend.ts';
 import {
   evaluate,
   type Outcome,
   outcomeDifference,
   referenceTf,
-} from '../../packages/tensorflow/src/backends/testing/evaluate.ts';
+} from '../../packages/tensorflow/src/backend/testing/evaluate.ts';
 import { computations } from './computations.ts';
 
 /**

@@ -8,11 +8,11 @@ import { existsSync } from 'node:fs';
 import { cp, readFile, realpath, rm, stat, writeFile } from 'node:fs/promises';
 import { basename, isAbsolute, join, relative, resolve } from 'node:path';
 import { LockstepError } from '@lockstep/shared';
-import { storeDirectory } from '../../packages/tensorflow/src/store/store-directory.ts';
+import { storeDirectory } from '../../packages/tensorflow/src/native/store/store-directory.ts';
 import {
   nativeCommand,
   type NativeKind,
-} from '../../packages/tensorflow/src/store/installation.ts';
+} from '../../packages/tensorflow/src/native/store/installation.ts';
 import { root, run } from '../../bench/processes.ts';
 
 const folder = 'lockstep-gpu';

@@ -18,9 +18,9 @@ import {
   streams,
 } from '@lockstep/shared';
 import { builtInRecipe } from '@lockstep/models';
-import type { Backend } from '../../packages/tensorflow/src/backends/backend.ts';
-import { backendFor } from '../../packages/tensorflow/src/backends/execution.ts';
-import { loadBackend } from '../../packages/tensorflow/src/backends/index.ts';
+import type { Backend } from '../../packages/tensorflow/src/backend/backend.ts';
+import { backendFor } from '../../packages/tensorflow/src/backend/execution.ts';
+import { loadBackend } from '../../packages/tensorflow/src/load/load-backend.ts';
 import { createCompute } from '../../packages/worker/src/compute/compute.ts';
 import { fixedSamples } from '../../packages/worker/src/compute/inputs/fixed-rows.ts';
 import { busyWeights, seed } from '../support/numerics.ts';

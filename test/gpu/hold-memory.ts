@@ -6,7 +6,7 @@ import {
   checked,
   nvidiaDriver,
   openContext,
-} from '../../packages/tensorflow/src/backends/cuda-driver.ts';
+} from '../../packages/tensorflow/src/cuda/cuda-driver.ts';
 
 const mebibytes = Math.max(1, openContext().freeMebibytes - Number(process.argv[2]));
 const context = [null];

@@ -1,5 +1,5 @@
 /** A program for another system: `node compare.mjs SEED COUNT` prints its instruction sets, and what they compute wrongly. */
-import { findProcessors } from '../../packages/tensorflow/src/machine-code/processor.ts';
+import { findProcessors } from '../../packages/tensorflow/src/jit/runtime/processor.ts';
 import { compareRandomGraphs, findMissedIndices } from './random-graphs.ts';
 
 const [seed, count] = process.argv.slice(2).map(Number);

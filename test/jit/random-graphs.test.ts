@@ -1,7 +1,7 @@
 /** Compiled code gives the bits of the interpreter: in each instruction set, with other tiles, and with threads. */
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import { findProcessors } from '../../packages/tensorflow/src/machine-code/processor.ts';
+import { findProcessors } from '../../packages/tensorflow/src/jit/runtime/processor.ts';
 import { isLong } from '../support/form.ts';
 import { seed } from '../support/seed.ts';
 import { compareRandomGraphs } from './random-graphs.ts';

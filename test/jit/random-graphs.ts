@@ -2,8 +2,8 @@
 import * as c from '@lockstep/compiler';
 import { elementCount, sequence } from '@lockstep/shared';
 import { formulas } from '../../packages/compiler/src/operators/elementwise.ts';
-import { loadPlan } from '../../packages/tensorflow/src/machine-code/executable.ts';
-import type { Processor } from '../../packages/tensorflow/src/machine-code/processor.ts';
+import { loadPlan } from '../../packages/tensorflow/src/jit/runtime/executable.ts';
+import type { Processor } from '../../packages/tensorflow/src/jit/runtime/processor.ts';
 
 /** Zeros, denormals, and the ends of float32 and of the ranges that functions treat apart. */
 export const oddNumbers = [

@@ -13,8 +13,8 @@ import { memoryBytes, newestArithmetic, type Recipe, sha256, systemClock } from 
 import { type Backend, backendFor } from '@lockstep/tensorflow';
 import fc from 'fast-check';
 import { recipeOf as tutorialRecipeOf } from '../../bench/tutorial-models.ts';
-import { loadJit } from '../../packages/tensorflow/src/backends/jit/backend.ts';
-import { findProcessors } from '../../packages/tensorflow/src/machine-code/processor.ts';
+import { loadJit } from '../../packages/tensorflow/src/jit/backend.ts';
+import { findProcessors } from '../../packages/tensorflow/src/jit/runtime/processor.ts';
 import { createCompute } from '../../packages/worker/src/compute/compute.ts';
 import { createHostReplica } from '../../packages/worker/src/compute/replica/host-replica.ts';
 import { replicaOf } from '../gpu/replica.ts';

@@ -5,8 +5,8 @@ import { describe, it } from 'node:test';
 import * as c from '@lockstep/compiler';
 import type { Access, Kernel } from '../../packages/compiler/src/forms/kernel.ts';
 import { findReach, verifyCall } from '../../packages/compiler/src/passes/verify.ts';
-import { loadPlan } from '../../packages/tensorflow/src/machine-code/executable.ts';
-import { findProcessors } from '../../packages/tensorflow/src/machine-code/processor.ts';
+import { loadPlan } from '../../packages/tensorflow/src/jit/runtime/executable.ts';
+import { findProcessors } from '../../packages/tensorflow/src/jit/runtime/processor.ts';
 import { findMissedIndices } from './random-graphs.ts';
 
 const processors = findProcessors();

@@ -1,5 +1,5 @@
 /**
- * What `cuda` does with a device of its own (packages/tensorflow/src/backends/accelerator), on
+ * What `cuda` does with a device of its own (packages/tensorflow/src/cuda), on
  * TensorFlow's CPU device, where it computes numbers: uploads, graphs as functions, sums and
  * downloads. Like a GPU, that device takes denormals for zero.
  */
@@ -19,10 +19,10 @@ import {
   textGenerator,
   updatedNetworks,
 } from '@lockstep/shared';
-import { openAccelerator } from '../../packages/tensorflow/src/backends/accelerator/accelerator.ts';
-import { tfjsNodeBackend } from '../../packages/tensorflow/src/backends/compile/backend.ts';
-import { backendFor } from '../../packages/tensorflow/src/backends/execution.ts';
-import { loadNativePackage } from '../../packages/tensorflow/src/backends/native-library.ts';
+import { openAccelerator } from '../../packages/tensorflow/src/cuda/accelerator.ts';
+import { tfjsNodeBackend } from '../../packages/tensorflow/src/native/graph/backend.ts';
+import { backendFor } from '../../packages/tensorflow/src/backend/execution.ts';
+import { loadNativePackage } from '../../packages/tensorflow/src/native/native-library.ts';
 import { createCompute } from '../../packages/worker/src/compute/compute.ts';
 import { checkedSums } from '../../packages/worker/src/compute/checks/check-sums.ts';
 import { fixedSamples } from '../../packages/worker/src/compute/inputs/fixed-rows.ts';
@@ -30,7 +30,7 @@ import { busyWeights, relativeDistance } from '../support/numerics.ts';
 import { requireBuild } from '../support/tensorflow.ts';
 import { isLong, longOnly } from '../support/form.ts';
 import type { Recipe, RunSettings, Tensor } from '@lockstep/shared';
-import type { Backend, Terms } from '../../packages/tensorflow/src/backends/backend.ts';
+import type { Backend, Terms } from '../../packages/tensorflow/src/backend/backend.ts';
 import type { LocalCompute } from '../../packages/worker/src/compute/compute-interface.ts';
 
 const run = { seed: 5, batchSize: 8, shardCount: 4, arithmetic: newestArithmetic };

@@ -1,5 +1,5 @@
 import { describe, test } from 'node:test';
-import { loadTensorflow } from '../../packages/tensorflow/src/backends/tensorflow.ts';
+import { loadTensorflow } from '../../packages/tensorflow/src/native/tensorflow.ts';
 import { checkBase, checkQuantizedBase } from '../conformance/base-suite.ts';
 import { checkResNet } from '../conformance/resnet-suite.ts';
 import { requireBuild } from '../support/tensorflow.ts';

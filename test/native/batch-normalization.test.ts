@@ -5,7 +5,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { defineRecipe, inputRows, type Recipe, type Scalar, type Tf } from '@lockstep/shared';
-import { relativeDifference } from '../../packages/tensorflow/src/backends/testing/evaluate.ts';
+import { relativeDifference } from '../../packages/tensorflow/src/backend/testing/evaluate.ts';
 import { createRecipeRunner } from '../../packages/worker/src/compute/recipe/recipe-runner.ts';
 import type { PhaseStats } from '../../packages/worker/src/compute/recipe/phases.ts';
 import { buildNetworks } from '../../packages/worker/src/networks/networks.ts';

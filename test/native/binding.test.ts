@@ -1,5 +1,5 @@
 /**
- * The binding to TensorFlow's C interface (packages/tensorflow/src/binding), where it does more
+ * The binding to TensorFlow's C interface (packages/tensorflow/src/native/binding), where it does more
  * than pass a call on.
  */
 import assert from 'node:assert/strict';
@@ -8,7 +8,7 @@ import { setImmediate } from 'node:timers/promises';
 import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
 import type { Tensor } from '@lockstep/shared';
-import { bindingOf, tensorHandle } from '../../packages/tensorflow/src/binding/binding.ts';
+import { bindingOf, tensorHandle } from '../../packages/tensorflow/src/native/binding/binding.ts';
 import { loadNative } from '../support/tensorflow.ts';
 
 async function load(t: TestContext) {

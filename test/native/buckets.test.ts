@@ -9,9 +9,9 @@ import {
   type Tensor,
 } from '@lockstep/shared';
 import type { Backend, PhaseInputs, StageOptions } from '@lockstep/tensorflow';
-import { backendFor } from '../../packages/tensorflow/src/backends/execution.ts';
-import { loadTensorflow } from '../../packages/tensorflow/src/backends/tensorflow.ts';
-import { bindingOf } from '../../packages/tensorflow/src/binding/binding.ts';
+import { backendFor } from '../../packages/tensorflow/src/backend/execution.ts';
+import { loadTensorflow } from '../../packages/tensorflow/src/native/tensorflow.ts';
+import { bindingOf } from '../../packages/tensorflow/src/native/binding/binding.ts';
 import { createCompute } from '../../packages/worker/src/compute/compute.ts';
 import { createHostReplica } from '../../packages/worker/src/compute/replica/host-replica.ts';
 import {

@@ -11,8 +11,8 @@ import { repository, requireBuild } from '../support/tensorflow.ts';
 const trainingProgram = `
   import { createRequire } from 'node:module';
   import { readdirSync } from 'node:fs';
-  import { findInstallation } from './packages/tensorflow/src/store/installation.ts';
-  import { requireTfjsNode } from './packages/tensorflow/src/binding/require-tfjs-node.ts';
+  import { findInstallation } from './packages/tensorflow/src/native/store/installation.ts';
+  import { requireTfjsNode } from './packages/tensorflow/src/native/binding/require-tfjs-node.ts';
   const tasks = () => readdirSync('/proc/self/task').length;
   const require = createRequire(process.cwd() + '/packages/worker/package.json');
   require('node:util').isNullOrUndefined = (value) => value === null || value === undefined;

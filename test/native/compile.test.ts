@@ -14,14 +14,14 @@ import type { Tensor4D } from '@tensorflow/tfjs';
 import type { Recipe, Tensor, Tf } from '@lockstep/shared';
 import { mnistArguments, initialFlat, inputRows, LockstepError } from '@lockstep/shared';
 import { gan } from '../../packages/models/src/families/gan/gan.ts';
-import type { PhaseFunction, PhaseInputs } from '../../packages/tensorflow/src/backends/backend.ts';
+import type { PhaseFunction, PhaseInputs } from '../../packages/tensorflow/src/backend/backend.ts';
 import {
   compilePhase,
   tfjsNodeBackend,
-} from '../../packages/tensorflow/src/backends/compile/backend.ts';
-import { counted, labels, logits } from '../../packages/tensorflow/src/backends/testing/bools.ts';
-import { nodeBackendOf } from '../../packages/tensorflow/src/backends/compile/tfjs-node.ts';
-import { hasOp, requireXla } from '../../packages/tensorflow/src/backends/compile/xla.ts';
+} from '../../packages/tensorflow/src/native/graph/backend.ts';
+import { counted, labels, logits } from '../../packages/tensorflow/src/backend/testing/bools.ts';
+import { nodeBackendOf } from '../../packages/tensorflow/src/native/graph/tfjs-node.ts';
+import { hasOp, requireXla } from '../../packages/tensorflow/src/native/graph/xla.ts';
 import type { RecipeRunner } from '../../packages/worker/src/compute/recipe/recipe-runner.ts';
 import { createRecipeRunner } from '../../packages/worker/src/compute/recipe/recipe-runner.ts';
 import { buildNetworks } from '../../packages/worker/src/networks/networks.ts';

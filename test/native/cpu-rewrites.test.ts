@@ -18,10 +18,10 @@ import {
 } from '@lockstep/shared';
 import { type Backend, backendFor, useArithmetic } from '@lockstep/tensorflow';
 import fc from 'fast-check';
-import { compilePhase } from '../../packages/tensorflow/src/backends/compile/backend.ts';
-import { decodeRunGraph } from '../../packages/tensorflow/src/backends/compile/graph-def.ts';
-import { bindingOf } from '../../packages/tensorflow/src/binding/binding.ts';
-import { loadTensorflow } from '../../packages/tensorflow/src/backends/tensorflow.ts';
+import { compilePhase } from '../../packages/tensorflow/src/native/graph/backend.ts';
+import { decodeRunGraph } from '../../packages/tensorflow/src/native/graph/graph-def.ts';
+import { bindingOf } from '../../packages/tensorflow/src/native/binding/binding.ts';
+import { loadTensorflow } from '../../packages/tensorflow/src/native/tensorflow.ts';
 import { createCompute } from '../../packages/worker/src/compute/compute.ts';
 import { scaleRuns } from '../support/form.ts';
 import { busyWeights, relativeDistance } from '../support/numerics.ts';

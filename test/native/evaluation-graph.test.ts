@@ -2,8 +2,8 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { defineRecipe, initialFlat, inputRows, streams } from '@lockstep/shared';
-import { loadTensorflow } from '../../packages/tensorflow/src/backends/tensorflow.ts';
-import { bindingOf } from '../../packages/tensorflow/src/binding/binding.ts';
+import { loadTensorflow } from '../../packages/tensorflow/src/native/tensorflow.ts';
+import { bindingOf } from '../../packages/tensorflow/src/native/binding/binding.ts';
 import { createRecipeRunner } from '../../packages/worker/src/compute/recipe/recipe-runner.ts';
 import { buildNetworks } from '../../packages/worker/src/networks/networks.ts';
 import { requireBuild } from '../support/tensorflow.ts';

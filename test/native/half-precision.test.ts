@@ -20,8 +20,8 @@ import {
   type CompileOptions,
   compilePhase,
   mixedPrecisionOf,
-} from '../../packages/tensorflow/src/backends/compile/backend.ts';
-import { loadTensorflow } from '../../packages/tensorflow/src/backends/tensorflow.ts';
+} from '../../packages/tensorflow/src/native/graph/backend.ts';
+import { loadTensorflow } from '../../packages/tensorflow/src/native/tensorflow.ts';
 import { createCompute } from '../../packages/worker/src/compute/compute.ts';
 import { isLong } from '../support/form.ts';
 import { temporaryDirectory } from '../support/harness.ts';

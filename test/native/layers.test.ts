@@ -16,8 +16,8 @@ import {
 } from '@lockstep/shared';
 import { loadRecipe } from '@lockstep/models';
 import { dcgan } from '../../packages/models/src/families/gan/dcgan.ts';
-import type { Backend } from '../../packages/tensorflow/src/backends/backend.ts';
-import { compilePhase } from '../../packages/tensorflow/src/backends/compile/backend.ts';
+import type { Backend } from '../../packages/tensorflow/src/backend/backend.ts';
+import { compilePhase } from '../../packages/tensorflow/src/native/graph/backend.ts';
 import { createCompute } from '../../packages/worker/src/compute/compute.ts';
 import type { Compute } from '../../packages/worker/src/compute/compute-interface.ts';
 import { loadNative } from '../support/tensorflow.ts';

@@ -6,7 +6,7 @@ import assert from 'node:assert/strict';
 import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { describe, test } from 'node:test';
-import { loadTensorflow } from '../../packages/tensorflow/src/backends/tensorflow.ts';
+import { loadTensorflow } from '../../packages/tensorflow/src/native/tensorflow.ts';
 import { tinyChats, writeTinyLlama } from '../../packages/models/src/families/llama/testing.ts';
 import { temporaryDirectory } from '../support/harness.ts';
 import { cacheIn, trainHere } from '../support/here.ts';

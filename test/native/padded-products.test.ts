@@ -1,18 +1,18 @@
 /**
  * Products that compiled phases pad with zeros
- * (packages/tensorflow/src/backends/padded-products.ts) have the bits of those they replace.
+ * (packages/tensorflow/src/native/padded-products.ts) have the bits of those they replace.
  */
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import type { Tensor } from '@lockstep/shared';
-import type { Backend, PhaseFunction } from '../../packages/tensorflow/src/backends/backend.ts';
-import { tfjsNodeBackend } from '../../packages/tensorflow/src/backends/compile/backend.ts';
-import { nodeBackendOf } from '../../packages/tensorflow/src/backends/compile/tfjs-node.ts';
-import { trace } from '../../packages/tensorflow/src/backends/compile/trace.ts';
+import type { Backend, PhaseFunction } from '../../packages/tensorflow/src/backend/backend.ts';
+import { tfjsNodeBackend } from '../../packages/tensorflow/src/native/graph/backend.ts';
+import { nodeBackendOf } from '../../packages/tensorflow/src/native/graph/tfjs-node.ts';
+import { trace } from '../../packages/tensorflow/src/native/graph/trace.ts';
 import {
   gainsFromPadding,
   withPaddedProducts,
-} from '../../packages/tensorflow/src/backends/padded-products.ts';
+} from '../../packages/tensorflow/src/native/padded-products.ts';
 import { loadNative } from '../support/tensorflow.ts';
 
 /** Sizes of dense layers: rows, inputs, units. */

@@ -13,9 +13,9 @@ import {
   sampleBytes,
 } from '@lockstep/shared';
 import { trainHere } from '../support/here.ts';
-import { backendFor } from '../../packages/tensorflow/src/backends/execution.ts';
-import { loadTensorflow } from '../../packages/tensorflow/src/backends/tensorflow.ts';
-import { allowTf32 } from '../../packages/tensorflow/src/backends/tf32.ts';
+import { backendFor } from '../../packages/tensorflow/src/backend/execution.ts';
+import { loadTensorflow } from '../../packages/tensorflow/src/native/tensorflow.ts';
+import { allowTf32 } from '../../packages/tensorflow/src/cuda/tf32.ts';
 import { createCompute } from '../../packages/worker/src/compute/compute.ts';
 import type { Compute } from '../../packages/worker/src/compute/compute-interface.ts';
 import type { GradientAnswer } from '../../packages/worker/src/compute/gradient-job.ts';

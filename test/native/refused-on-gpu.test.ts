@@ -5,7 +5,7 @@
 import assert from 'node:assert/strict';
 import { createReadStream, existsSync } from 'node:fs';
 import { describe, test } from 'node:test';
-import { explainRefusal, refusals } from '../../packages/tensorflow/src/backends/refused-on-gpu.ts';
+import { explainRefusal, refusals } from '../../packages/tensorflow/src/cuda/refused-on-gpu.ts';
 import { repository } from '../support/tensorflow.ts';
 
 const library = `${process.env['LOCKSTEP_NATIVE_DIR'] || `${repository}/.native`}/cuda/tensorflow/libtensorflow_cc.so.2`;

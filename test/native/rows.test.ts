@@ -5,8 +5,8 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { Tensor } from '@lockstep/shared';
-import { compilePhase } from '../../packages/tensorflow/src/backends/compile/backend.ts';
-import type { PhaseFunction } from '../../packages/tensorflow/src/backends/backend.ts';
+import { compilePhase } from '../../packages/tensorflow/src/native/graph/backend.ts';
+import type { PhaseFunction } from '../../packages/tensorflow/src/backend/backend.ts';
 import { loadNative } from '../support/tensorflow.ts';
 
 test('native TensorFlow accumulates the gradients of gathered rows in order', async (t) => {

@@ -1,6 +1,6 @@
 /**
  * Signals do not damage memory while TensorFlow computes
- * (packages/tensorflow/src/binding/signal-guard.ts). Without that guard the program below aborts
+ * (packages/tensorflow/src/native/binding/signal-guard.ts). Without that guard the program below aborts
  * within seconds on x64: oneDNN's products for processors without AVX-512 run with the stack
  * register in the heap.
  */

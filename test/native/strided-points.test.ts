@@ -1,12 +1,12 @@
 /**
  * A gradient in which oneDNN writes beyond its memory
- * (packages/tensorflow/src/backends/tensorflow-kernels/strided-points.ts) does not reach it.
+ * (packages/tensorflow/src/native/kernels/strided-points.ts) does not reach it.
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { Tensor } from '@lockstep/shared';
-import { nodeBackendOf } from '../../packages/tensorflow/src/backends/compile/tfjs-node.ts';
-import { trace } from '../../packages/tensorflow/src/backends/compile/trace.ts';
+import { nodeBackendOf } from '../../packages/tensorflow/src/native/graph/tfjs-node.ts';
+import { trace } from '../../packages/tensorflow/src/native/graph/trace.ts';
 import { loadNative } from '../support/tensorflow.ts';
 
 test('a strided 1 x 1 convolution gets its filter gradient from a matrix product', async (t) => {

@@ -6,7 +6,7 @@ import assert from 'node:assert/strict';
 import test from 'node:test';
 import { builtInRecipe, recipeNames } from '@lockstep/models';
 import { initialFlat } from '@lockstep/shared';
-import { loadWasm } from '../../packages/tensorflow/src/backends/wasm.ts';
+import { loadWasm } from '../../packages/tensorflow/src/wasm/wasm.ts';
 import { buildNetworks } from '../../packages/worker/src/networks/networks.ts';
 import { createRecipeRunner } from '../../packages/worker/src/compute/recipe/recipe-runner.ts';
 import {

@@ -3,7 +3,7 @@
  * samples.
  */
 import { dataInputsOf, type Recipe, sampleBlocks, sampleBytes } from '@lockstep/shared';
-import type { Backend } from '../../packages/tensorflow/src/backends/backend.ts';
+import type { Backend } from '../../packages/tensorflow/src/backend/backend.ts';
 import { createCompute } from '../../packages/worker/src/compute/compute.ts';
 import type { ComputeOptions } from '../../packages/worker/src/compute/compute-context.ts';
 import type { LocalCompute } from '../../packages/worker/src/compute/compute-interface.ts';

@@ -12,8 +12,8 @@ import {
   type Tensor,
   type Tf,
 } from '@lockstep/shared';
-import { referenceTf } from '../../packages/tensorflow/src/backends/testing/evaluate.ts';
-import { setCorrections } from '../../packages/tensorflow/src/backends/corrections.ts';
+import { referenceTf } from '../../packages/tensorflow/src/backend/testing/evaluate.ts';
+import { setCorrections } from '../../packages/tensorflow/src/repairs/corrections.ts';
 import { loadTensorFlow } from '../../packages/tensorflow/src/index.ts';
 import { isLong } from '../support/form.ts';
 import {

@@ -10,9 +10,9 @@ import {
   type Tensor4D,
   type Tf,
 } from '@lockstep/shared';
-import { loadBackend } from '../../packages/tensorflow/src/backends/index.ts';
-import { normal } from '../../packages/tensorflow/src/backends/testing/evaluate.ts';
-import { useArithmetic } from '../../packages/tensorflow/src/backends/use-arithmetic.ts';
+import { loadBackend } from '../../packages/tensorflow/src/load/load-backend.ts';
+import { normal } from '../../packages/tensorflow/src/backend/testing/evaluate.ts';
+import { useArithmetic } from '../../packages/tensorflow/src/load/use-arithmetic.ts';
 import type { LayerCase, Symbolic } from './layers/cases.ts';
 import { penaltyTolerance, tryPenalty } from './layers/penalty.ts';
 

@@ -8,7 +8,7 @@ import {
   type Tensor,
   type Tf,
 } from '@lockstep/shared';
-import { useArithmetic } from '../../packages/tensorflow/src/backends/use-arithmetic.ts';
+import { useArithmetic } from '../../packages/tensorflow/src/load/use-arithmetic.ts';
 import { buildNetworks } from '../../packages/worker/src/networks/networks.ts';
 import { type Pass, plainPass } from '../../packages/worker/src/networks/pass.ts';
 

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import type { LayersModel } from '@lockstep/shared';
-import { loadWasm } from '../../packages/tensorflow/src/backends/wasm.ts';
+import { loadWasm } from '../../packages/tensorflow/src/wasm/wasm.ts';
 import { compareWithTfjs, randomRecurrentModel } from './random-recurrent.ts';
 
 const { tf } = await loadWasm();

@@ -4,7 +4,7 @@ import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { describe, it, type TestContext } from 'node:test';
 import { loadRecipe } from '@lockstep/models';
-import { loadTensorflow } from '../../packages/tensorflow/src/backends/tensorflow.ts';
+import { loadTensorflow } from '../../packages/tensorflow/src/native/tensorflow.ts';
 import { createCompute } from '../../packages/worker/src/compute/compute.ts';
 import { temporaryDirectory } from '../support/harness.ts';
 import { requireBuild } from '../support/tensorflow.ts';

@@ -7,7 +7,7 @@ import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { inputRows, type Recipe, streams, type Tf } from '@lockstep/shared';
 import { openIdx } from '@lockstep/data';
-import { loadWasm } from '../../packages/tensorflow/src/backends/wasm.ts';
+import { loadWasm } from '../../packages/tensorflow/src/wasm/wasm.ts';
 
 const samples = 640;
 const side = 28;

@@ -15,8 +15,8 @@ import { createConsole } from '../../packages/coordinator/src/reporting/console.
 import { createLogFile } from '../../packages/coordinator/src/reporting/log-file.ts';
 import { readRequest } from '../../packages/coordinator/src/planning/request.ts';
 import { generatedLength } from '../../packages/coordinator/src/training/arithmetic/generation.ts';
-import type { Backend } from '../../packages/tensorflow/src/backends/backend.ts';
-import { backendFor } from '../../packages/tensorflow/src/backends/execution.ts';
+import type { Backend } from '../../packages/tensorflow/src/backend/backend.ts';
+import { backendFor } from '../../packages/tensorflow/src/backend/execution.ts';
 import { createCompute } from '../../packages/worker/src/compute/compute.ts';
 import { findRecipe } from '../../packages/worker/src/compute/find-recipe.ts';
 import type { Ballot } from '../../packages/worker/src/mesh/bucket-vote.ts';

@@ -4,8 +4,8 @@
  */
 import type { Manifest, Recipe, WireFormat } from '@lockstep/shared';
 import { initialFlat, sequence, uniform } from '@lockstep/shared';
-import type { Backend } from '../../packages/tensorflow/src/backends/backend.ts';
-import { loadWasm } from '../../packages/tensorflow/src/backends/wasm.ts';
+import type { Backend } from '../../packages/tensorflow/src/backend/backend.ts';
+import { loadWasm } from '../../packages/tensorflow/src/wasm/wasm.ts';
 import type { LocalCompute } from '../../packages/worker/src/compute/compute-interface.ts';
 import { createCompute } from '../../packages/worker/src/compute/compute.ts';
 

@@ -3,14 +3,14 @@
  *
  * Responsible for: skipping by name where it was not built, and failing instead where
  * LOCKSTEP_REQUIRE_NATIVE=1 demands it (CI). Not responsible for: loading it
- * (packages/tensorflow/src/backends).
+ * (packages/tensorflow/src/native).
  */
 import assert from 'node:assert/strict';
 import { existsSync } from 'node:fs';
 import type { TestContext } from 'node:test';
 import { fileURLToPath } from 'node:url';
 import type { Tf } from '@lockstep/shared';
-import { loadTensorflow } from '../../packages/tensorflow/src/backends/tensorflow.ts';
+import { loadTensorflow } from '../../packages/tensorflow/src/native/tensorflow.ts';
 
 export const repository = fileURLToPath(new URL('../..', import.meta.url));
 export const nativeStore = process.env['LOCKSTEP_NATIVE_DIR'] || `${repository}/.native`;

@@ -7,8 +7,8 @@
  */
 import type { TestContext } from 'node:test';
 import { LockstepError } from '@lockstep/shared';
-import type { Backend } from '../../packages/tensorflow/src/backends/backend.ts';
-import { loadWebgpu } from '../../packages/tensorflow/src/backends/webgpu.ts';
+import type { Backend } from '../../packages/tensorflow/src/backend/backend.ts';
+import { loadWebgpu } from '../../packages/tensorflow/src/webgpu/webgpu.ts';
 
 /** Loads the backend `webgpu`, with a device of its own; undefined after skipping the test. */
 export async function webgpu(context: TestContext): Promise<Backend | undefined> {

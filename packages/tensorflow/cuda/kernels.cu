@@ -1,6 +1,6 @@
 /**
  * The arithmetic of a replica on an NVIDIA GPU, with the bits of shared/assembly. TensorFlow's own kernels lack them: they flush denormals
- * to zero, and approximate square roots. `npm run ptx` compiles this file into src/backends/accelerator/kernels.ptx.ts, with every
+ * to zero, and approximate square roots. `npm run ptx` compiles this file into src/cuda/kernels.ptx.ts, with every
  * operation rounded by itself.
  */
 

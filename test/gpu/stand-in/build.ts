@@ -6,7 +6,7 @@ import { mkdir, readdir, readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
-import { storeDirectory } from '../../../packages/tensorflow/src/store/store-directory.ts';
+import { storeDirectory } from '../../../packages/tensorflow/src/native/store/store-directory.ts';
 
 /**
  * The libraries that the stand-in replaces, beside the driver. They are preloaded, since workers

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { copyFile, mkdir, readdir, readFile, symlink, writeFile } from 'node:fs/promises';
 import { delimiter, join } from 'node:path';
 import { describe, test, type TestContext } from 'node:test';
-import { storeDirectory } from '../../../packages/tensorflow/src/store/store-directory.ts';
+import { storeDirectory } from '../../../packages/tensorflow/src/native/store/store-directory.ts';
 import { launch, root, startRun, temporaryDirectory } from '../../support/harness.ts';
 import { countsIn, type Machine, standIn, withoutCuda } from './stand-in.ts';
 import { fewDigits } from '../../support/few-digits.ts';
@@ -81,8 +81,8 @@ describe('first use of a GPU on the stand-in', { skip: withoutCuda }, () => {
     await writeFile(
       program,
       `import { readFileSync } from 'node:fs';
-       import { useCudaLibraries } from '${sources}/backends/cuda-libraries.ts';
-       import { loadLibrary } from '${sources}/binding/load-library.ts';
+       import { useCudaLibraries } from '${sources}/cuda/cuda-libraries.ts';
+       import { loadLibrary } from '${sources}/native/binding/load-library.ts';
        useCudaLibraries('${build}');
        for (const name of ${JSON.stringify(parts)}) loadLibrary(name);
        console.log('version', loadLibrary('libcudnn.so.9').func('size_t cudnnGetVersion()')());

@@ -8,8 +8,8 @@ import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { describe, test } from 'node:test';
 import { promisify } from 'node:util';
-import { kernelsPtx } from '../../../packages/tensorflow/src/backends/accelerator/kernels.ptx.ts';
-import { storeDirectory } from '../../../packages/tensorflow/src/store/store-directory.ts';
+import { kernelsPtx } from '../../../packages/tensorflow/src/cuda/kernels.ptx.ts';
+import { storeDirectory } from '../../../packages/tensorflow/src/native/store/store-directory.ts';
 import { launch, root, temporaryDirectory } from '../../support/harness.ts';
 import { standIn, withoutCuda } from './stand-in.ts';
 

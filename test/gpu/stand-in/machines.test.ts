@@ -8,7 +8,7 @@ import { cp, mkdir, readdir, readFile, realpath, symlink, writeFile } from 'node
 import { delimiter, join } from 'node:path';
 import { describe, test, type TestContext } from 'node:test';
 import { defaultRecipes } from '@lockstep/models';
-import { storeDirectory } from '../../../packages/tensorflow/src/store/store-directory.ts';
+import { storeDirectory } from '../../../packages/tensorflow/src/native/store/store-directory.ts';
 import { eventually, start, startRun, temporaryDirectory } from '../../support/harness.ts';
 import { workerPid } from '../../support/processes.ts';
 import { eventsNamed } from '../../support/scenarios.ts';

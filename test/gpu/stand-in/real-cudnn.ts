@@ -7,9 +7,9 @@ import { execFileSync } from 'node:child_process';
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { basename, join } from 'node:path';
-import { loadLibrary } from '../../../packages/tensorflow/src/binding/load-library.ts';
-import { cudaFiles } from '../../../packages/tensorflow/src/store/cuda-files.ts';
-import { storeDirectory } from '../../../packages/tensorflow/src/store/store-directory.ts';
+import { loadLibrary } from '../../../packages/tensorflow/src/native/binding/load-library.ts';
+import { cudaFiles } from '../../../packages/tensorflow/src/native/store/cuda-files.ts';
+import { storeDirectory } from '../../../packages/tensorflow/src/native/store/store-directory.ts';
 import { type Card, serializeCard } from './cards.ts';
 
 /** The numbers of cudnn_graph.h. */

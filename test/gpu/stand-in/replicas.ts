@@ -13,20 +13,18 @@ import {
   sampleBlocks,
   sampleBytes,
 } from '@lockstep/shared';
-import {
-  type NativeAccelerator,
-  openAccelerator,
-} from '../../../packages/tensorflow/src/backends/accelerator/accelerator.ts';
-import type { GpuDependencies } from '../../../packages/tensorflow/src/backends/accelerator/gpu.ts';
-import { kernelsPtx } from '../../../packages/tensorflow/src/backends/accelerator/kernels.ptx.ts';
-import { tfjsNodeBackend } from '../../../packages/tensorflow/src/backends/compile/backend.ts';
+import { openAccelerator } from '../../../packages/tensorflow/src/cuda/accelerator.ts';
+import type { NativeAccelerator } from '../../../packages/tensorflow/src/native/graph/backend.ts';
+import type { GpuDependencies } from '../../../packages/tensorflow/src/cuda/gpu.ts';
+import { kernelsPtx } from '../../../packages/tensorflow/src/cuda/kernels.ptx.ts';
+import { tfjsNodeBackend } from '../../../packages/tensorflow/src/native/graph/backend.ts';
 import {
   type Driver,
   nvidiaDriver,
   pinnedStaging,
-} from '../../../packages/tensorflow/src/backends/cuda-driver.ts';
-import { backendFor } from '../../../packages/tensorflow/src/backends/execution.ts';
-import { loadBackend } from '../../../packages/tensorflow/src/backends/index.ts';
+} from '../../../packages/tensorflow/src/cuda/cuda-driver.ts';
+import { backendFor } from '../../../packages/tensorflow/src/backend/execution.ts';
+import { loadBackend } from '../../../packages/tensorflow/src/load/load-backend.ts';
 import { createCompute } from '../../../packages/worker/src/compute/compute.ts';
 import { fixedSamples } from '../../../packages/worker/src/compute/inputs/fixed-rows.ts';
 import { findDisagreement } from '../../../packages/worker/src/compute/replica/check-gpu.ts';

@@ -9,15 +9,12 @@ import { join } from 'node:path';
 import { describe, test } from 'node:test';
 import { builtInRecipe } from '@lockstep/models';
 import { initialFlat, sha256 } from '@lockstep/shared';
-import { openAccelerator } from '../../../packages/tensorflow/src/backends/accelerator/accelerator.ts';
-import type { Backend } from '../../../packages/tensorflow/src/backends/backend.ts';
-import { tfjsNodeBackend } from '../../../packages/tensorflow/src/backends/compile/backend.ts';
-import {
-  nvidiaDriver,
-  pinnedStaging,
-} from '../../../packages/tensorflow/src/backends/cuda-driver.ts';
-import { loadBackend } from '../../../packages/tensorflow/src/backends/index.ts';
-import { bindingOf } from '../../../packages/tensorflow/src/binding/binding.ts';
+import { openAccelerator } from '../../../packages/tensorflow/src/cuda/accelerator.ts';
+import type { Backend } from '../../../packages/tensorflow/src/backend/backend.ts';
+import { tfjsNodeBackend } from '../../../packages/tensorflow/src/native/graph/backend.ts';
+import { nvidiaDriver, pinnedStaging } from '../../../packages/tensorflow/src/cuda/cuda-driver.ts';
+import { loadBackend } from '../../../packages/tensorflow/src/load/load-backend.ts';
+import { bindingOf } from '../../../packages/tensorflow/src/native/binding/binding.ts';
 import { createCompute } from '../../../packages/worker/src/compute/compute.ts';
 import { root } from '../../support/harness.ts';
 import { trainHere } from '../../support/here.ts';

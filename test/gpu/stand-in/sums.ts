@@ -10,8 +10,8 @@ import { backendFor, loadBackend } from '@lockstep/tensorflow';
 import type {
   PhaseFunction,
   PhaseInputs,
-} from '../../../packages/tensorflow/src/backends/backend.ts';
-import { useArithmetic } from '../../../packages/tensorflow/src/backends/use-arithmetic.ts';
+} from '../../../packages/tensorflow/src/backend/backend.ts';
+import { useArithmetic } from '../../../packages/tensorflow/src/load/use-arithmetic.ts';
 import { createRandom } from '../../simulation/random.ts';
 import { seed } from '../../support/seed.ts';
 

@@ -10,7 +10,7 @@ import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { before, describe, test } from 'node:test';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
-import { refusals } from '../../../packages/tensorflow/src/backends/refused-on-gpu.ts';
+import { refusals } from '../../../packages/tensorflow/src/cuda/refused-on-gpu.ts';
 import { layerCases } from './cases.ts';
 import { type Penalized, penaltyTolerance } from './penalty.ts';
 import { bundledFile } from '../../support/bundled-program.ts';
@@ -135,7 +135,7 @@ const method = `
 Each layer is trained in a small network ([test/numerics/layers/cases.ts](../../test/numerics/layers/cases.ts)); loss, gradient and output are compared with TensorFlow.js's plain
 \`cpu\` backend. Each layer that a gradient passes through is also put under a gradient penalty, whose gradient is compared with finite differences.
 \`jit\` is [compared with \`wasm\`](../../test/jit/recipes.test.ts). For \`cuda\`, the operations of the same phases are compared with those that TensorFlow's library for CUDA
-[refuses on a GPU](../../packages/tensorflow/src/backends/refused-on-gpu.ts), since their bits would not repeat there.
+[refuses on a GPU](../../packages/tensorflow/src/cuda/refused-on-gpu.ts), since their bits would not repeat there.
 `;
 
 /** A case's name in Markdown: `conv2d, dilated` is the layer `conv2d`, used in a certain way. */

@@ -7,7 +7,7 @@ import {
   type Recipe,
   type Tensor,
 } from '@lockstep/shared';
-import type { Backend } from '../../../packages/tensorflow/src/backends/backend.ts';
+import type { Backend } from '../../../packages/tensorflow/src/backend/backend.ts';
 import { createCompute } from '../../../packages/worker/src/compute/compute.ts';
 import { busyWeights } from '../../support/numerics.ts';
 import type { LayerCase } from './cases.ts';

@@ -11,11 +11,11 @@ import {
   noGpuEnvironment,
   type Tf,
 } from '@lockstep/shared';
-import { loadBackend } from '../../../packages/tensorflow/src/backends/index.ts';
-import type { Backend } from '../../../packages/tensorflow/src/backends/backend.ts';
-import { tfjsNodeBackend } from '../../../packages/tensorflow/src/backends/compile/backend.ts';
-import { loadNativePackage } from '../../../packages/tensorflow/src/backends/native-library.ts';
-import { referenceTf } from '../../../packages/tensorflow/src/backends/testing/evaluate.ts';
+import { loadBackend } from '../../../packages/tensorflow/src/load/load-backend.ts';
+import type { Backend } from '../../../packages/tensorflow/src/backend/backend.ts';
+import { tfjsNodeBackend } from '../../../packages/tensorflow/src/native/graph/backend.ts';
+import { loadNativePackage } from '../../../packages/tensorflow/src/native/native-library.ts';
+import { referenceTf } from '../../../packages/tensorflow/src/backend/testing/evaluate.ts';
 import { createCompute } from '../../../packages/worker/src/compute/compute.ts';
 import { isLong } from '../../support/form.ts';
 import { busyWeights } from '../../support/numerics.ts';

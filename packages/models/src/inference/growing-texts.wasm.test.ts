@@ -10,7 +10,7 @@ import {
   type Tf,
 } from '@lockstep/shared';
 import { gpt } from '../index.ts';
-import { loadWasm } from '../../../tensorflow/src/backends/wasm.ts';
+import { loadWasm } from '../../../tensorflow/src/wasm/wasm.ts';
 import { buildNetworks } from '../../../worker/src/networks/networks.ts';
 import { inferencePass } from '../../../worker/src/networks/pass.ts';
 import { createGrowingTexts } from './growing-texts.ts';

@@ -25,7 +25,7 @@ export const nonfinitePolicies = ['stop', 'skip'] as const;
  * Precision of matrix products and convolutions. `float32`: all 23 bits behind the point. `tf32`: a
  * GPU with TF32 may leave out 13 of them, and is several times as fast. `bf16`: factors and
  * products are rounded to bfloat16, on every device. `half`: 16 bits as far as the device has them
- * (`tensorflow/src/backends/compile/mixed-precision.ts`). Weights, sums of gradients and updates
+ * (`tensorflow/src/native/graph/mixed-precision.ts`). Weights, sums of gradients and updates
  * are always float32.
  */
 export const precisions = ['float32', 'tf32', 'bf16', 'half'] as const;

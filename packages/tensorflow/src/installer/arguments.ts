@@ -8,7 +8,7 @@ import {
   readOptions,
   truth,
 } from '@lockstep/shared';
-import { storeDirectory } from '../store/store-directory.ts';
+import { storeDirectory } from '../native/store/store-directory.ts';
 import { Failure } from './failure.ts';
 import type { Request } from './install.ts';
 

@@ -5,7 +5,7 @@
 import { extname } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { freestGpu, gpuEnvironment, type Logger, noGpuEnvironment, system } from '@lockstep/shared';
-import type { Installation, NativeKind } from '../store/installation.ts';
+import type { Installation, NativeKind } from '../native/store/installation.ts';
 import { Failure } from './failure.ts';
 import type { Needs } from './gpu-needs.ts';
 import { type Outcome, run } from './process.ts';

@@ -12,7 +12,7 @@ import {
   type NativeKind,
   packagesFolder,
   tfjsNodePackages,
-} from '../store/installation.ts';
+} from '../native/store/installation.ts';
 import { Failure } from './failure.ts';
 import { run } from './process.ts';
 import { describeFiles, exclusively, replaceFolder } from './store.ts';

@@ -6,7 +6,7 @@
  * test/native and test/systems.
  */
 import { systemTarget } from '@lockstep/shared';
-import type { NativeKind } from '../store/installation.ts';
+import type { NativeKind } from '../native/store/installation.ts';
 
 export interface Wheel {
   /** The project at PyPI. */

@@ -1,6 +1,6 @@
 /** Refuses a machine on which no pinned TensorFlow would load, before anything is downloaded. */
 import { loadKoffi, system, systemTarget } from '@lockstep/shared';
-import type { NativeKind } from '../store/installation.ts';
+import type { NativeKind } from '../native/store/installation.ts';
 import { Failure } from './failure.ts';
 import { type Pin, pins } from './pins.ts';
 

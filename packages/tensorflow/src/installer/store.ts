@@ -23,8 +23,12 @@ import {
   succeeds,
   systemErrorCode,
 } from '@lockstep/shared';
-import { type BuildRecord, readRecord, type TensorFlowRecord } from '../store/installation.ts';
-import { storeDirectory } from '../store/store-directory.ts';
+import {
+  type BuildRecord,
+  readRecord,
+  type TensorFlowRecord,
+} from '../native/store/installation.ts';
+import { storeDirectory } from '../native/store/store-directory.ts';
 import { Failure } from './failure.ts';
 
 function isAlive(pid: number): boolean {

@@ -4,14 +4,14 @@
  * of JSON.
  */
 import { noGpuEnvironment } from '@lockstep/shared';
-import { cudaEnvironment, gpuProblem } from '../backends/cuda.ts';
-import { driverFault } from '../backends/cuda-driver.ts';
-import { useCudaLibraries } from '../backends/cuda-libraries.ts';
-import { quoteError } from '../backends/gpu-failure.ts';
-import { trainKnownStep } from '../backends/known-step.ts';
-import { loadNativePackage } from '../backends/native-library.ts';
-import { bindingOf } from '../binding/binding.ts';
-import { type NativeKind, tfjsNodePackages } from '../store/installation.ts';
+import { cudaEnvironment, gpuProblem } from '../cuda/cuda.ts';
+import { driverFault } from '../cuda/cuda-driver.ts';
+import { useCudaLibraries } from '../cuda/cuda-libraries.ts';
+import { quoteError } from '../cuda/gpu-failure.ts';
+import { trainKnownStep } from '../backend/known-step.ts';
+import { loadNativePackage } from '../native/native-library.ts';
+import { bindingOf } from '../native/binding/binding.ts';
+import { type NativeKind, tfjsNodePackages } from '../native/store/installation.ts';
 import type { Trial } from './check.ts';
 
 const [kind, directory, ...libraries] = process.argv.slice(2) as [NativeKind, string, ...string[]];

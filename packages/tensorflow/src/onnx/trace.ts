@@ -4,14 +4,14 @@
  */
 import { isDeepStrictEqual } from 'node:util';
 import { type Tensor, type Tf, watchLoops } from '@lockstep/shared';
-import { kernelCalls } from '../backends/kernel-calls.ts';
+import { kernelCalls } from '../wasm/kernel-calls.ts';
 import {
   ReadWhileRecorded,
   record,
   type Recordable,
   type Use,
   type Values,
-} from '../backends/recording/recording.ts';
+} from '../recording/recording.ts';
 import { refuse } from './refuse.ts';
 import {
   type Axis,

@@ -8,8 +8,8 @@ import {
   normal,
   outcomeDifference,
   referenceTf,
-} from '../../../tensorflow/src/backends/testing/evaluate.ts';
-import { loadWasm } from '../../../tensorflow/src/backends/wasm.ts';
+} from '../../../tensorflow/src/backend/testing/evaluate.ts';
+import { loadWasm } from '../../../tensorflow/src/wasm/wasm.ts';
 
 const tf = await referenceTf();
 

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import { defineRecipe, initialFlat, type Tensor } from '@lockstep/shared';
-import { loadWasm } from '../../../tensorflow/src/backends/wasm.ts';
+import { loadWasm } from '../../../tensorflow/src/wasm/wasm.ts';
 import { buildNetworks } from './networks.ts';
 
 const { tf } = await loadWasm();

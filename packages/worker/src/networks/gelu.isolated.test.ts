@@ -6,8 +6,8 @@ import {
   evaluate,
   outcomeDifference,
   referenceTf,
-} from '../../../tensorflow/src/backends/testing/evaluate.ts';
-import { loadWasm } from '../../../tensorflow/src/backends/wasm.ts';
+} from '../../../tensorflow/src/backend/testing/evaluate.ts';
+import { loadWasm } from '../../../tensorflow/src/wasm/wasm.ts';
 
 const tf = await referenceTf();
 const plain = tf.layers.activation({ activation: 'gelu_new' });

@@ -17,7 +17,7 @@ import {
 import { loadRecipe } from '@lockstep/models';
 import fc from 'fast-check';
 import type { Backend } from '@lockstep/tensorflow';
-import { loadWasm } from '../../../tensorflow/src/backends/wasm.ts';
+import { loadWasm } from '../../../tensorflow/src/wasm/wasm.ts';
 import { isLong } from '../../../../test/support/form.ts';
 import { createCompute } from '../compute/compute.ts';
 import type { Compute } from '../compute/compute-interface.ts';

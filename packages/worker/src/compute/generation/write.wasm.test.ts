@@ -9,7 +9,7 @@ import {
 } from '@lockstep/shared';
 import { loadRecipe } from '@lockstep/models';
 import { fileURLToPath } from 'node:url';
-import { loadWasm } from '../../../../tensorflow/src/backends/wasm.ts';
+import { loadWasm } from '../../../../tensorflow/src/wasm/wasm.ts';
 import { createCompute } from '../compute.ts';
 import type { GenerateJob } from '../compute-interface.ts';
 

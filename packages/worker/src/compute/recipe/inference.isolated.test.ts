@@ -6,7 +6,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { defineRecipe } from '@lockstep/shared';
 import type { BackendWasm } from '@tensorflow/tfjs-backend-wasm';
-import { loadWasm } from '../../../../tensorflow/src/backends/wasm.ts';
+import { loadWasm } from '../../../../tensorflow/src/wasm/wasm.ts';
 import { type Context, ready, tiny } from '../testing.ts';
 
 /** Draws by several calls of the generator, then follows the discriminator's gradient. */

@@ -1,0 +1,250 @@
+/** The interface of backends: a device, TF.js on it, and its way of running a phase. */
+import type {
+  Arithmetic,
+  Bounds,
+  Precision,
+  Rounded,
+  Tensor,
+  Tf,
+  UserMessage,
+} from '@lockstep/shared';
+import type { CopiedBytes, Gpu, GpuMemory } from './gpu.ts';
+
+export interface PhaseInputs {
+  /** The parameters of every network by its name, in manifest order. */
+  readonly weights: Readonly<Record<string, readonly Tensor[]>>;
+  /** The phase's data and declared inputs by name, samples on the first axis. */
+  readonly inputs: Readonly<Record<string, Tensor>>;
+}
+
+export interface PhaseOutputs {
+  /**
+   * The gradient of the phase's loss in one array: that of each updated network, one after the
+   * other, in manifest order.
+   */
+  readonly gradient: Tensor;
+  /** For a backend with `readInto`, the gradient may stay in parts: these follow `gradient`. */
+  readonly rest?: Tensor[];
+  readonly loss: Tensor;
+  readonly metrics: Readonly<Record<string, Tensor>>;
+}
+
+/** A range of a gradient, of `size` elements. */
+export type GradientSegment = {
+  readonly size: number;
+  readonly values: Tensor;
+  /** If present, the range is a table of zeros, and `values` are added to these of its rows. */
+  readonly rows?: Tensor;
+};
+
+export type SegmentedOutputs = Pick<PhaseOutputs, 'loss' | 'metrics'> & {
+  readonly segments: GradientSegment[];
+};
+
+export interface ShardSum {
+  /** The sum of the gradients, apart from `tables`. */
+  readonly flat: Float32Array;
+  /** The ranges of `flat` that are still to be written: for each, the sparse gradient of every shard. */
+  readonly tables: readonly { readonly start: number; readonly addends: GradientSegment[] }[];
+  readonly metricNames: readonly string[];
+  /** For each shard, its loss and then its metrics. */
+  readonly scalars: readonly Float32Array[];
+}
+
+/**
+ * Where a phase is split into stages. `none`: nowhere. `early`: before the first use of weights that
+ * are still being updated. `buckets`: wherever the backward pass has completed a bucket.
+ */
+export type Cut = 'none' | 'early' | 'buckets';
+
+export interface StageOptions {
+  readonly cut: Cut;
+  /** For the cut `early`: the networks whose weights come late. */
+  readonly late?: readonly string[] | undefined;
+  /** By name, the inputs that the stages take as packed bytes. */
+  readonly pixels?: Readonly<Record<string, Pixels>>;
+  /** If given, the stages treat the gradient as `Accelerator.sum` treats that of a shard. */
+  readonly rounded?: Rounded;
+}
+
+/** A phase that is compiled in stages, for one size of shard. */
+export interface Stages<Inputs = PhaseInputs> {
+  /** The ranges of the gradient that `next` returns, one after the other. */
+  readonly order: readonly Bounds[];
+  /**
+   * Runs the early stage, if there is one. Until the pass is closed, only late weights may change,
+   * in place and before the first `next`.
+   */
+  readonly begin: (inputs: Inputs) => StagedPass;
+  readonly close: () => void;
+}
+
+/** The forward and backward pass of one shard. To be closed in any case. */
+export interface StagedPass {
+  /**
+   * Computes the next range of the gradient; a GPU only begins to. The first call also returns a
+   * second tensor, with the loss and the metrics in a row. The caller disposes both.
+   */
+  readonly next: () => Tensor[];
+  /** Frees the activations. */
+  readonly close: () => void;
+}
+
+/** Computes one phase of a training step: loss, gradient and metrics. Called inside `tf.tidy`. */
+export interface PhaseFunction {
+  (inputs: PhaseInputs): PhaseOutputs;
+  /**
+   * Compiles the phase in stages, for which it runs on these inputs. Only for a backend that
+   * `hasStages`. The caller compares their bits with those of the whole, and closes them.
+   */
+  inStages?(inputs: PhaseInputs, options: StageOptions): Stages;
+  /**
+   * Computes the phase, but leaves the rows of an embedding's gradient to `openRowSums`. Returns
+   * undefined, and computes nothing, if the phase has no such gradient or the backend no `readerOf`.
+   */
+  sparse?(inputs: PhaseInputs): SegmentedOutputs | undefined;
+  /** The most shards like the last one that `sumShards` computes in less time than single calls do. */
+  mostShards?(): number;
+  /**
+   * Computes several shards with the same weights in one pass, and adds their gradients in the tree of
+   * so many shards. The bits are those of single calls. `memoryFor` provides the array for the sum.
+   */
+  sumShards?(shards: readonly PhaseInputs[], memoryFor: (length: number) => Float32Array): ShardSum;
+  /** Why the phase has run eagerly, on a backend that does so with what it cannot record. */
+  obstacle?(): string | undefined;
+  close?(): void;
+}
+
+/** Computes tensors from the weights of networks and other inputs. Called inside `tf.tidy`. */
+export type TensorFunction = (inputs: PhaseInputs) => readonly Tensor[];
+
+export interface Replayed {
+  readonly run: TensorFunction;
+  close(): void;
+}
+
+/**
+ * Images are uploaded as packed bytes, four in each element of a float32 tensor. A byte stands for
+ * `table[byte]`.
+ */
+export interface Pixels {
+  readonly table: Float32Array;
+  readonly shape: readonly number[];
+}
+
+/** A tree of additions. Its leaves are gradients of shards, and earlier sums. */
+export type Terms =
+  | { readonly gradient: Tensor }
+  | { readonly sum: Tensor }
+  | { readonly left: Terms; readonly right: Terms };
+
+/**
+ * The interface of a device with memory of its own, made so that the host waits for it seldom.
+ * Tensors stay there until they are downloaded.
+ */
+export interface Accelerator {
+  /**
+   * Makes a function one graph for each set of input shapes. One that cannot be recorded runs
+   * eagerly.
+   */
+  readonly compile: (eager: TensorFunction) => Replayed;
+  /**
+   * Copies those of these float32 tensors to the device that are not there yet, in one transfer.
+   */
+  upload(tensors: readonly Tensor[]): void;
+  /** Reads float32 tensors in one transfer. The caller frees the arrays. */
+  download(tensors: readonly Tensor[]): Float32Array[];
+  /** Turns the packed bytes of images into numbers. */
+  lookUp(packed: Tensor, pixels: Pixels): Tensor;
+  /**
+   * Adds, in one call, with the bits of `sumInto`. A shard's gradient is first treated as by
+   * `flushTiny`, then as by `roundFlat`.
+   */
+  sum(terms: Terms, rounded: Rounded): Tensor;
+  /** Loads Lockstep's own kernels, once. Throws the driver's error if it does not take them. */
+  readonly openGpu?: ((warn: (sentence: string) => void) => Gpu) | undefined;
+}
+
+export interface Backend {
+  readonly name: string;
+  /** The device's name for people: 'wasm (SIMD)', 'NVIDIA H100 (GPU 0)'. */
+  readonly device: string;
+  /** The same with nvidia-smi's number of the GPU, if CUDA_VISIBLE_DEVICES has given it another. */
+  readonly card?: string;
+  /** The processor's instruction set, if the last bits of results depend on it. */
+  readonly instructionSet?: string;
+  readonly tf: Tf;
+  /** A sentence for the log that tells people about the device. */
+  readonly remark?: string;
+  /** A warning that the run's settings do not suit the device. */
+  readonly warning?: UserMessage;
+  /**
+   * The number of bytes that phases have copied so far. Absent if they compute in the host's
+   * memory.
+   */
+  readonly copied?: Readonly<CopiedBytes> | undefined;
+  /** The memory of an NVIDIA GPU when it was opened. */
+  readonly memory?: GpuMemory | undefined;
+  /** Whether the GPU can copy from shared memory by itself only if that is mapped writable. */
+  readonly pinsOnlyWritable?: boolean;
+  /** Whether products of float32 may be computed in TF32, with three decimal digits. */
+  readonly usesTf32?: boolean;
+  /** Absent if the backend computes in the host's memory, and for eager runs. */
+  readonly accelerator?: Accelerator | undefined;
+  /**
+   * Copies the elements of float32 tensors into an array, one after the other. Present where that
+   * saves a copy: on `jit`, and TensorFlow on a CPU.
+   */
+  readonly readInto?: ((flat: Float32Array, tensors: readonly Tensor[]) => void) | undefined;
+  /**
+   * Returns a function that fills an array with a tensor's elements from `start` on. Present with
+   * `readInto`.
+   */
+  readonly readerOf?: ((tensor: Tensor) => (into: Float32Array, start: number) => void) | undefined;
+  /**
+   * Makes a tensor that may read an array in place, which must then not change. Present where
+   * `tf.tensor` would copy it.
+   */
+  readonly tensorOver?: (values: Float32Array, shape: readonly number[]) => Tensor;
+  /** Whether compiled phases have `inStages`: on `jit`, and on TensorFlow without XLA. */
+  readonly hasStages?: boolean;
+  /**
+   * Returns the phase in the form that runs fastest here: an eager backend returns it unchanged.
+   */
+  compile(eager: PhaseFunction): PhaseFunction;
+  /**
+   * Makes a function faster that is called often with the same shapes; the bits stay. Absent for
+   * eager runs, and if unsupported.
+   */
+  replay?: ((eager: TensorFunction) => Replayed) | undefined;
+  /**
+   * Makes a whole evaluation one graph for each set of input shapes; the bits stay. Present where
+   * that costs too much for `replay`, whose shapes may change with every call: TensorFlow on a CPU.
+   */
+  compileEvaluation?: ((eager: TensorFunction) => Replayed) | undefined;
+  /**
+   * Whether `replay` and `compileEvaluation` give other last bits than eager execution after all, as on
+   * `jit`. Whether a call is compiled must then not depend on the calls before it.
+   */
+  readonly compilingChangesBits?: boolean;
+  /**
+   * This backend with phases compiled by XLA (`--execution xla`). Absent if it has no XLA. Throws
+   * `backend-unavailable`.
+   */
+  withXla?(arithmetic?: Arithmetic): Backend;
+  /**
+   * This backend with products and convolutions in `--precision`, for the whole process. Absent if
+   * they are always float32.
+   */
+  withPrecision?(precision: Precision): Backend;
+  /**
+   * This backend with so many inter-op threads for its graphs; the bits stay. Present for TensorFlow
+   * on a CPU.
+   */
+  readonly withThreads?: ((count: number) => Backend) | undefined;
+  /**
+   * Part of the fingerprint: workers with different modes never compute for one run, even if their
+   * bits agree.
+   */
+  readonly mode?: string;
+}

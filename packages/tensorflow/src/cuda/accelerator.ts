@@ -1,0 +1,88 @@
+/**
+ * A device with memory of its own under tfjs-node: a GPU, or in tests the CPU, on which the same
+ * code computes numbers.
+ */
+import { arithmeticHas, type Tensor, type Tf } from '@lockstep/shared';
+import type { Gpu, Staging } from '../backend/gpu.ts';
+import type { NativeAccelerator } from '../native/graph/backend.ts';
+import { withOrderedSums } from '../native/graph/ordered-sums.ts';
+import type { GraphSession } from '../native/graph/session.ts';
+import { nodeBackendOf } from '../native/graph/tfjs-node.ts';
+import { type Graph, graphOf, recordableOps } from '../native/graph/trace.ts';
+import { widenedLate } from '../native/frozen.ts';
+import { compileFunction } from '../recording/compile.ts';
+import type { Session } from '../recording/session.ts';
+import { arithmeticOf } from '../repairs/current-arithmetic.ts';
+import { openFunctions } from '../native/graph/functions.ts';
+import { type GpuDependencies, openGpu } from './gpu.ts';
+import { createSums } from '../native/graph/sums.ts';
+import { createTransfers } from '../native/graph/transfers.ts';
+
+/**
+ * Returns undefined if the addon cannot run graphs with their tensors on the device
+ * (`functions.ts`). Without `dependencies`, it runs no kernels of our own.
+ */
+export function openAccelerator(
+  tf: Tf,
+  staging: Staging,
+  dependencies?: GpuDependencies,
+): NativeAccelerator | undefined {
+  const backend = nodeBackendOf(tf);
+  const functions = openFunctions(tf);
+  if (functions === undefined) return undefined;
+  const copied = { toDevice: 0, fromDevice: 0 };
+  const { upload, download, lookUp } = createTransfers(tf, functions, staging, copied);
+  const open = (graph: Graph, isOptimized: boolean): GraphSession => {
+    const { run, close } = functions.open(graph, isOptimized);
+    return {
+      run(inputs) {
+        upload(inputs);
+        return run(inputs);
+      },
+      optimized(inputs) {
+        upload(inputs);
+        return functions.optimize(graph, inputs);
+      },
+      close,
+    };
+  };
+  // Grappler makes AddN nodes of its own, so the sums are ordered in what it has made. TensorFlow
+  // shows that only after a run: the first inputs are computed twice.
+  const openOrdered = (graph: Graph, usesTf32: boolean): GraphSession => {
+    const keepsChannelsLast = usesTf32 && arithmeticHas(arithmeticOf(tf), 'keepsChannelsLast');
+    let final: Graph | undefined;
+    let session: Session | undefined;
+    const optimized = (inputs: readonly Tensor[]): Graph => {
+      upload(inputs);
+      return (final ??= withOrderedSums(functions.optimize(graph, inputs, keepsChannelsLast)));
+    };
+    return {
+      optimized,
+      run: (inputs) => (session ??= open(optimized(inputs), false)).run(inputs),
+      close: () => session?.close(),
+    };
+  };
+  const ordersSums = (): boolean => arithmeticHas(arithmeticOf(tf), 'ordersSumsOnGpu');
+  let gpu: Gpu | undefined;
+  return {
+    upload,
+    download,
+    lookUp,
+    openGpu: dependencies && ((warn) => (gpu ??= openGpu(tf, dependencies, copied, warn))),
+    ...createSums(functions),
+    copied,
+    openPhase: (graph, isOptimized, xla, usesTf32 = false) =>
+      ordersSums() && !xla ? openOrdered(graph, usesTf32) : open(graph, isOptimized),
+    // Without Grappler, which would take longer than these functions run: the graph of a
+    // diffusion's sampler has thousands of nodes.
+    compile: (eager) =>
+      compileFunction(tf, eager, {
+        ...recordableOps(backend),
+        isOptional: true,
+        open(recording) {
+          const graph = widenedLate(graphOf(recording));
+          return open(ordersSums() ? withOrderedSums(graph) : graph, false);
+        },
+      }),
+  };
+}

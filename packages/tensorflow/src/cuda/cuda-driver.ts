@@ -1,0 +1,147 @@
+/**
+ * Lockstep's own calls to NVIDIA's driver, past TensorFlow: whether it starts, its version, pinned
+ * memory, and the calls of `gpu.ts`.
+ */
+import { loadKoffi, LockstepError } from '@lockstep/shared';
+import type { GpuMemory, Staging } from '../backend/gpu.ts';
+
+const library = 'libcuda.so.1';
+/** cuMemHostAlloc's flag for memory that is pinned for every context. */
+const portable = 1;
+
+/**
+ * Returns the driver's function of a C prototype without its result, which is an error's number.
+ */
+export type Driver = (prototype: string) => (...given: unknown[]) => number;
+
+export const nvidiaDriver: Driver = (prototype) =>
+  openKoffi().load(library).func(`int ${prototype}`);
+
+function openKoffi(): NonNullable<ReturnType<typeof loadKoffi>> {
+  const koffi = loadKoffi();
+  if (koffi === undefined)
+    throw new Error(
+      'the package koffi, which calls the CUDA driver, has no binary for this system',
+    );
+  return koffi;
+}
+
+/** Returns a function of the driver that throws the name of its error. */
+export function checked(driver: Driver, prototype: string): (...given: unknown[]) => void {
+  const bound = driver(prototype);
+  return (...given) => {
+    const result = bound(...given);
+    if (result !== 0) throw driverError(driver, prototype, result);
+  };
+}
+
+/** A call that the driver has answered with an error. `result` is that error's number in cuda.h. */
+export class CudaError extends Error {
+  readonly result: number;
+  constructor(message: string, result: number) {
+    super(message);
+    this.result = result;
+  }
+}
+
+export function driverError(driver: Driver, prototype: string, result: number): Error {
+  const name: (string | null)[] = [null];
+  driver('cuGetErrorName(int, _Out_ const char **)')(result, name);
+  return new CudaError(
+    `${prototype.split('(')[0]} failed with ${name[0] ?? `error ${result}`}`,
+    result,
+  );
+}
+
+const call = (prototype: string, ...given: unknown[]): void =>
+  checked(nvidiaDriver, prototype)(...given);
+
+/**
+ * Says why NVIDIA's driver cannot be used, such as 'cuInit failed with CUDA_ERROR_NO_DEVICE';
+ * undefined if it starts.
+ */
+export function driverFault(): string | undefined {
+  try {
+    call('cuInit(unsigned int)', 0);
+    return undefined;
+  } catch (error) {
+    return (error as Error).message.replace(/^Failed to load shared library/, library);
+  }
+}
+
+/**
+ * Whether the driver starts, and supports no CUDA 12. TensorFlow for CUDA 12 would end the process
+ * while it loads.
+ */
+export function isBeforeCuda12(): boolean {
+  if (driverFault() !== undefined) return false;
+  const version = [0];
+  call('cuDriverGetVersion(_Out_ int *)', version);
+  return version[0]! < 12_000;
+}
+
+/** Returns a CUdevice_attribute of the one GPU that this process sees; 0 without a driver. */
+function readAttribute(attribute: number): number {
+  const value = [0];
+  if (driverFault() === undefined)
+    call('cuDeviceGetAttribute(_Out_ int *, int, int)', value, attribute, 0);
+  return value[0]!;
+}
+
+/** The compute capability of that GPU, such as 7.5. */
+export const computeCapability = (): number => readAttribute(75) + readAttribute(76) / 10;
+
+/** Whether it can pin memory that this process may only read. */
+export const pinsReadOnlyMemory = (): boolean => readAttribute(113) !== 0;
+
+/** Calls the driver within that GPU's primary context, which TensorFlow uses too. */
+function inContext<T>(work: () => T): T {
+  const context: unknown[] = [null];
+  call('cuDevicePrimaryCtxRetain(_Out_ void **, int)', context, 0);
+  call('cuCtxPushCurrent_v2(void *)', context[0]);
+  try {
+    return work();
+  } finally {
+    call('cuCtxPopCurrent_v2(_Out_ void **)', context);
+  }
+}
+
+/**
+ * Creates the context of that GPU, and returns its memory. Throws a `CudaError`, or another error if
+ * there is no driver.
+ */
+export function openContext(): GpuMemory {
+  call('cuInit(unsigned int)', 0);
+  const [free, total] = [[0], [0]];
+  inContext(() => call('cuMemGetInfo_v2(_Out_ size_t *, _Out_ size_t *)', free, total));
+  return {
+    freeMebibytes: Math.floor(free[0]! / 2 ** 20),
+    totalMebibytes: Math.floor(total[0]! / 2 ** 20),
+  };
+}
+
+/**
+ * Returns pinned memory, which a GPU reads and writes by itself. From other memory the driver
+ * copies piece by piece, through a buffer of its own. The memory grows to the largest request, and
+ * is used again.
+ */
+export function pinnedStaging(): Staging {
+  const address: unknown[] = [null];
+  let memory = new Float32Array(0);
+  const allocate = (length: number): Float32Array<ArrayBuffer> =>
+    inContext(() => {
+      if (memory.length > 0) call('cuMemFreeHost(void *)', address[0]);
+      memory = new Float32Array(0);
+      call('cuMemHostAlloc(_Out_ void **, size_t, unsigned int)', address, 4 * length, portable);
+      return new Float32Array(openKoffi().view(address[0], 4 * length));
+    });
+  return (length) => {
+    try {
+      if (length > memory.length) memory = allocate(length);
+    } catch (cause) {
+      const sentence = `Cannot allocate ${Math.ceil(length / 2 ** 18)} MiB of pinned host memory for copies to and from the GPU: ${(cause as Error).message}.`;
+      throw new LockstepError('compute-failed', sentence, { cause });
+    }
+    return memory.subarray(0, length);
+  };
+}

@@ -1,0 +1,201 @@
+/**
+ * Kernels and copies on streams of our own, beside TensorFlow's. Kernels and uploads run in one, in
+ * order. Downloads run in another, each after the kernels before it, so that the bus carries both
+ * directions at once.
+ */
+import { isSharedMemory, loadKoffi } from '@lockstep/shared';
+import type { CopiedBytes } from '../backend/gpu.ts';
+import { checked, type Driver, driverError, pinsReadOnlyMemory } from './cuda-driver.ts';
+
+/**
+ * Flags of cuStreamCreate, cuEventCreate and cuMemHostRegister; and cuEventQuery's answer for an
+ * event that has not happened (cuda.h).
+ */
+const nonBlocking = 1;
+const withoutTiming = 2;
+const portable = 1;
+const readOnly = 8;
+const notReady = 600;
+export const threadsOfBlock = 256;
+
+export type Streams = ReturnType<typeof openStreams>;
+
+/**
+ * Loads PTX into TensorFlow's context, of the one GPU that this process sees. Its methods, and it,
+ * throw the driver's errors.
+ */
+export function openStreams(
+  driver: Driver,
+  ptx: string,
+  copied: CopiedBytes,
+  warn: (sentence: string) => void,
+) {
+  const { address } = loadKoffi()!;
+  const { setContext, retainContext, loadModule, newStream, functionOf, newEvent, ...calls } =
+    callsOf(driver);
+  const { launch, toDevice, toHost, record, waitFor, synchronize, query } = calls;
+  setContext(retainContext(0));
+  const module = loadModule(ptx);
+  const work = newStream(nonBlocking);
+  const downloads = newStream(nonBlocking);
+  const kernels = new Map<string, unknown>();
+  const { pin, pinForUploads, unpinUnused } = createPins(driver, warn);
+  const afterKernels = newEvent(withoutTiming);
+  const spareEvents: unknown[] = [];
+  let hasLaunched = false;
+  let downloaded = Promise.resolve();
+  return {
+    /** The driver copies `argument` before this returns. */
+    launch(name: string, blocks: number, argument: Uint8Array): void {
+      if (!kernels.has(name)) kernels.set(name, functionOf(module, name));
+      launch(
+        kernels.get(name),
+        blocks,
+        1,
+        1,
+        threadsOfBlock,
+        1,
+        1,
+        0,
+        work,
+        BigUint64Array.of(address(argument)),
+        null,
+      );
+      hasLaunched = true;
+    },
+    /** `from` must stay as it is until `wait`. */
+    upload(to: number, from: ArrayBufferView): void {
+      if (from.byteLength === 0) return;
+      pin(from);
+      toDevice(to, from, from.byteLength, work);
+      copied.toDevice += from.byteLength;
+      hasLaunched = true;
+    },
+    download(into: ArrayBufferView, from: number): void {
+      if (into.byteLength === 0) return;
+      pin(into);
+      if (hasLaunched) {
+        record(afterKernels, work);
+        waitFor(downloads, afterKernels, 0);
+        hasLaunched = false;
+      }
+      toHost(into, from, into.byteLength, downloads);
+      copied.fromDevice += into.byteLength;
+    },
+    /**
+     * Resolves when the downloads so far are there. It asks again and again, as the driver itself
+     * does, so that messages are read meanwhile.
+     */
+    downloaded(): Promise<void> {
+      const event = spareEvents.pop() ?? newEvent(withoutTiming);
+      record(event, downloads);
+      return (downloaded = downloaded.then(async () => {
+        for (let result = query(event); result !== 0; result = query(event)) {
+          if (result !== notReady) throw driverError(driver, 'cuEventQuery', result);
+          await new Promise(setImmediate);
+        }
+        spareEvents.push(event);
+      }));
+    },
+    /** Waits for all kernels and copies. TensorFlow may use their memory only after that. */
+    wait(): void {
+      synchronize(work);
+      synchronize(downloads);
+      hasLaunched = false;
+    },
+    pinForUploads,
+    unpinUnused,
+  };
+}
+
+function callsOf(driver: Driver) {
+  const bind = (prototype: string): ((...given: unknown[]) => void) => checked(driver, prototype);
+  /** For a function whose first parameter is its result. */
+  const maker = (prototype: string): ((...given: unknown[]) => unknown) => {
+    const make = bind(prototype);
+    return (...given) => {
+      const made = [null];
+      make(made, ...given);
+      return made[0];
+    };
+  };
+  return {
+    setContext: bind('cuCtxSetCurrent(void *)'),
+    retainContext: maker('cuDevicePrimaryCtxRetain(_Out_ void **, int)'),
+    loadModule: maker('cuModuleLoadData(_Out_ void **, str)'),
+    functionOf: maker('cuModuleGetFunction(_Out_ void **, void *, str)'),
+    newStream: maker('cuStreamCreate(_Out_ void **, unsigned int)'),
+    newEvent: maker('cuEventCreate(_Out_ void **, unsigned int)'),
+    launch: bind(
+      'cuLaunchKernel(void *, int, int, int, int, int, int, int, void *, void *, void *)',
+    ),
+    toDevice: bind('cuMemcpyHtoDAsync_v2(uint64_t, void *, size_t, void *)'),
+    toHost: bind('cuMemcpyDtoHAsync_v2(void *, uint64_t, size_t, void *)'),
+    record: bind('cuEventRecord(void *, void *)'),
+    waitFor: bind('cuStreamWaitEvent(void *, void *, unsigned int)'),
+    synchronize: bind('cuStreamSynchronize(void *)'),
+    query: driver('cuEventQuery(void *)'),
+  };
+}
+
+/**
+ * Registers shared memory with the driver at its first use. The GPU then copies by itself, and the
+ * host need not wait.
+ */
+function createPins(driver: Driver, warn: (sentence: string) => void) {
+  const { address } = loadKoffi()!;
+  const register = driver('cuMemHostRegister_v2(void *, size_t, unsigned int)');
+  const unregister = driver('cuMemHostUnregister(void *)');
+  /** By address. `view` keeps the memory mapped. */
+  const pins = new Map<
+    bigint,
+    { readonly view: ArrayBufferView; readonly isPinned: boolean; isUsed: boolean }
+  >();
+  /** The addresses that have ever been pinned for uploads. */
+  const seen = new Set<bigint>();
+  // Otherwise the worker has mapped that memory writable (`Backend.pinsOnlyWritable`).
+  const forUploads = pinsReadOnlyMemory() ? portable | readOnly : portable;
+  let hasWarned = false;
+
+  function pinWith(view: ArrayBufferView, flags: number): void {
+    const known = pins.get(address(view));
+    if (known !== undefined && known.view.byteLength >= view.byteLength)
+      return void (known.isUsed = true);
+    if (known?.isPinned) unregister(view);
+    const result = register(view, view.byteLength, flags);
+    pins.set(address(view), { view, isPinned: result === 0, isUsed: true });
+    if (result === 0 || hasWarned) return;
+    hasWarned = true;
+    warn(
+      `The GPU cannot copy to and from shared memory directly (${driverError(driver, 'cuMemHostRegister', result).message}), so training steps are slower.`,
+    );
+  }
+
+  /** Lets go of the memory that no copy has used since the last call. Call it after `wait`. */
+  function unpinUnused(): void {
+    for (const [key, pin] of pins) {
+      if (!pin.isUsed && pin.isPinned) unregister(pin.view);
+      if (!pin.isUsed) pins.delete(key);
+      pin.isUsed = false;
+    }
+  }
+
+  return {
+    /** Pins memory that this process may write. What it only reads is mostly uploaded once. */
+    pin(view: ArrayBufferView): void {
+      if (isSharedMemory(view, 'write')) pinWith(view, portable);
+    },
+    /**
+     * Pins another process's memory, parts of which are uploaded in round after round. Call it
+     * after `wait`.
+     */
+    pinForUploads(view: ArrayBufferView): void {
+      if (!isSharedMemory(view) || isSharedMemory(view, 'write') || view.byteLength === 0) return;
+      // Memory that has grown is mapped anew, and so is that of the next coordinator.
+      if (!seen.has(address(view))) unpinUnused();
+      seen.add(address(view));
+      pinWith(view, forUploads);
+    },
+    unpinUnused,
+  };
+}

@@ -1,0 +1,68 @@
+/**
+ * Backend `jit`: `wasm`, whose phases, evaluations and networks are compiled to machine code
+ * (`@lockstep/compiler`). It gives the same bits on every processor.
+ */
+import type { Tensor, Tf } from '@lockstep/shared';
+import { findProcessor, instructionSetNames, type Processor } from './runtime/processor.ts';
+import type { Backend, Replayed, TensorFunction } from '../backend/backend.ts';
+import { compileFunction, compileRecorded, type Recorder } from '../recording/compile.ts';
+import type { Session } from '../recording/session.ts';
+import { loadWasm } from '../wasm/wasm.ts';
+import { openHeap } from './heap.ts';
+import { createKernelTranslator } from './kernels/index.ts';
+import { openPhase } from './phase.ts';
+import { type Engine, openFunction } from './program.ts';
+import { createTracer, type TracedCall } from './trace.ts';
+import { translate, type Translation } from './translate.ts';
+
+/** Throws `backend-unavailable` if this machine cannot run generated code. */
+export async function loadJit(processor: Processor = findProcessor()): Promise<Backend> {
+  const { tf } = await loadWasm();
+  return jitBackend(tf, processor);
+}
+
+function jitBackend(tf: Tf, { calls, target, instructionSet }: Processor): Backend {
+  const heap = openHeap(tf, calls);
+  const translateKernel = createKernelTranslator(tf);
+  const { isTracing, ...tracer } = createTracer(tf, heap, translateKernel);
+  const readerOf =
+    (tensor: Tensor) =>
+    (into: Float32Array, start: number): void =>
+      into.set(heap.floatsOf(tensor).subarray(start, start + into.length));
+
+  function withThreads(threads: number): Backend {
+    const engine = { tf, heap, target, threads };
+    const recorderFor = (
+      open: (engine: Engine, translation: Translation) => Session,
+    ): Recorder<TracedCall> => ({
+      ...tracer,
+      backend: heap.backend as unknown as Recorder<TracedCall>['backend'],
+      isOptional: true,
+      open: (recording) => open(engine, translate(recording, translateKernel)),
+    });
+    function compileAlone(eager: TensorFunction): Replayed {
+      const { run, close } = compileFunction(tf, eager, recorderFor(openFunction));
+      // A function that another one calls is part of that one.
+      return { run: (inputs) => (isTracing() ? eager : run)(inputs), close };
+    }
+    return {
+      name: 'jit',
+      device: `CPU (${instructionSetNames[instructionSet]})`,
+      tf,
+      mode: 'jit',
+      hasStages: true,
+      compilingChangesBits: true,
+      compile: (eager) => compileRecorded(tf, eager, recorderFor(openPhase)),
+      replay: compileAlone,
+      compileEvaluation: compileAlone,
+      tensorOver: heap.tensorOver,
+      readerOf,
+      readInto(flat, tensors) {
+        let end = 0;
+        for (const tensor of tensors) readerOf(tensor)(flat.subarray(end, (end += tensor.size)), 0);
+      },
+      withThreads,
+    };
+  }
+  return withThreads(1);
+}

@@ -1,0 +1,165 @@
+/** Compiles some nodes of a translated function, and runs them on tensors of `wasm`. */
+import {
+  compile,
+  createGraph,
+  IndexOutOfRange,
+  type Target,
+  TensorTooLarge,
+} from '@lockstep/compiler';
+import { sizeText, type Tensor, type Tf } from '@lockstep/shared';
+import type { TensorInfo } from '@tensorflow/tfjs';
+import { loadPlan, type Run } from './runtime/executable.ts';
+import { canonical } from './gradient.ts';
+import { beyondLimit, type Heap } from './heap.ts';
+import type { Typed } from './kernels/rule.ts';
+import type { Translation } from './translate.ts';
+import { computeUncovered } from './uncovered.ts';
+
+export interface Engine {
+  readonly tf: Tf;
+  readonly heap: Heap;
+  readonly target: Target;
+  readonly threads: number;
+}
+
+/** One run, which has to be closed. */
+export interface Pass {
+  /** Computes as far as an output needs, and returns it as a new tensor. Each can be taken once. */
+  readonly take: (output: number) => Tensor;
+  readonly close: () => void;
+}
+
+export interface Program {
+  /** The outputs, in the order in which they are complete. */
+  readonly order: readonly number[];
+  readonly begin: (inputs: readonly Tensor[]) => Pass;
+  /** The first outputs are written `into` these arrays. Returns the others. */
+  readonly run: (inputs: readonly Tensor[], into?: readonly Float32Array[]) => Tensor[];
+  readonly close: () => void;
+}
+
+/** `isStaged`: whether a pass pauses after each output. */
+export function openProgram(
+  engine: Engine,
+  { program, uncovered }: Pick<Translation, 'program' | 'uncovered'>,
+  outputs: readonly Typed[],
+  isStaged = false,
+): Program {
+  const { tf, heap, target, threads } = engine;
+  const computed = outputs.filter(({ node }) => !node.shape.includes(0));
+  const graph = createGraph(
+    computed.map(({ node }) => node),
+    program,
+  );
+  const plan = compileOrRefuse(graph, {
+    target,
+    threads,
+    pausesAfter: isStaged ? [...computed.keys()] : [],
+  });
+  const executable = loadPlan(heap.calls, plan);
+
+  function begin(given: readonly Tensor[], into: readonly Float32Array[] = []): Pass & Run {
+    const held = new Set<TensorInfo>();
+    const hold = (info: TensorInfo): TensorInfo => (held.add(info), info);
+    let run: Run | undefined;
+    function close(): void {
+      run?.close();
+      held.forEach(heap.release);
+      held.clear();
+    }
+    try {
+      const inputs = given.map((each) =>
+        each.dtype === 'bool' ? hold(heap.convert(each, 'float32')) : each,
+      );
+      const results = new Map(
+        outputs
+          .slice(into.length)
+          .map((each) => [
+            each,
+            hold(heap.allocate(each.node.shape, each.dtype === 'bool' ? 'float32' : each.dtype)),
+          ]),
+      );
+      run = executable.begin({
+        inputs: inputs.map(heap.bind),
+        outputs: computed.map((each, index) =>
+          into[index] ? heap.bindArray(into[index]) : heap.bind(results.get(each)!),
+        ),
+        callExternal: (id, operands, result) =>
+          computeUncovered(heap, uncovered[id]!, operands, result),
+      });
+      const compute = (output?: number): void => inWordsOfWasm(() => run!.compute(output));
+      const take = (index: number): Tensor => {
+        const output = outputs[index]!;
+        compute(computed.indexOf(output));
+        const words = results.get(output)!;
+        // Later steps of the pass may still read it.
+        if (output.dtype !== 'bool') heap.backend.incRef(words.dataId);
+        return tf
+          .engine()
+          .makeTensorFromTensorInfo(output.dtype === 'bool' ? heap.convert(words, 'bool') : words);
+      };
+      return { compute, take, close };
+    } catch (error) {
+      close();
+      throw error;
+    }
+  }
+
+  return {
+    order: plan.segments.flatMap(({ completes }) =>
+      completes.map((index) => outputs.indexOf(computed[index]!)),
+    ),
+    begin,
+    run(inputs, into = []) {
+      const pass = begin(inputs, into);
+      try {
+        pass.compute();
+        return [...outputs.keys()].slice(into.length).map(pass.take);
+      } finally {
+        pass.close();
+      }
+    },
+    close: executable.close,
+  };
+}
+
+function compileOrRefuse(...given: Parameters<typeof compile>): ReturnType<typeof compile> {
+  try {
+    return compile(...given);
+  } catch (error) {
+    if (!(error instanceof TensorTooLarge)) throw error;
+    throw beyondLimit(
+      `A shard (micro-batch) has a tensor of ${sizeText(error.bytes)}, and those of the backend jit must be below 2 GiB.`,
+    );
+  }
+}
+
+/** Reports an index that is out of range as the kernels of `wasm` do. */
+function inWordsOfWasm(compute: () => void): void {
+  try {
+    compute();
+  } catch (error) {
+    if (!(error instanceof IndexOutOfRange)) throw error;
+    const { operation, index, height } = error;
+    const message =
+      operation === 'gather'
+        ? `GatherV2: the index value ${index} is not in [0, ${height - 1}]`
+        : `UnsortedSegmentSum: segment id ${index} is out of range [0, ${height})`;
+    throw new Error(message, { cause: error });
+  }
+}
+
+/** The session of a function that is no phase. It is compiled at its first run. */
+export function openFunction(engine: Engine, translation: Translation) {
+  const outputs = translation.outputs.map((each) =>
+    each.dtype === 'float32' && !each.node.shape.includes(0)
+      ? { ...each, node: canonical(each.node) }
+      : each,
+  );
+  let program: Program | undefined;
+  return {
+    run: (inputs: readonly Tensor[]): Tensor[] =>
+      (program ??= openProgram(engine, translation, outputs)).run(inputs),
+    close: (): void => program?.close(),
+  };
+}

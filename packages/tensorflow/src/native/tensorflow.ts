@@ -1,0 +1,30 @@
+/** Backend `tensorflow`: TensorFlow's C library on the CPU through @tensorflow/tfjs-node. */
+import { noGpuEnvironment } from '@lockstep/shared';
+import { kernelEnvironment, usesOneDnn } from './arithmetic.ts';
+import type { Backend } from '../backend/backend.ts';
+import { tfjsNodeBackend } from './graph/backend.ts';
+import { nameInstructionSet } from './instruction-set.ts';
+import { loadNativePackage } from './native-library.ts';
+import { gainsFromPadding, withPaddedProducts } from './padded-products.ts';
+
+/**
+ * Loads TensorFlow for the CPU. The number of intra-op `threads` decides bits, and stays until the
+ * process ends. Throws `backend-unavailable`.
+ */
+export async function loadTensorflow(threads = 1): Promise<Backend> {
+  // GPUs are hidden: the library would take one that another worker uses.
+  const threadCounts = {
+    TF_NUM_INTRAOP_THREADS: String(threads),
+    OMP_NUM_THREADS: String(threads),
+  };
+  const tf = await loadNativePackage('tensorflow', '@tensorflow/tfjs-node', {
+    ...noGpuEnvironment,
+    ...kernelEnvironment,
+    ...threadCounts,
+  });
+  const backend = {
+    ...tfjsNodeBackend('tensorflow', 'CPU (TensorFlow)', tf),
+    instructionSet: nameInstructionSet(),
+  };
+  return usesOneDnn && gainsFromPadding() ? withPaddedProducts(backend) : backend;
+}

@@ -1,0 +1,455 @@
+/**
+ * Corrects calls that kernels of TF.js answer wrongly without an error: each is computed by other
+ * operations, or refused. All other calls keep their kernels, and so their bits.
+ * `test/numerics/operation-properties.ts` finds such calls.
+ */
+import { type Arithmetic, arithmeticHas, type Tensor, type Tf } from '@lockstep/shared';
+import type { Conv2DAttrs } from '@tensorflow/tfjs';
+import { geometryOf } from './geometry.ts';
+import { along, paddingBefore, type Pooling, type Sizes } from './pooling.ts';
+
+type Inputs = Readonly<Record<string, Tensor>>;
+
+interface Call<Attributes> {
+  readonly tf: Tf;
+  readonly inputs: Inputs;
+  readonly attributes: Attributes;
+  /** Runs the kernel itself. */
+  readonly run: (inputs: Inputs, attributes?: object) => Tensor;
+}
+
+/** Returns the right result, or undefined if the kernel gives it. */
+type Correction = (call: Call<never>) => Tensor | undefined;
+
+const changed = (inputs: Inputs, change: (input: Tensor) => Tensor): Inputs =>
+  Object.assign(
+    Array.isArray(inputs) ? [] : {},
+    Object.fromEntries(
+      Object.entries(inputs).map(([name, input]) => [name, input && change(input)]),
+    ),
+  );
+const someAre = (inputs: Inputs, dtype: string): boolean =>
+  Object.values(inputs).some((input) => input?.dtype === dtype);
+
+/**
+ * For kernels that read the bits of int32 or bool as float32, or cut their results to that type.
+ */
+function asFloats({ tf, inputs, run }: Call<unknown>): Tensor | undefined {
+  return someAre(inputs, 'int32') || someAre(inputs, 'bool')
+    ? run(changed(inputs, (input) => tf.cast(input, 'float32')))
+    : undefined;
+}
+
+/** For kernels that move elements, and take each to have four bytes. */
+function boolsAsFloats({ tf, inputs, run }: Call<unknown>): Tensor | undefined {
+  const { condition: _, ...elements } = inputs;
+  if (!Object.values(elements).every(({ dtype }) => dtype === 'bool')) return undefined;
+  return tf.cast(
+    run({ ...inputs, ...changed(elements, (input) => tf.cast(input, 'float32')) }),
+    'bool',
+  );
+}
+
+/** For kernels that count axes from the first alone. */
+function axisFromFirst({
+  inputs,
+  attributes,
+  run,
+}: Call<{ readonly axis: number }>): Tensor | undefined {
+  return attributes.axis < 0
+    ? run(inputs, { ...attributes, axis: attributes.axis + inputs['x']!.rank })
+    : undefined;
+}
+
+/**
+ * Whether a kernel that goes through the elements of `small` again and again broadcasts it to
+ * `shape`: it must be its last axes.
+ */
+function isTrailing(small: Tensor | undefined, shape: readonly number[]): boolean {
+  const sizes =
+    small?.shape.slice(
+      Math.max(
+        0,
+        small.shape.findIndex((size) => size !== 1),
+      ),
+    ) ?? [];
+  return (
+    small === undefined || small.size === 1 || sizes.join() === shape.slice(-sizes.length).join()
+  );
+}
+
+const forAll = (kernels: string, correction: Correction): [string, Correction][] =>
+  kernels.split(' ').map((name) => [name, correction]);
+
+const corrections = new Map<string, Correction>([
+  ...forAll(
+    'Acos Acosh Asin Asinh Atan Atan2 Atanh Cosh Expm1 IsFinite IsInf IsNan Selu Sinh',
+    asFloats,
+  ),
+  ...forAll('Cumprod Cumsum', axisFromFirst),
+  ['AddN', (call) => (someAre(call.inputs, 'bool') ? asFloats(call) : undefined)],
+  [
+    'Step',
+    (call: Call<{ alpha: number }>) =>
+      Number.isInteger(call.attributes.alpha) ? undefined : asFloats(call),
+  ],
+  [
+    'ClipByValue',
+    (call: Call<object>) =>
+      Object.values(call.attributes).some((bound: number) => bound % 1)
+        ? asFloats(call)
+        : undefined,
+  ],
+  ['Round', ({ tf, inputs: { x } }) => (x!.dtype === 'int32' ? tf.clone(x!) : undefined)],
+  [
+    'Cast',
+    ({ tf, inputs: { x }, attributes }: Call<{ dtype: string }>) =>
+      attributes.dtype === 'bool' && x!.dtype !== 'bool'
+        ? tf.notEqual(x!, tf.scalar(0, x!.dtype))
+        : undefined,
+  ],
+]);
+
+/**
+ * Corrections for the kernels of TF.js's own backends. Those of TensorFlow are right there, and so
+ * check them.
+ */
+const correctionsOfTfjs = new Map<string, Correction>([
+  [
+    'Prelu',
+    ({ tf, inputs: { x, alpha } }) =>
+      isTrailing(alpha, x!.shape)
+        ? undefined
+        : tf.sub(tf.relu(x!), tf.mul(alpha!, tf.relu(tf.neg(x!)))),
+  ],
+  ['FusedBatchNorm', normalizedByBroadcasting],
+  ['BatchMatMul', productOfBroadcast],
+  ['_FusedMatMul', productOfBroadcast],
+  ...forAll('AvgPool3D MaxPool3D Conv3D', refuseSkippingWindows),
+]);
+
+/** Corrections for `wasm` alone. They come before those above. */
+const correctionsOfWasm = new Map<string, Correction>([
+  ...forAll('Reverse Select DepthToSpace', boolsAsFloats),
+  ['TopK', (call) => (someAre(call.inputs, 'bool') ? refuseOnWasm('tf.topk of bools') : undefined)],
+  ['Dilation2D', () => refuseOnWasm('tf.dilation2d')],
+  ['MaxPoolWithArgmax', () => refuseOnWasm('tf.maxPoolWithArgmax')],
+  ['Transform', () => refuseOnWasm('tf.image.transform')],
+  [
+    'Conv3DBackpropFilterV2',
+    ({ attributes }: Call<{ strides: Sizes }>) =>
+      [attributes.strides].flat().some((stride) => stride > 1)
+        ? refuseOnWasm('the gradient of conv3d with strides')
+        : undefined,
+  ],
+  ...forAll('AvgPoolGrad AvgPool3DGrad', gradientOfPaddedMeans),
+  // Lockstep's own products broadcast.
+  ...forAll('BatchMatMul _FusedMatMul', () => undefined),
+  ['StridedSlice', sliceOfPositions],
+  ['GatherV2', gatherInBatches],
+  ['Sum', sumOfEmpty],
+  ['Transpose', transposeOfEmpty],
+  [
+    'OneHot',
+    ({ tf, inputs, attributes, run }: Call<{ dtype: string }>) =>
+      attributes.dtype === 'bool'
+        ? tf.cast(run(inputs, { ...attributes, dtype: 'int32' }), 'bool')
+        : undefined,
+  ],
+]);
+
+/** Corrections for TensorFlow alone, in runs with `correctsSingleColumns`. */
+const correctionsOfTensorFlow = new Map<string, Correction>(
+  forAll('Conv2D FusedConv2D DepthwiseConv2dNative FusedDepthwiseConv2D', convolveSingleColumn),
+);
+
+const refuseOnWasm = (what: string): never =>
+  refuse(`${what} gives wrong results in TF.js's wasm backend: use the backend tensorflow`);
+
+function refuse(problem: string): never {
+  throw new Error(problem);
+}
+
+/**
+ * Kernels of `wasm` that divide by a size of zero, or leave their result unwritten. Sums of no
+ * float32 are right.
+ */
+const needingElements =
+  /^(All|Any|ArgMax|ArgMin|Cumprod|Cumsum|Max|Mean|Min|Prelu|Prod|Select|StridedSlice|Sum|TopK)$/;
+
+function checkElements(name: string, x: Tensor): void {
+  if (x.size === 0 && !(name === 'Sum' && x.dtype === 'float32'))
+    refuseOnWasm(`${name} of an empty tensor, [${x.shape.join(', ')}],`);
+}
+
+/** The kernel divides by a size of zero. */
+function transposeOfEmpty({
+  tf,
+  inputs: { x },
+  attributes,
+}: Call<{ perm: number[] }>): Tensor | undefined {
+  if (x!.size > 0) return undefined;
+  return tf.reshape(
+    x!,
+    attributes.perm.map((axis) => x!.shape[axis]!),
+  );
+}
+
+/** The kernel transposes its input, unless it adds along the last axis. */
+function sumOfEmpty({
+  tf,
+  inputs: { x },
+  attributes,
+  run,
+}: Call<{ axis: number | number[]; keepDims: boolean }>): Tensor | undefined {
+  if (x!.size > 0) return undefined;
+  const axes = tf.util.parseAxisParam(attributes.axis, x!.shape);
+  const [kept] = tf.backend_util.computeOutAndReduceShapes(x!.shape, axes);
+  const sums = run({ x: tf.reshape(x!, [...kept, 0]) }, { axis: kept.length, keepDims: false });
+  return attributes.keepDims
+    ? tf.reshape(sums, tf.backend_util.expandShapeToKeepDim(kept, axes))
+    : sums;
+}
+
+/**
+ * With AVX-512, oneDNN reads the wrong rows if an image of one channel gives a single column, and
+ * only columns have a stride. So the image is cut to the filter's width, which needs no stride.
+ */
+function convolveSingleColumn({
+  tf,
+  inputs,
+  attributes,
+  run,
+}: Call<Conv2DAttrs>): Tensor | undefined {
+  const x = inputs['x']!;
+  const { strides, dataFormat } = attributes;
+  const skipsOnlyColumns = along(strides, 0) === 1 && along(strides, 1) > 1;
+  if (!skipsOnlyColumns || dataFormat === 'NCHW' || x.shape[3] !== 1) return undefined;
+  const { outHeight, outWidth, filterWidth, padInfo } = geometryOf(
+    tf,
+    x.shape,
+    inputs['filter']!.shape,
+    attributes,
+  );
+  if (outWidth > 1 || outHeight === 1) return undefined;
+  const { top, bottom, left, right } = padInfo;
+  const padded = tf.pad(x, [
+    [0, 0],
+    [top, bottom],
+    [left, right],
+    [0, 0],
+  ]);
+  const column = tf.slice(padded, 0, [-1, -1, filterWidth, -1]);
+  return run(
+    { ...inputs, x: column },
+    { ...attributes, strides: 1, pad: 'valid', dimRoundingMode: undefined },
+  );
+}
+
+/** The kernel moves float32 alone, so it slices the positions of other elements. */
+function sliceOfPositions({ tf, inputs: { x }, run }: Call<unknown>): Tensor | undefined {
+  if (x!.dtype === 'float32') return undefined;
+  if (x!.size > 2 ** 24) refuseOnWasm(`tf.stridedSlice of a large ${x!.dtype} tensor`);
+  return tf.gather(
+    tf.reshape(x!, [-1]),
+    tf.cast(run({ x: tf.reshape(tf.range(0, x!.size), x!.shape) }), 'int32'),
+  );
+}
+
+/**
+ * With `batchDims`, the kernel takes other rows than it is asked for. So all batches become one
+ * list of rows.
+ */
+function gatherInBatches({
+  tf,
+  inputs,
+  attributes,
+  run,
+}: Call<{ axis: number; batchDims: number }>): Tensor | undefined {
+  const x = inputs['x']!;
+  const indices = inputs['indices']!;
+  const { batchDims } = attributes;
+  // Without batches, only the shape of an empty result is wrong.
+  if (batchDims === 0 && x.size > 0) return undefined;
+  const [axis] = tf.util.parseAxisParam(attributes.axis, x.shape) as [number];
+  const { batchSize, outerSize, dimSize, sliceSize, outputShape } =
+    tf.backend_util.segment_util.collectGatherOpShapeInfo(x, indices, axis, batchDims);
+  if (batchDims === 0) return tf.reshape(run(inputs), outputShape);
+  if (x.size === 0 || indices.size === 0) return tf.zeros(outputShape, x.dtype);
+  const own = tf.reshape(indices, [batchSize, 1, -1]);
+  const firstRows = tf.reshape(tf.range(0, batchSize * outerSize * dimSize, dimSize, 'int32'), [
+    batchSize,
+    outerSize,
+    1,
+  ]);
+  // An index out of range must not reach the rows of its neighbour: the kernel refuses -1.
+  const isInside = tf.logicalAnd(tf.greaterEqual(own, 0), tf.less(own, dimSize));
+  const rows = tf.where(isInside, tf.add(own, firstRows), tf.scalar(-1, 'int32'));
+  return tf.reshape(tf.gather(tf.reshape(x, [-1, sliceSize]), tf.reshape(rows, [-1])), outputShape);
+}
+
+/**
+ * A mean leaves out the padding in its window, and the kernels divide its gradient by the whole
+ * window all the same.
+ */
+function gradientOfPaddedMeans({ tf, inputs, attributes, run }: Call<Pooling>): Tensor | undefined {
+  const dy = inputs['dy']!;
+  const sides = inputs['input']!.shape.slice(1, -1);
+  const { filterSize, strides } = attributes;
+  const factors = sides.map((side, axis) => {
+    const window = along(filterSize, axis);
+    const stride = along(strides, axis);
+    const count = dy.shape[axis + 1]!;
+    const before = paddingBefore(attributes, axis, side, count);
+    const inside = (start: number): number => Math.min(side, start + window) - Math.max(0, start);
+    return Array.from(
+      { length: count },
+      (_, position) => window / Math.max(1, inside(position * stride - before)),
+    );
+  });
+  if (factors.flat().every((factor) => factor === 1)) return undefined;
+  const scaled = factors.reduce(
+    (product, values, axis) =>
+      tf.mul(product, tf.tensor(values, [values.length, ...sides.slice(axis).fill(1)])),
+    dy,
+  );
+  return run({ ...inputs, dy: scaled });
+}
+
+function normalizedByBroadcasting({
+  tf,
+  inputs,
+  attributes,
+}: Call<{ varianceEpsilon: number }>): Tensor | undefined {
+  const { x, mean, variance, scale, offset } = inputs;
+  if ([mean, variance, scale, offset].every((each) => isTrailing(each, x!.shape))) return undefined;
+  const normalized = tf.mul(
+    tf.sub(x!, mean!),
+    tf.rsqrt(tf.add(variance!, attributes.varianceEpsilon)),
+  );
+  return tf.add(tf.mul(normalized, scale ?? 1), offset ?? 0);
+}
+
+/**
+ * The kernels take the matrices of the smaller factor in turn, which is right only if its axes are
+ * the last of the other's.
+ */
+function productOfBroadcast({ tf, inputs, run }: Call<unknown>): Tensor | undefined {
+  const factors = [inputs['a']!, inputs['b']!];
+  if (factors.every(({ rank }) => rank <= 3)) return undefined;
+  const batch = tf.backend_util.assertAndGetBroadcastShape(
+    ...(factors.map(({ shape }) => shape.slice(0, -2)) as [number[], number[]]),
+  );
+  const wholeShapes = factors.map(({ shape }) => [...batch, ...shape.slice(-2)]);
+  if (factors.every((factor, index) => isTrailing(factor, wholeShapes[index]!))) return undefined;
+  const [a, b] = factors.map((factor, index) => tf.broadcastTo(factor, wholeShapes[index]!));
+  return run({ ...inputs, a: a!, b: b! });
+}
+
+/**
+ * Where windows leave out elements, the kernels pad by a negative number, and so begin elsewhere
+ * than TensorFlow's.
+ */
+function refuseSkippingWindows({ inputs: { filter }, attributes }: Call<Pooling>): undefined {
+  if (
+    attributes.pad === 'same' &&
+    [0, 1, 2].some(
+      (axis) =>
+        along(filter?.shape ?? attributes.filterSize, axis) < along(attributes.strides, axis),
+    )
+  )
+    refuse(
+      "a 3D convolution or pooling with the padding 'same' gives wrong results on this backend if a stride is longer than the window: use the padding 'valid'",
+    );
+}
+
+/**
+ * Kernels that move a window over images or volumes. Without a position for it, they write beyond
+ * their result, or return their input.
+ */
+const sliding =
+  /^(Fused)?(Depthwise)?Conv[23][Dd](Native)?$|^(Avg|Max)Pool(3D|WithArgmax)?$|^Dilation2D$/;
+
+function checkWindow(
+  name: string,
+  { x, filter }: Inputs,
+  {
+    pad,
+    filterSize,
+    strides,
+    dilations,
+    dataFormat,
+  }: Pooling & { dilations?: Sizes | null; dataFormat?: string },
+): void {
+  const sides =
+    dataFormat === 'NCHW' || dataFormat === 'NCDHW' ? x!.shape.slice(2) : x!.shape.slice(1, -1);
+  const window = sides.map(
+    (_, axis) => (along(filter?.shape ?? filterSize, axis) - 1) * along(dilations ?? 1, axis) + 1,
+  );
+  if (
+    typeof pad === 'number' &&
+    sides.length === 2 &&
+    (window[0] !== window[1] || along(strides, 0) !== along(strides, 1))
+  )
+    refuse(
+      `${name} with numeric padding needs a square window and equal strides, since TF.js uses their height for the width too: use tf.pad and the padding 'valid'`,
+    );
+  if (typeof pad === 'number' && filter === undefined && pad >= Math.min(...window))
+    refuse(
+      `${name} would have windows that contain only padding: use a padding smaller than the window`,
+    );
+  const added = (axis: number): number =>
+    Array.isArray(pad)
+      ? pad[axis + (dataFormat === 'NCHW' ? 2 : 1)]!.reduce((sum, each) => sum + each)
+      : typeof pad === 'number'
+        ? 2 * pad
+        : 0;
+  if (
+    x!.size > 0 &&
+    (pad === 'same' || sides.every((side, axis) => side + added(axis) >= window[axis]!))
+  )
+    return;
+  refuse(
+    `${name} would have an empty output: its window of ${window.join(' x ')} does not fit into an input of shape [${x!.shape.join(', ')}]. Use larger images, fewer layers that shrink them, or the padding 'same'`,
+  );
+}
+
+interface Engine {
+  readonly backendName: string;
+  runKernel?(name: string, inputs: Inputs, attributes?: object): Tensor;
+}
+
+/**
+ * Has TF.js compute as a run of this arithmetic. Corrections lie above kernels and tape, so they
+ * hold on every backend, and what they call has its gradient.
+ */
+export function setCorrections(tf: Tf, arithmetic: Arithmetic): void {
+  const engine = tf.engine() as unknown as Engine;
+  // An own property hides the class's method; deleting it restores the method.
+  delete engine.runKernel;
+  if (!arithmeticHas(arithmetic, 'correctsOperations')) return;
+  const ofTensorFlow = arithmeticHas(arithmetic, 'correctsSingleColumns')
+    ? correctionsOfTensorFlow
+    : undefined;
+  const runKernel = engine.runKernel!.bind(engine);
+  engine.runKernel = (name, inputs, attributes) => {
+    if (sliding.test(name)) checkWindow(name, inputs, attributes as Pooling);
+    if (
+      name.endsWith('MatMul') &&
+      [inputs['a'], inputs['b']].some((factor) => factor?.shape.slice(0, -2).includes(0))
+    )
+      refuse(
+        'tf.matMul cannot multiply an empty batch of matrices: the batch dimension must be at least 1',
+      );
+    const { backendName } = engine;
+    if (backendName === 'wasm' && needingElements.test(name))
+      for (const input of Object.values(inputs)) checkElements(name, input);
+    const correct =
+      corrections.get(name) ??
+      (backendName === 'wasm' ? correctionsOfWasm.get(name) : undefined) ??
+      (backendName === 'tensorflow' ? ofTensorFlow : correctionsOfTfjs)?.get(name);
+    const run = (own: Inputs, ownAttributes: object | undefined = attributes): Tensor =>
+      runKernel(name, own, ownAttributes);
+    return correct?.({ tf, inputs, attributes: attributes as never, run }) ?? run(inputs);
+  };
+}

@@ -1,0 +1,153 @@
+import assert from 'node:assert/strict';
+import { describe, test } from 'node:test';
+import { newestArithmetic, type Tensor } from '@lockstep/shared';
+import fc from 'fast-check';
+import { referenceTf } from '../backend/testing/evaluate.ts';
+import { setGradients } from './gradients.ts';
+
+const tf = await referenceTf();
+const size = fc.integer({ min: 1, max: 3 });
+
+/**
+ * Of a sum that weights every element of the result differently, with whole numbers, so that no way
+ * rounds.
+ */
+function gradient(
+  areOurs: boolean,
+  shape: readonly number[],
+  compute: (x: Tensor) => Tensor,
+): Float32Array {
+  setGradients(tf, areOurs ? newestArithmetic : 1);
+  const weighted = (x: Tensor): Tensor => {
+    const result = compute(x);
+    return tf.sum(tf.mul(result, tf.reshape(tf.range(0, result.size), result.shape)));
+  };
+  return tf.tidy(() => {
+    const found = tf.grad(weighted)(tf.ones([...shape]));
+    assert.deepEqual(found.shape, shape);
+    return found.dataSync<'float32'>();
+  });
+}
+
+/** Sums the squares of the gradient of `compute`, as a penalty on a slope does. */
+const penaltyOn =
+  (compute: (x: Tensor) => Tensor) =>
+  (x: Tensor): Tensor =>
+    tf.sum(
+      tf.square(tf.grad((inner: Tensor) => tf.sum(tf.mul(compute(inner), tf.range(1, 4))))(x)),
+    );
+
+describe('gradient overrides', () => {
+  test('the tile gradient matches TF.js for any shape and repetitions', () => {
+    const axes = fc.array(fc.record({ size, repeated: size }), { minLength: 1, maxLength: 4 });
+    fc.assert(
+      fc.property(axes, (each) => {
+        const shape = each.map((axis) => axis.size);
+        const repetitions = each.map(({ repeated }) => repeated);
+        const tiled = (x: Tensor): Tensor => tf.tile(x, repetitions);
+        assert.deepEqual(gradient(true, shape, tiled), gradient(false, shape, tiled));
+      }),
+      { numRuns: 60 },
+    );
+  });
+
+  test('unstack has a gradient for a single slice, as for several', () => {
+    const restacked = (x: Tensor): Tensor => tf.stack(tf.unstack(x, 1), 1);
+    assert.deepEqual([...gradient(true, [2, 1, 2], restacked)], [0, 1, 2, 3]);
+    assert.deepEqual([...gradient(true, [1, 2, 2], restacked)], [0, 1, 2, 3]);
+  });
+
+  test('the upsampling gradient sums over the copies of each pixel', () => {
+    const enlarged = (x: Tensor): Tensor =>
+      tf.image.resizeNearestNeighbor(x as ReturnType<typeof tf.tensor4d>, [4, 2]);
+    // Rows of 2 pixels with 1 channel; each pixel has 2 copies, one under the other.
+    assert.deepEqual([...gradient(true, [1, 2, 2, 1], enlarged)], [0 + 2, 1 + 3, 4 + 6, 5 + 7]);
+    const shrunk = (x: Tensor): Tensor =>
+      tf.image.resizeNearestNeighbor(x as ReturnType<typeof tf.tensor4d>, [3, 3]);
+    assert.deepEqual(gradient(true, [1, 2, 2, 1], shrunk), gradient(false, [1, 2, 2, 1], shrunk));
+  });
+
+  for (const name of ['tanh', 'sigmoid', 'exp', 'softmax', 'logSoftmax', 'softplus'] as const)
+    test(`a gradient penalty through ${name} matches finite differences`, () => {
+      setGradients(tf, newestArithmetic);
+      const penalty = penaltyOn((x) => tf[name](x));
+      const at = [0.3, -0.7, 1.1];
+      const gradient = tf.grad(penalty)(tf.tensor1d(at)).dataSync();
+      const size = 1e-2;
+      for (const [index, slope] of gradient.entries()) {
+        const [below, above] = [-size, size].map(
+          (step) => penalty(tf.tensor1d(at.with(index, at[index]! + step))).dataSync()[0]!,
+        );
+        const difference = (above! - below!) / (2 * size);
+        assert.ok(
+          Math.abs(difference - slope) < 0.01 * Math.max(1, Math.abs(slope)),
+          `${index}: ${slope}, not ${difference}`,
+        );
+      }
+    });
+
+  test('rejects a TF.js loss whose second derivative would be wrong', () => {
+    setGradients(tf, newestArithmetic);
+    const loss = (x: Tensor): Tensor =>
+      tf.losses.softmaxCrossEntropy(tf.tensor2d([[0, 1]]), tf.reshape(x, [1, 2]));
+    assert.equal(
+      tf
+        .grad(loss)(tf.ones([2]))
+        .dataSync()[0],
+      0.5,
+    );
+    assert.throws(
+      () => tf.grad((x: Tensor) => tf.sum(tf.square(tf.grad(loss)(x))))(tf.ones([2])),
+      /use tf\.logSoftmax/,
+    );
+  });
+
+  test('dilated convolution gradients match those of a zero-filled filter', () => {
+    setGradients(tf, newestArithmetic);
+    type Images = ReturnType<typeof tf.tensor4d>;
+    const counting = (shape: number[]): Tensor =>
+      tf.reshape(
+        tf.mod(
+          tf.range(
+            0,
+            shape.reduce((a, b) => a * b),
+          ),
+          7,
+        ),
+        shape,
+      );
+    const withHoles = (filter: Tensor, [down, across]: [number, number]): Tensor => {
+      const spread = tf.pad(tf.reshape(filter, [2, 1, 3, 1, 4]), [
+        [0, 0],
+        [0, down - 1],
+        [0, 0],
+        [0, across - 1],
+        [0, 0],
+      ]);
+      return tf.slice(tf.reshape(spread, [2 * down, 3 * across, 2, 2]), 0, [
+        down + 1,
+        2 * across + 1,
+      ]);
+    };
+    const gradientsOf = (convolve: (x: Images, filter: Images) => Tensor) =>
+      tf.tidy(() => {
+        const weighted = (x: Tensor, filter: Tensor): Tensor => {
+          const result = convolve(x as Images, filter as Images);
+          return tf.sum(tf.mul(result, counting(result.shape)));
+        };
+        return tf
+          .grads(weighted)([counting([2, 7, 8, 2]), counting([2, 3, 2, 2])])
+          .map((each) => each.arraySync());
+      });
+    for (const pad of ['same', 'valid'] as const)
+      for (const rates of [
+        [1, 2],
+        [3, 2],
+        [2, 3],
+      ] as [number, number][])
+        assert.deepEqual(
+          gradientsOf((x, filter) => tf.conv2d(x, filter, 1, pad, 'NHWC', rates)),
+          gradientsOf((x, filter) => tf.conv2d(x, withHoles(filter, rates) as Images, 1, pad)),
+        );
+  });
+});

@@ -1,0 +1,70 @@
+/**
+ * Kernels on wasm for whole numbers, or for them beside float32, such as labels and pixels. TF.js's
+ * read the bits of one type as the other.
+ */
+import type { Tf } from '@lockstep/shared';
+import type { DataType, TensorInfo } from '@tensorflow/tfjs';
+import { onNumbers } from '../../repairs/arithmetic-on-bools.ts';
+import { type Inputs, type KernelHost, replaceKernel } from './kernel-host.ts';
+
+/** Kernels that compute whole numbers as float32, and the type of their results. */
+const kernels: readonly (readonly [string, DataType])[] = [
+  ['ClipByValue', 'int32'],
+  ['Log1p', 'float32'],
+  ['Reciprocal', 'float32'],
+  ['Softplus', 'float32'],
+];
+
+const isRepaired = new WeakMap<Tf, boolean>();
+
+/**
+ * Switches these repairs on or off, as a run's arithmetic says. Without a run, as on an exported
+ * page, whole numbers are right, and `concat` is TF.js's own.
+ */
+export function setMixedTypeRepairs(tf: Tf, isOn: boolean): void {
+  isRepaired.set(tf, isOn);
+}
+
+const stepsOf = (host: KernelHost, run: (inputs: Inputs) => TensorInfo) => ({
+  run,
+  cast: (x: TensorInfo, dtype: DataType) => host.run('Cast', { x }, { dtype }),
+  free: host.free,
+});
+
+export function repairMixedTypes(tf: Tf): void {
+  const isRight = (withoutRun: boolean): boolean => isRepaired.get(tf) ?? withoutRun;
+  for (const [kernelName, resultType] of kernels)
+    replaceKernel(tf, kernelName, (host, inputs: Inputs, attributes: object, replaced) => {
+      const steps = stepsOf(host, (numbers) => replaced(numbers, attributes));
+      return isRight(true) ? onNumbers(inputs, ['int32'], resultType, steps) : undefined;
+    });
+
+  replaceKernel(
+    tf,
+    'Select',
+    (host, { condition, t, e }: Inputs<'condition' | 't' | 'e'>, attributes: object, replaced) => {
+      if (t.dtype === e.dtype || !isRight(true)) return undefined;
+      const resultType = [t.dtype, e.dtype].includes('float32') ? 'float32' : 'int32';
+      const choose = (numbers: Inputs): TensorInfo =>
+        replaced({ condition, ...numbers } as Inputs<'condition' | 't' | 'e'>, attributes);
+      return onNumbers({ t, e }, ['bool', 'int32'], resultType, stepsOf(host, choose));
+    },
+  );
+
+  // TF.js gives the result the type of the first tensor, on its other backends too. Only numbers
+  // that this would change are refused.
+  replaceKernel(tf, 'Concat', (host, inputs: readonly TensorInfo[]) => {
+    const [first] = inputs;
+    if (first === undefined || first.dtype === 'float32' || !isRight(false)) return undefined;
+    const cut = inputs.flatMap((each) =>
+      each.dtype === 'float32'
+        ? (host.view(each).find((value) => !Number.isInteger(value)) ?? [])
+        : [],
+    );
+    if (cut.length === 0) return undefined;
+    const problem = `casts all tensors to the dtype of the first, ${first.dtype}, and would truncate ${cut[0]} to a whole number`;
+    throw new Error(
+      `tf.concat ${problem}: cast the first to float32, as in tf.cast(tf.oneHot(label, 10), 'float32')`,
+    );
+  });
+}

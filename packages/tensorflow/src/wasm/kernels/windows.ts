@@ -1,0 +1,235 @@
+/**
+ * The gradients of depthwise convolutions, which TF.js lacks, and those of max pooling, and max
+ * pooling in 3D: TF.js starts each maximum at the smallest positive number, so a window without a
+ * positive number loses its gradient, and in 3D its maximum.
+ */
+import { elementCount, type Tf } from '@lockstep/shared';
+import type {
+  backend_util,
+  DepthwiseConv2dNativeBackpropFilterAttrs,
+  DepthwiseConv2dNativeBackpropInputAttrs,
+  MaxPool3DAttrs,
+  MaxPoolGradAttrs,
+  TensorInfo,
+} from '@tensorflow/tfjs';
+import { geometryOf } from '../../repairs/geometry.ts';
+import { type Inputs, type KernelHost, replaceKernel } from './kernel-host.ts';
+
+type Geometry = backend_util.Conv2DInfo | backend_util.Conv3DInfo;
+
+export function repairWindows(tf: Tf): void {
+  addDepthwiseGradients(tf);
+  repairMaxPooling(tf);
+}
+
+function addDepthwiseGradients(tf: Tf): void {
+  // With x: [batch, height, width, in], filter: [u, v, in, multiplier] and dy: [batch, rows,
+  // columns, in * multiplier],
+  //   dfilter[u, v, c, m] = sum over batch, row, column of x[.., row * stride + u - top, column * stride + v - left, c] dy[.., c * multiplier + m]
+  //   dx[.., row * stride + u - top, column * stride + v - left, c] = sum over row, column, u, v, m of filter[u, v, c, m] dy[.., c * multiplier + m]
+  type FilterAttributes = DepthwiseConv2dNativeBackpropFilterAttrs;
+  replaceKernel(
+    tf,
+    'DepthwiseConv2dNativeBackpropFilter',
+    (host, { x, dy }: Inputs<'x' | 'dy'>, attributes: FilterAttributes) => {
+      const geometry = geometryOf(tf, x.shape, attributes.filterShape, attributes, true);
+      const { inChannels, outChannels } = geometry;
+      const result = host.allocate(attributes.filterShape);
+      const pixels = host.view(x);
+      const changes = host.view(dy);
+      const sums = host.view(result).fill(0);
+      visit(geometry, (input, output, tap) => {
+        let weight = tap * outChannels;
+        let change = output * outChannels;
+        for (let channel = input * inChannels; channel < (input + 1) * inChannels; channel += 1) {
+          const pixel = pixels[channel]!;
+          for (
+            const end = weight + outChannels / inChannels;
+            weight < end;
+            weight += 1, change += 1
+          )
+            sums[weight]! += pixel * changes[change]!;
+        }
+      });
+      return result;
+    },
+  );
+  type InputAttributes = DepthwiseConv2dNativeBackpropInputAttrs;
+  replaceKernel(
+    tf,
+    'DepthwiseConv2dNativeBackpropInput',
+    (host, { dy, filter }: Inputs<'dy' | 'filter'>, attributes: InputAttributes) => {
+      const geometry = geometryOf(tf, attributes.inputShape, filter.shape, attributes, true);
+      const { inChannels, outChannels } = geometry;
+      const result = host.allocate(attributes.inputShape);
+      const changes = host.view(dy);
+      const weights = host.view(filter);
+      const sums = host.view(result).fill(0);
+      visit(geometry, (input, output, tap) => {
+        let weight = tap * outChannels;
+        let change = output * outChannels;
+        for (let channel = input * inChannels; channel < (input + 1) * inChannels; channel += 1)
+          for (
+            const end = weight + outChannels / inChannels;
+            weight < end;
+            weight += 1, change += 1
+          )
+            sums[channel]! += weights[weight]! * changes[change]!;
+      });
+      return result;
+    },
+  );
+}
+
+function repairMaxPooling(tf: Tf): void {
+  const planes = (
+    { shape }: TensorInfo,
+    { filterSize, strides, pad, dimRoundingMode }: MaxPoolGradAttrs,
+  ): Geometry =>
+    tf.backend_util.computePool2DInfo(
+      shape as [number, number, number, number],
+      filterSize,
+      strides,
+      1,
+      pad,
+      dimRoundingMode,
+    );
+  const spaces = (
+    { shape }: TensorInfo,
+    { filterSize, strides, pad, dimRoundingMode }: Omit<MaxPool3DAttrs, 'dataFormat'>,
+  ): Geometry =>
+    tf.backend_util.computePool3DInfo(
+      shape as [number, number, number, number, number],
+      filterSize,
+      strides,
+      1,
+      pad,
+      dimRoundingMode,
+    );
+  replaceKernel(tf, 'MaxPool3D', (host, { x }: Inputs<'x'>, attributes: MaxPool3DAttrs) => {
+    const geometry = spaces(x, attributes);
+    const result = host.allocate(geometry.outShape);
+    const elements = host.view(x);
+    const maxima = host.view(result);
+    maximumPlaces(geometry, elements).forEach(
+      (offset, window) => (maxima[window] = elements[offset]!),
+    );
+    return result;
+  });
+  const gradient = (
+    host: KernelHost,
+    { dy, input }: Inputs<'dy' | 'input'>,
+    geometry: Geometry,
+  ): TensorInfo => {
+    const result = host.allocate(input.shape);
+    const changes = host.view(dy);
+    const sums = host.view(result).fill(0);
+    maximumPlaces(geometry, host.view(input)).forEach(
+      (offset, window) => (sums[offset]! += changes[window]!),
+    );
+    return result;
+  };
+  replaceKernel(
+    tf,
+    'MaxPoolGrad',
+    (host, inputs: Inputs<'dy' | 'input'>, attributes: MaxPoolGradAttrs) =>
+      gradient(host, inputs, planes(inputs.input, attributes)),
+  );
+  replaceKernel(
+    tf,
+    'MaxPool3DGrad',
+    (host, inputs: Inputs<'dy' | 'input'>, attributes: MaxPool3DAttrs) =>
+      gradient(host, inputs, spaces(inputs.input, attributes)),
+  );
+}
+
+/**
+ * Index of the largest element of each pooling window, for each channel; the first of equal ones,
+ * as on TF.js's other backends.
+ */
+function maximumPlaces(geometry: Geometry, elements: Float32Array): Int32Array {
+  const { inChannels: channels, outShape } = geometry;
+  const offsets = new Int32Array(elementCount(outShape)).fill(-1);
+  visit(geometry, (input, output) => {
+    for (let channel = 0; channel < channels; channel += 1) {
+      const offset = input * channels + channel;
+      const window = output * channels + channel;
+      const best = offsets[window]!;
+      if (best < 0 || elements[offset]! > elements[best]!) offsets[window] = offset;
+    }
+  });
+  return offsets;
+}
+
+/**
+ * Calls `each` for every input position that a window covers, window by window. Positions count
+ * over the whole batch.
+ */
+function visit(
+  geometry: Geometry,
+  each: (input: number, output: number, tap: number) => void,
+): void {
+  // An image is a space with a depth of 1.
+  const flat = { inDepth: 1, outDepth: 1, filterDepth: 1, strideDepth: 1, dilationDepth: 1 };
+  const info = { ...flat, ...geometry, padInfo: { front: 0, ...geometry.padInfo } };
+  const { batchSize, inDepth, inHeight, inWidth, filterHeight, filterWidth, padInfo } = info;
+  const layers = covered(
+    inDepth,
+    info.outDepth,
+    info.filterDepth,
+    info.strideDepth,
+    info.dilationDepth,
+    padInfo.front,
+  );
+  const rows = covered(
+    inHeight,
+    info.outHeight,
+    filterHeight,
+    info.strideHeight,
+    info.dilationHeight,
+    padInfo.top,
+  );
+  const columns = covered(
+    inWidth,
+    info.outWidth,
+    filterWidth,
+    info.strideWidth,
+    info.dilationWidth,
+    padInfo.left,
+  );
+  let output = 0;
+  for (let sample = 0; sample < batchSize; sample += 1)
+    for (const inLayers of layers)
+      for (const inRows of rows)
+        for (const inColumns of columns) {
+          for (const [layer, w] of inLayers)
+            for (const [row, u] of inRows)
+              for (const [column, v] of inColumns)
+                each(
+                  ((sample * inDepth + layer) * inHeight + row) * inWidth + column,
+                  output,
+                  (w * filterHeight + u) * filterWidth + v,
+                );
+          output += 1;
+        }
+}
+
+/**
+ * Along one axis, for each window: the positions inside the input that it covers, each with its
+ * place in the filter.
+ */
+function covered(
+  inLength: number,
+  outLength: number,
+  filterLength: number,
+  stride: number,
+  dilation: number,
+  padding: number,
+) {
+  return Array.from({ length: outLength }, (_, output) =>
+    Array.from(
+      { length: filterLength },
+      (__, tap) => [output * stride + tap * dilation - padding, tap] as const,
+    ).filter(([input]) => input >= 0 && input < inLength),
+  );
+}
