@@ -14,6 +14,7 @@ export const quickFiles: readonly string[] = [
   'packages/data/src/images/pixel-cache.test.ts',
   'packages/data/src/pairs/infer-pairings.test.ts',
   'packages/worker/src/networks/recurrent/scan.test.ts',
+  'test/compatibility/jit-runs.test.ts',
   'test/jit/random-graphs.test.ts',
   'test/lifecycle/long-runs.test.ts',
 ];

@@ -4,6 +4,7 @@
  */
 import type { Manifest, Recipe, WireFormat } from '@lockstep/shared';
 import { initialFlat, sequence, uniform } from '@lockstep/shared';
+import { ownLoaders } from '@lockstep/tensorflow';
 import type { Backend } from '../../packages/tensorflow/src/backend/backend.ts';
 import { loadWasm } from '../../packages/tensorflow/src/wasm/wasm.ts';
 import type { LocalCompute } from '../../packages/worker/src/compute/compute-interface.ts';
@@ -32,6 +33,14 @@ export async function wasm(): Promise<Backend> {
   const backend = await (loaded ??= loadWasm());
   if (backend.tf.getBackend() !== 'wasm') await backend.tf.setBackend('wasm');
   return backend;
+}
+
+let loadedJit: Promise<Backend> | undefined;
+
+/** The backend `jit`, which has its tensors in the memory of `wasm`. */
+export async function jit(): Promise<Backend> {
+  await wasm();
+  return (loadedJit ??= ownLoaders.jit());
 }
 
 /** Initial weights of a network, with biases that are not 0: a zero hides errors. */

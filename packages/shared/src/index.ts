@@ -45,6 +45,7 @@ export type { ErrorCode, ErrorEntry } from './program/errors.ts';
 export {
   type Arithmetic,
   arithmeticHas,
+  arithmeticSwitches,
   type ArithmeticSwitch,
   arithmeticVariable,
   formatArithmetic,

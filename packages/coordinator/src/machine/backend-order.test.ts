@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
-import { newestArithmetic } from '@lockstep/shared';
+import { arithmeticHas, arithmeticSwitches } from '@lockstep/shared';
 import { hasLargeBase, keepingBackend, orderBackends } from './backend-order.ts';
 
 describe('--backend auto on CPUs', () => {
@@ -20,10 +20,17 @@ describe('--backend auto on CPUs', () => {
       { execution: 'eager' },
       { execution: 'xla' },
       { precision: 'bf16' },
-      { arithmetic: newestArithmetic - 1 },
+      { arithmetic: 10 },
       { arithmeticWithout: 'rewritesCpuGraphs' },
+      { arithmeticWithout: 'fusesRelu6' },
     ] as const)
       assert.deepEqual(orderBackends(flags).backends, ['tensorflow', 'wasm']);
+  });
+
+  test('takes jit for the numbers of 0.15.0, and without any later switch', () => {
+    const later = arithmeticSwitches.filter((name) => !arithmeticHas(11, name));
+    for (const flags of [{ arithmetic: 11 }, ...later.map((name) => ({ arithmeticWithout: name }))])
+      assert.equal(orderBackends(flags).backends[0], 'jit');
   });
 
   test('keeps the backend with which a run began, if that is one for CPUs', () => {

@@ -9,6 +9,8 @@ export interface BackendTraits {
   readonly hasBfloat16: boolean;
   /** Whether a worker can use several cores. */
   readonly hasThreads: boolean;
+  /** Whether its results have the same bits on every processor. */
+  readonly hasPortableBits: boolean;
   /** Whether `--backend auto` tries the backend: in the order of the table, until a run asks for another. */
   readonly triedByAuto: boolean;
 }
@@ -19,23 +21,40 @@ export const backendTable = {
     hasXla: true,
     hasBfloat16: true,
     hasThreads: false,
+    hasPortableBits: false,
     triedByAuto: true,
   },
-  jit: { runsOn: 'cpu', hasXla: false, hasBfloat16: false, hasThreads: true, triedByAuto: true },
+  jit: {
+    runsOn: 'cpu',
+    hasXla: false,
+    hasBfloat16: false,
+    hasThreads: true,
+    hasPortableBits: true,
+    triedByAuto: true,
+  },
   tensorflow: {
     runsOn: 'cpu',
     hasXla: true,
     hasBfloat16: true,
     hasThreads: true,
+    hasPortableBits: false,
     triedByAuto: true,
   },
-  wasm: { runsOn: 'cpu', hasXla: false, hasBfloat16: false, hasThreads: false, triedByAuto: true },
+  wasm: {
+    runsOn: 'cpu',
+    hasXla: false,
+    hasBfloat16: false,
+    hasThreads: false,
+    hasPortableBits: true,
+    triedByAuto: true,
+  },
   // Its last bits differ from those of the CPU backends, and it has not been measured on GPUs.
   webgpu: {
     runsOn: 'any-gpu',
     hasXla: false,
     hasBfloat16: false,
     hasThreads: false,
+    hasPortableBits: false,
     triedByAuto: false,
   },
 } as const satisfies Readonly<Record<string, BackendTraits>>;

@@ -157,6 +157,12 @@ describe('refusal of a worker with other bits', () => {
       { ...cpu, instructionSet: 'AVX-512' },
       /--backend jit on all/,
     ],
+    [
+      'result on jit, where the processor cannot be the cause',
+      { backend: 'jit', device: 'CPU (AVX2)', version: '1' },
+      { backend: 'jit', device: 'CPU (AVX-512)', version: '1' },
+      /jit has the same bits on every processor, so the code differs/,
+    ],
     ['version', { ...gpu, device: 'A100 (GPU 3)', version: '2' }, gpu, /Install Lockstep 1 on/],
   ] as const)
     test(`has a remedy for another ${field}`, () =>

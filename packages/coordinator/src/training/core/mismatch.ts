@@ -1,5 +1,13 @@
 /** Explains why a worker's results differ from those of a run, and how to mend that. */
-import { deviceKindOf, type Hello, msg, option, type UserMessage } from '@lockstep/shared';
+import {
+  backendNames,
+  backendTable,
+  deviceKindOf,
+  type Hello,
+  msg,
+  option,
+  type UserMessage,
+} from '@lockstep/shared';
 
 /** What a worker computes with. Of an old run, only the backend may be known. */
 export type Hardware = Pick<Hello, 'backend'> &
@@ -54,6 +62,8 @@ function findRemedy(worker: Candidate, run: Hardware): string {
       : `TensorFlow rounds differently with each instruction set, but ${anew}`;
   if (differs(worker.version, run.version))
     return `Install Lockstep ${run.version} on the worker's machine.`;
+  if (backendNames.some((name) => name === run.backend && backendTable[name].hasPortableBits))
+    return `The backend ${run.backend} has the same bits on every processor, so the code differs. Install the same build of Lockstep, and the same versions of the packages that the recipe imports. Check that the recipe's results depend neither on its environment nor on Math.exp and its like.`;
   return isOnGpus
     ? "Install the same Lockstep, NVIDIA driver and 'lockstep-native --cuda' everywhere."
     : `Their processors or libraries differ. Install the same Lockstep everywhere; ${anew}`;
