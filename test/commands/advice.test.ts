@@ -25,7 +25,6 @@ import {
   type Finding,
   topics,
 } from '../../packages/coordinator/src/planning/advice/advise.ts';
-import { findCostlyShards } from '../../packages/coordinator/src/planning/advice/costly-shards.ts';
 import { findSlowNetwork } from '../../packages/coordinator/src/planning/advice/network.ts';
 import type { RunPlan } from '../../packages/coordinator/src/planning/plan.ts';
 import { findWaitingGpus } from '../../packages/coordinator/src/planning/advice/workers.ts';
@@ -180,27 +179,6 @@ const trials: Record<(typeof topics)[number], (t: TestContext) => Promise<void>>
       /are off.*\. (.*) turns them on/,
       '--quality-images 1000',
     );
-  },
-  // test/native/costly-shards.test.ts follows it in a real run.
-  async 'costly-shards'() {
-    const manifest = {
-      length: 784 * 512,
-      parameters: [
-        {
-          name: 'dense/kernel',
-          shape: [784, 512],
-          offset: 0,
-          initializer: { kind: 'constant', value: 0 },
-        },
-      ],
-      topology: { class_name: 'Dense', config: { name: 'dense', batch_input_shape: [null, 784] } },
-    } as const;
-    const adviceFor = (line: string) =>
-      adviseLater(line, ({ run, totalSteps }) => findCostlyShards([manifest], run, 1, totalSteps));
-    const line = '--recipe gan --workers 1';
-    const flags = find((await adviceFor(line))!, /new run with (.*) is faster/);
-    await expectPlan(`${line} ${flags}`, '--shards 1');
-    assert.equal(await adviceFor(`${line} ${flags}`), undefined);
   },
   async 'waiting-gpus'(t) {
     await listGpus(t, 4);

@@ -2,7 +2,7 @@
  * The one way to watch a run, like the callbacks of Keras or Lightning. The run's files, metrics,
  * log, live page and timeline are callbacks too.
  */
-import type { Clock, Manifest } from '@lockstep/shared';
+import type { Clock } from '@lockstep/shared';
 import type { RecordEvent, RunEvent } from './run-events.ts';
 import type { Metrics } from './metrics/metrics.ts';
 import type { Export, TrainedNetwork } from '../storage/run/results.ts';
@@ -47,8 +47,6 @@ export interface StartedRun {
   readonly clock: Clock;
   /** The size of the weights and optimizers, as a checkpoint has them; 0 until a worker has joined. */
   readonly modelBytes: () => number;
-  /** The manifest of each network; none until a worker has joined. */
-  readonly manifests: () => Manifest[];
 }
 
 export interface CompletedRun {

@@ -60,7 +60,6 @@ export async function startRecording(
     roster,
     livePage,
   ]);
-  const manifests = () => [...(runtime()?.model()?.values() ?? [])].map(({ manifest }) => manifest);
   const modelBytes = (): number =>
     savedModel(runtime()?.model() ?? new Map())
       .flatMap(({ weights, optimizer, state = [] }) => [
@@ -78,7 +77,6 @@ export async function startRecording(
       metrics,
       clock,
       modelBytes,
-      manifests,
     });
   return { metrics, progress, addresses, directory, throughput, roster, checkpoints };
 }

@@ -1,8 +1,9 @@
 /**
- * Products with a matrix whose rows have 512, 1024, 1536, ... numbers, in up to 40 % less time and
- * with the same bits: zeros are appended to each row. oneDNN's products for AVX2 read the matrix
- * down its columns if the other factor has few rows, and numbers that lie a multiple of 2 KB apart
- * compete for a few lines of the processor's cache. XLA, bfloat16 and AVX-512 have other products.
+ * Products with a matrix whose rows have 512, 1024, 1536, ... numbers, in up to 40 % less time:
+ * zeros are appended to each row. oneDNN's products for AVX2 read the matrix down its columns if the
+ * other factor has few rows, and numbers that lie a multiple of 2 KB apart compete for a few lines of
+ * the processor's cache. XLA, bfloat16 and AVX-512 have other products. A product keeps its bits,
+ * but a layer with a bias does not (`rewritesCpuGraphs`), so stored runs depend on the padding.
  */
 import type { Tensor, Tf } from '@lockstep/shared';
 import type { BatchMatMulAttrs } from '@tensorflow/tfjs';

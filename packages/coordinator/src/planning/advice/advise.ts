@@ -20,7 +20,6 @@ export const topics = [
   'idle-workers',
   'uneven-shards',
   'small-shards',
-  'costly-shards',
   'idle-cores',
   'few-updates',
   'no-scores',

@@ -4,7 +4,7 @@ import { writeTensorBoard } from '../../reporting/tensorboard/writer.ts';
 import { writeTrace } from '../../reporting/trace/trace.ts';
 import { feedSteps } from '../../reporting/training-steps.ts';
 import type { TrainingProgram } from '../program.ts';
-import { adviseOnPlan, adviseOnShards, adviseOnSpeed } from './advice.ts';
+import { adviseOnPlan, adviseOnSpeed } from './advice.ts';
 import { keepBestCheckpoints, openJudges } from './best-checkpoints.ts';
 import type { Callback } from '../../reporting/callback.ts';
 import type { Watched } from './watched.ts';
@@ -29,8 +29,6 @@ export async function listCallbacks(
   return [
     training && options.epsilon !== undefined && reportPrivacy(training, log),
     training && adviseOnPlan(training.planned, log),
-    // A worker that was started separately may be a team of several processes.
-    options.spawn && adviseOnShards(training?.planned, log),
     ...adviseOnSpeed(training?.planned, log),
     training && (await warnOfFullDisk(training, log)),
     training?.mirror && reportMirror(training.mirror),
