@@ -15,6 +15,7 @@ export {
   deviceKindOf,
   hasThreads,
   runsOn,
+  traitsOf,
 } from './machine/backends.ts';
 export type { Carrier, FlatMemory, KeyedFlat, LentFlat } from './protocol/carrier/carrier.ts';
 export type { Carriers } from './protocol/carrier/carriers.ts';

@@ -16,6 +16,7 @@ import {
   system,
   visibleGpus,
   memoryBytes,
+  traitsOf,
 } from '@lockstep/shared';
 import {
   type BackendFlags,
@@ -179,20 +180,21 @@ async function budgetFor(
   isBaseLarge: boolean,
 ): Promise<MemoryBudget | undefined> {
   const { spawn, backend, workers = 1, gpus: wanted } = options;
-  if (!spawn || backend === 'webgpu') return undefined;
+  if (!spawn || traitsOf(backend).runsOn === 'any-gpu') return undefined;
   const mayUseGpu = backend === 'auto' || runsOn(backend, 'nvidia-gpu');
   const visible = mayUseGpu ? await visibleGpus(process.env).catch(() => []) : [];
   const [gpu] = mayUseGpu && typeof wanted === 'object' ? selectGpus(visible, wanted) : visible;
   if (gpu === undefined) {
     const onCpu = await expectBackend(backend, orderBackends(options, isBaseLarge));
-    if (onCpu === 'wasm') return wasmBudget;
-    // It has weights in the memory of `wasm`, but activations elsewhere.
-    if (onCpu === 'jit' && isBaseLarge) return { ...wasmBudget, name: 'the backend jit' };
+    const { inWasmMemory, hasBfloat16 } = traitsOf(onCpu);
+    if (inWasmMemory === 'weights and activations') return wasmBudget;
+    if (inWasmMemory === 'weights' && isBaseLarge)
+      return { ...wasmBudget, name: `the backend ${onCpu}` };
     return {
       name: 'this machine',
       bytes: memoryBytes(),
       sharers: workers,
-      isWidened: onCpu === 'jit',
+      isWidened: hasBfloat16 !== true,
       advice: 'a machine with more memory',
     };
   }

@@ -8,6 +8,7 @@ import {
   type RunSettings,
   system,
   usableCores,
+  traitsOf,
 } from '@lockstep/shared';
 import type { Options } from '../options/option-table.ts';
 import { checkWorkers, defaultWorkers } from '../options/resolve-options.ts';
@@ -96,7 +97,10 @@ export async function placeWorkers(
     count: usableCores(),
     threadsPerWorker: devices.threads,
     mostWorkers: workersOnCpu(options, { shards: Infinity, weightBytes, workerBytes }),
-    needsNative: system.hasNativeBackends && cpuBackend === 'wasm' && options.backend === 'auto',
+    needsNative:
+      system.hasNativeBackends &&
+      options.backend === 'auto' &&
+      traitsOf(cpuBackend).runsEverywhere === true,
   };
   return { options, devices, order, cores, recipeFile };
 }

@@ -1,5 +1,12 @@
 /** The warnings and the advice with which a run begins, and with which `--dry-run` ends. */
-import { type BackendName, type Logger, msg, runsOn, withScheduleSteps } from '@lockstep/shared';
+import {
+  type BackendName,
+  type Logger,
+  msg,
+  runsOn,
+  withScheduleSteps,
+  traitsOf,
+} from '@lockstep/shared';
 import type { Options } from '../options/option-table.ts';
 import { advise, type Finding, type Situation } from './advice/advise.ts';
 import { findFewUpdates, findNoScores } from './advice/length.ts';
@@ -54,8 +61,7 @@ export function warnOfPlan(planned: PlannedTraining, placement: Placement, log: 
 /** Whether the run may compute on a backend. Workers that are started separately may have any. */
 function mayUseBackend({ options, devices }: Placement, backend: BackendName): boolean {
   if (!options.spawn) return true;
-  // `jit` leaves some operations to `wasm`.
-  if (options.backend === 'jit' && backend === 'wasm') return true;
+  if (traitsOf(options.backend).eagerBackend === backend) return true;
   if (options.backend !== 'auto') return options.backend === backend;
   const hasGpus = devices.gpus.length > 0;
   return runsOn(backend, 'nvidia-gpu') === hasGpus;

@@ -3,7 +3,7 @@
  * prints the plan instead of training. It has no warning or refusal of its own.
  */
 import { resolve } from 'node:path';
-import type { Logger } from '@lockstep/shared';
+import { type Logger, traitsOf } from '@lockstep/shared';
 import { announceChanges, describeResume } from '../reporting/announce-start.ts';
 import { checkVacant } from '../planning/advice/refusals.ts';
 import { formatPlan } from '../reporting/plan-table.ts';
@@ -96,7 +96,7 @@ function explainWorkers(
   const onCpus = threads === 1 ? 'one thread per worker' : `${threads} threads per worker`;
   return {
     devices:
-      gpus.length > 0 || options.backend === 'webgpu'
+      gpus.length > 0 || traitsOf(options.backend).runsOn === 'any-gpu'
         ? {
             value: 'GPUs',
             ...derived(

@@ -13,6 +13,20 @@ export interface BackendTraits {
   readonly hasPortableBits: boolean;
   /** Whether `--backend auto` tries the backend: in the order of the table, until a run asks for another. */
   readonly triedByAuto: boolean;
+  /** The build of TensorFlow that it needs, which `lockstep-native` installs. */
+  readonly library?: 'tensorflow' | 'cuda';
+  /** Whether it works wherever Node does. It is the slowest, and the last that `auto` tries. */
+  readonly runsEverywhere?: boolean;
+  /** Whether it needs a processor and a system that run Lockstep's generated code (`whyNoJit`). */
+  readonly generatesCode?: boolean;
+  /** What it keeps in WebAssembly's 4 GiB of memory. */
+  readonly inWasmMemory?: 'weights' | 'weights and activations';
+  /** Whether none of its bits depends on threads, and it compiles what generates samples too. */
+  readonly alwaysHasThreads?: boolean;
+  /** The backend that computes single operations, if this one compiles only whole functions. */
+  readonly eagerBackend?: string;
+  /** The backend that `auto` tries if this one fails with a model. */
+  readonly fallback?: string;
 }
 
 export const backendTable = {
@@ -23,6 +37,7 @@ export const backendTable = {
     hasThreads: false,
     hasPortableBits: false,
     triedByAuto: true,
+    library: 'cuda',
   },
   jit: {
     runsOn: 'cpu',
@@ -31,6 +46,12 @@ export const backendTable = {
     hasThreads: true,
     hasPortableBits: true,
     triedByAuto: true,
+    generatesCode: true,
+    inWasmMemory: 'weights',
+    alwaysHasThreads: true,
+    eagerBackend: 'wasm',
+    // It has more operations, and holds more weights.
+    fallback: 'tensorflow',
   },
   tensorflow: {
     runsOn: 'cpu',
@@ -39,6 +60,7 @@ export const backendTable = {
     hasThreads: true,
     hasPortableBits: false,
     triedByAuto: true,
+    library: 'tensorflow',
   },
   wasm: {
     runsOn: 'cpu',
@@ -47,6 +69,8 @@ export const backendTable = {
     hasThreads: false,
     hasPortableBits: true,
     triedByAuto: true,
+    runsEverywhere: true,
+    inWasmMemory: 'weights and activations',
   },
   // Its last bits differ from those of the CPU backends, and it has not been measured on GPUs.
   webgpu: {
@@ -78,9 +102,12 @@ export function runsOn<Device extends BackendTraits['runsOn']>(
   return backendTable[name].runsOn === device;
 }
 
-export function hasThreads(backend: string): boolean {
-  return backendNames.some((name) => name === backend && backendTable[name].hasThreads);
+/** The traits of a backend by any name. `auto` has none, nor has a name that is not in the table. */
+export function traitsOf(backend: string): Partial<BackendTraits> {
+  return Object.hasOwn(backendTable, backend) ? backendTable[backend as BackendName] : {};
 }
+
+export const hasThreads = (backend: string): boolean => traitsOf(backend).hasThreads === true;
 
 /** Names backends for a sentence: 'cuda or webgpu'. */
 export function backendsWhere(has: (traits: BackendTraits) => boolean): string {
@@ -94,7 +121,5 @@ export function backendsWhere(has: (traits: BackendTraits) => boolean): string {
 export type DeviceKind = 'cpu' | 'gpu';
 
 export function deviceKindOf(backend: string): DeviceKind {
-  return backendNames.some((name) => name === backend && runsOn(name, 'nvidia-gpu'))
-    ? 'gpu'
-    : 'cpu';
+  return traitsOf(backend).runsOn === 'nvidia-gpu' ? 'gpu' : 'cpu';
 }

@@ -2,7 +2,7 @@
  * How many threads a worker on a CPU gets. The coordinator decides it
  * for the workers that it starts, and other workers for themselves, by the same rule. Pure.
  */
-import { hasThreads } from '../machine/backends.ts';
+import { hasThreads, traitsOf } from '../machine/backends.ts';
 import { arithmeticHas, formatArithmetic, resolveArithmetic } from './arithmetic.ts';
 import type { RunSettings } from './run-settings.ts';
 
@@ -25,8 +25,7 @@ export function whyOneThread(run: ThreadedRun, backend = 'tensorflow'): string |
   const arithmetic = resolveArithmetic(run);
   if (!hasThreads(backend)) return `the backend ${backend} has no threads`;
   if (execution !== 'graph') return `the run's execution is ${execution}`;
-  // It compiles what generates samples too, and none of its bits depends on threads.
-  if (backend === 'jit') return undefined;
+  if (traitsOf(backend).alwaysHasThreads === true) return undefined;
   if (generatesOnly === true) return 'samples are generated operation by operation';
   return arithmeticHas(arithmetic, 'ordersSums')
     ? undefined

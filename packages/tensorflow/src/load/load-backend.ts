@@ -12,6 +12,7 @@ import {
   listGpus,
   LockstepError,
   runsOn,
+  traitsOf,
 } from '@lockstep/shared';
 import type { Backend } from '../backend/backend.ts';
 
@@ -102,7 +103,7 @@ async function firstThatWorks(
         error instanceof DriverError
           ? error.fault !== 'missing'
           : runsOn(name, 'nvidia-gpu') && listing.gpus.length > 0;
-      const level = isIdle || name === 'jit' ? 'warn' : 'debug';
+      const level = isIdle || traitsOf(name).generatesCode === true ? 'warn' : 'debug';
       skipped.push({ backend: name, reason: error.message, level });
       failure = error;
     }

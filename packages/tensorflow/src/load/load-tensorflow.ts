@@ -4,6 +4,7 @@ import {
   newestArithmetic,
   type Tf,
   usableCores,
+  traitsOf,
 } from '@lockstep/shared';
 import { loadBackend, ownLoaders } from './load-backend.ts';
 import { loadTensorflow } from '../native/tensorflow.ts';
@@ -36,8 +37,8 @@ export async function loadTensorFlow(options: TensorFlowOptions = {}): Promise<T
     choice,
     gpu === undefined ? undefined : String(gpu),
     loaders,
-    // It compiles whole functions, and leaves single operations to `wasm`.
-    autoBackends.filter((name) => name !== 'jit'),
+    // A script calls single operations.
+    autoBackends.filter((name) => traitsOf(name).eagerBackend === undefined),
   );
   for (const { backend: name, reason, level } of skipped)
     if (level === 'warn') process.emitWarning(`Backend ${name} was skipped: ${reason}`);

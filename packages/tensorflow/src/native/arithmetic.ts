@@ -8,7 +8,6 @@ import {
   arithmeticHas,
   type ArithmeticSwitch,
   arithmeticVariable,
-  type BackendName,
   canReplaceProcess,
   formatArithmetic,
   LockstepError,
@@ -17,6 +16,7 @@ import {
   resolveArithmetic,
   type RunSettings,
   system,
+  traitsOf,
 } from '@lockstep/shared';
 
 /** The process's environment variables, copied before libraries add their own. */
@@ -89,11 +89,11 @@ export function createRestart(firstBackend: string, isRepeatable: boolean): Rest
       const arithmetic = resolveArithmetic(run);
       const differs = (name: ArithmeticSwitch): boolean =>
         arithmeticHas(arithmetic, name) !== arithmeticHas(loadedArithmetic, name);
+      const { library } = traitsOf(backend);
       // TensorFlow has the choice of oneDNN only on Linux.
-      const hasOtherKernels =
-        backend === ('tensorflow' satisfies BackendName) && system.isLinux && differs('usesOneDnn');
+      const hasOtherKernels = library === 'tensorflow' && system.isLinux && differs('usesOneDnn');
       const hasOtherFlags =
-        backend === ('cuda' satisfies BackendName) &&
+        library === 'cuda' &&
         (differs('pinsCudnnEngine') || (run.execution === 'xla' && differs('tunesXla')));
       wanted = hasOtherKernels || hasOtherFlags ? formatArithmetic(arithmetic) : loaded;
       if (isDue()) throw new LockstepError('stopped', reason());

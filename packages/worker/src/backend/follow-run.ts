@@ -8,6 +8,7 @@ import {
   msg,
   runsOn,
   toReason,
+  traitsOf,
 } from '@lockstep/shared';
 import type { Compute } from '../compute/compute-interface.ts';
 import type { Run } from '../core/events.ts';
@@ -26,7 +27,7 @@ export interface Switchable {
 
 /**
  * Builds a run's networks on the first of its backends that loads, or else on the present one. If
- * `jit` fails with them, TensorFlow gets its turn: it has more operations, and holds more weights.
+ * that fails with them, its `fallback` gets its turn.
  */
 export async function followRun(
   { backends = formerBackends, generatesOnly }: Pick<Run, 'backends' | 'generatesOnly'>,
@@ -47,10 +48,9 @@ export async function followRun(
   }
 
   for (const name of backends) if (await loads(name)) break;
-  const mayYield =
-    current() === 'jit' &&
-    backends.indexOf('tensorflow') > backends.indexOf('jit') &&
-    hasTensorFlow();
+  const first = current();
+  const { fallback = first } = traitsOf(first);
+  const mayYield = backends.indexOf(fallback) > backends.indexOf(first) && hasTensorFlow();
   if (!mayYield) return createCompute();
   let compute: Compute | undefined;
   try {
@@ -61,11 +61,11 @@ export async function followRun(
   } catch (error) {
     if (error instanceof LockstepError && error.code === 'stopped') throw error;
     compute?.dispose();
-    if (!(await loads('tensorflow'))) throw error;
+    if (!(await loads(fallback))) throw error;
     const next = await createCompute();
     if (generatesOnly !== true) await next.fingerprint();
     const [reason] = (error instanceof Error ? error.message : String(error)).split('\n');
-    const sentence = `This model runs on TensorFlow, since jit failed with it: ${reason}`;
+    const sentence = `This model runs on TensorFlow, since ${first} failed with it: ${reason}`;
     log.warn(sentence);
     return withRemark(next, sentence);
   }

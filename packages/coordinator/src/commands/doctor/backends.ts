@@ -10,6 +10,7 @@ import {
   runsOn,
   system,
   tensorflowFit,
+  traitsOf,
 } from '@lockstep/shared';
 import { type BackendFinding, checkBackend } from '../../machine/local-workers/backend-check.ts';
 import { type Finding, findingOf } from './finding.ts';
@@ -60,9 +61,8 @@ async function tryOnce(
     timeoutMs: trainingTimeoutMs,
   });
   const subject = `backend ${name}`;
-  // wasm is part of Lockstep; others may not be installed.
-  if (reason !== undefined)
-    return [{ subject, state: name === 'wasm' ? 'problem' : 'optional', found: reason }];
+  const state = traitsOf(name).runsEverywhere === true ? 'problem' : 'optional';
+  if (reason !== undefined) return [{ subject, state, found: reason }];
   return [findingOf(subject, `Trains on ${device}${librariesOf(builds[name], tensorflow)}.`)];
 }
 

@@ -12,6 +12,8 @@ import {
   truth,
   readOptions,
   readWorkerKey,
+  autoGpuBackend,
+  runsOn,
 } from '@lockstep/shared';
 import { examineBackends } from './backends.ts';
 import { tryConnection } from './connection.ts';
@@ -72,12 +74,16 @@ export async function doctor(argv: readonly string[]): Promise<number> {
     ? `This machine can train with ${working.join(', ')}: ${commandFor('coordinator')} --spawn`
     : 'Nothing can train here.';
   // `auto` never chooses webgpu, so without cuda the GPU would stay idle.
-  const hasIdleGpu = working.includes('webgpu') && !working.includes('cuda');
+  const forGpu = working.includes(autoGpuBackend)
+    ? undefined
+    : working.find((name) => runsOn(name, 'any-gpu'));
   const lines = [
     '',
     verdict,
-    ...(hasIdleGpu
-      ? [`To train on its GPU: ${commandFor('coordinator')} --spawn --workers 1 --backend webgpu`]
+    ...(forGpu !== undefined
+      ? [
+          `To train on its GPU: ${commandFor('coordinator')} --spawn --workers 1 --backend ${forGpu}`,
+        ]
       : []),
   ];
   console.log(

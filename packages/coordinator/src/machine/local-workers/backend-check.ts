@@ -5,12 +5,12 @@
 import { fork } from 'node:child_process';
 import { once } from 'node:events';
 import {
-  autoBackends,
   autoGpuBackend,
   freestGpu,
   backendNames,
   commandFor,
   driverTimeoutMs,
+  traitsOf,
 } from '@lockstep/shared';
 import type { Options } from '../../options/option-table.ts';
 import { workerFile } from './worker-package.ts';
@@ -76,7 +76,8 @@ export async function whyNot(
   timeoutMs?: number,
 ): Promise<string | undefined> {
   // It needs no library, and tries its code in a child process where that may crash.
-  if (backend === 'jit') return (await import('@lockstep/tensorflow')).whyNoJit();
+  if (traitsOf(backend).generatesCode === true)
+    return (await import('@lockstep/tensorflow')).whyNoJit();
   // The first GPU may be one that others have filled.
   const gpu = backend === autoGpuBackend ? await freestGpu(environment) : undefined;
   const check = { environment, ...(gpu && { gpu: gpu.uuid }), ...(timeoutMs && { timeoutMs }) };
@@ -100,7 +101,7 @@ export async function chooseBackend(
   // have.
   if (known.checkpoint !== undefined) return named;
   // Nor is the last resort of `auto`, which works wherever Node does: a check takes a process.
-  if (named === autoBackends.at(-1)) return named;
+  if (traitsOf(named).runsEverywhere === true) return named;
   const reason = await check(named, process.env);
   if (reason === undefined) return named;
   logLine(

@@ -12,6 +12,7 @@ import {
   runsOn,
   selectGpus,
   visibleGpus,
+  autoGpuBackend,
 } from '@lockstep/shared';
 import type { Options } from '../../options/option-table.ts';
 import { whyNot } from './backend-check.ts';
@@ -30,7 +31,7 @@ export async function gpusForWorkers(
   }: Pick<Options, 'backend' | 'workers'> & Partial<Pick<Options, 'gpus'>>,
   environment: NodeJS.ProcessEnv,
   log: Logger,
-  check: (backend: 'cuda', environment: NodeJS.ProcessEnv) => Promise<string | undefined> = whyNot,
+  check: typeof whyNot = whyNot,
 ): Promise<readonly Gpu[]> {
   if (backend !== 'auto' && !runsOn(backend, 'nvidia-gpu')) return [];
   if (typeof wanted === 'object')
@@ -38,7 +39,7 @@ export async function gpusForWorkers(
   if (backend !== 'auto') return visibleGpus(environment, { log });
   const gpus = await gpusIfListed(environment, log);
   if (gpus.length === 0) return [];
-  const reasons = [tooFew(gpus.length, workers), await check('cuda', environment)].filter(
+  const reasons = [tooFew(gpus.length, workers), await check(autoGpuBackend, environment)].filter(
     (reason) => reason !== undefined,
   );
   if (reasons.length === 0) return gpus;

@@ -5,7 +5,7 @@
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { createRequire } from 'node:module';
-import { elementCount, type Logger, sizeText, visibleGpus } from '@lockstep/shared';
+import { elementCount, type Logger, sizeText, visibleGpus, traitsOf } from '@lockstep/shared';
 import {
   downloadBytes,
   isInStore,
@@ -104,7 +104,8 @@ export function createNativeOffer(
   const offerForCpu = async (): Promise<void> => {
     if (
       machine.isInstalled('tensorflow') ||
-      (orderBackends(options).backends.includes('jit') && machine.hasJit()) ||
+      (orderBackends(options).backends.some((name) => traitsOf(name).generatesCode) &&
+        machine.hasJit()) ||
       (machine.isInstalled('cuda') && (await machine.hasGpu()) && !(await isMissing('cuda')))
     )
       return;
@@ -116,9 +117,10 @@ export function createNativeOffer(
   return {
     async atStart() {
       if (!spawns || !isNew) return;
-      if (backend === 'tensorflow' && (await isMissing(backend)))
-        return offer(backend, '--backend tensorflow needs TensorFlow, which is not installed.');
-      const mayUseGpu = confirm !== undefined && (backend === 'auto' || backend === 'cuda');
+      const { library } = traitsOf(backend);
+      if (library === 'tensorflow' && (await isMissing(library)))
+        return offer(library, `--backend ${backend} needs TensorFlow, which is not installed.`);
+      const mayUseGpu = confirm !== undefined && (backend === 'auto' || library === 'cuda');
       if (mayUseGpu && (await isMissing('cuda')) && (await machine.hasGpu()))
         await offer('cuda', 'This machine has an NVIDIA GPU, which needs TensorFlow with CUDA.');
       if (backend === 'auto' && initFrom !== undefined && steps >= manySteps) await offerForCpu();
