@@ -17,7 +17,7 @@ import {
   sampleSourceFor,
 } from '@lockstep/data';
 import type { DataInput, GeneratedColumn } from '@lockstep/shared';
-import { readTableProgram } from '../../packages/outputs/src/export/onnx/programs.ts';
+import { readTableProgram } from '../../packages/outputs/src/table/onnx/programs.ts';
 import { loadAsRun, said, valuesOf } from '../../packages/data/src/testing.ts';
 import { encodeCsv } from '../../packages/outputs/src/table/csv.ts';
 import { isLong } from '../support/form.ts';

@@ -32,7 +32,7 @@ import { fillDirectory } from './export-directory.ts';
 import { classesFile, describeClasses, encodeClasses, explainClasses } from './exported-classes.ts';
 import { exportedTableOf } from './exported-table.ts';
 import { hasStockLayers, loadingLine, networksModule } from './loading-line.ts';
-import { packageFile } from './package-file.ts';
+import { packageFile } from '../common/package-file.ts';
 
 /** Files of the exported page beside index.html. */
 const pageFiles = ['page.js', 'page.css', 'icon.svg', 'tfjs-backend-wasm-simd.wasm'];

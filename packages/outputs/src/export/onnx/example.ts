@@ -5,7 +5,7 @@
 import type { Tensor, Tf } from '@lockstep/shared';
 import type { AxisSizes, OnnxModel, Port } from '@lockstep/tensorflow';
 import type { ExportedFunction } from './functions.ts';
-import { type Elements, tensorsOf } from './inputs.ts';
+import { type Elements, tensorsOf } from '../../common/onnx/inputs.ts';
 
 /** Not among the sizes that are traced, so the example shows that the axes are free. */
 const sizes: AxisSizes = {

@@ -29,10 +29,10 @@ import { openNetworks } from '../../predict/load-networks.ts';
 import type { StoredRun } from '../../common/stored-run.ts';
 import { fillDirectory } from '../export-directory.ts';
 import { classesFile, encodeClasses, explainClasses } from '../exported-classes.ts';
-import { exportedTableOf } from '../exported-table.ts';
+import { exportedTableOf, tableMetadata } from '../exported-table.ts';
 import { exampleOf } from './example.ts';
 import { type ExportedFunction, functionsOf } from './functions.ts';
-import { tensorsOf } from './inputs.ts';
+import { tensorsOf } from '../../common/onnx/inputs.ts';
 import { programsFor } from './programs.ts';
 
 export async function exportForOnnx(directory: string, run: StoredRun, log: Logger): Promise<void> {
@@ -117,19 +117,13 @@ function compute(tf: Tf, run: StoredRun, exported: ExportedFunction): Translated
 
 /**
  * Returns the metadata of an exported model. `classes`: for each input or output that has named
- * classes, their names in order. `table`: the schema of the run's table, and as `inputs` the column
- * that each input of the model is read from. `generatedClasses`: the content of classes.json.
- * `inputSize`: the size to which a translation scales its input.
+ * classes, their names in order. `generatedClasses`: the content of classes.json. `inputSize`: the
+ * size to which a translation scales its input.
  */
 function metadataOf(
   run: StoredRun,
   { inputs, outputs = [], origins = [], classes, inputSize }: ExportedFunction,
 ): Record<string, string> {
-  const schema = exportedTableOf(run);
-  const read = Object.values(inputs).flatMap(({ port }, index) => {
-    const origin = origins[index];
-    return origin !== undefined && 'column' in origin ? [[port.name, origin.column] as const] : [];
-  });
   const named = [...Object.values(inputs), ...outputs].flatMap(({ port, names }) =>
     names === undefined ? [] : [[port.name, names] as const],
   );
@@ -140,9 +134,7 @@ function metadataOf(
     classes: JSON.stringify(Object.fromEntries(named)),
     ...(inputSize && { inputSize: JSON.stringify(inputSize) }),
     ...(classes && { generatedClasses: JSON.stringify(classes) }),
-    ...((schema !== undefined || read.length > 0) && {
-      table: JSON.stringify({ ...schema, inputs: Object.fromEntries(read) }),
-    }),
+    ...tableMetadata(exportedTableOf(run), Object.values(inputs), origins),
   };
 }
 

@@ -39,7 +39,8 @@ import {
   type Input,
   noiseInput,
   plainInput,
-} from './inputs.ts';
+} from '../../common/onnx/inputs.ts';
+import { columnInput } from '../exported-table.ts';
 import {
   anySizeImageOutput,
   classOutputs,
@@ -135,7 +136,8 @@ function predictor({ tf, run, call }: Source): ExportedFunction {
     inputs: Object.fromEntries(
       fields.map((field, index) => [
         field.name,
-        dataInput(fieldName(field.name), field.spec, origins[index]!),
+        columnInput(field.spec, origins[index]!) ??
+          dataInput(fieldName(field.name), field.spec, origins[index]!),
       ]),
     ),
     run(inputs) {

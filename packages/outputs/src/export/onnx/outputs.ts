@@ -8,7 +8,7 @@ import { toPixelByte } from '../../common/pixel-byte.ts';
 import type { ImageLayout } from '../../image/layout.ts';
 import { dateFormats } from '../../common/date-formats.ts';
 import { answerOf } from '../../predict/predictor.ts';
-import type { Elements } from './inputs.ts';
+import type { Elements } from '../../common/onnx/inputs.ts';
 
 export interface Output extends ModelOutput {
   /** The elements of one sample, from the function's result for it. */

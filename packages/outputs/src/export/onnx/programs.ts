@@ -2,9 +2,8 @@
  * The programs beside an exported model. They are short, to be copied from, and the same for every
  * model: example.json has the rest.
  */
-import { readFileSync } from 'node:fs';
 import { resultRecordName } from '@lockstep/shared';
-import { packageFile } from '../package-file.ts';
+import { tablePrograms } from '../exported-table.ts';
 import type { ExportedFunction } from './functions.ts';
 
 const python = `# Runs model.onnx on the inputs of example.json, and compares its outputs with those of Lockstep.
@@ -73,23 +72,6 @@ ${javascript("'model.onnx'", 'show')}
 /** Prints a row of CSV for the outputs of one sample. */
 const answer = `answer = lambda outputs, row: [outputs[0][row], *(each[row].max() for each in outputs[1:])]
 names = [f"predicted_{session.get_outputs()[0].name}", "probability"][: len(session.get_outputs())]`;
-
-const table = `# Predicts for the rows of a table, as 'coordinator predict' does. read_table.py beside it reads the cells.
-#   pip install onnxruntime && python predict.py new.csv
-import csv, json, pathlib, sys
-import numpy, onnxruntime
-from read_table import read_inputs
-
-session = onnxruntime.InferenceSession(pathlib.Path(__file__).parent / "model.onnx")
-${answer}
-
-metadata = session.get_modelmeta().custom_metadata_map
-columns = read_inputs(sys.argv[1], json.loads(metadata["table"]), json.loads(metadata["classes"]))
-types = {"tensor(string)": object, "tensor(double)": "float64", "tensor(float)": "float32", "tensor(int32)": "int32"}
-outputs = session.run(None, {each.name: numpy.array(columns[each.name], types[each.type]) for each in session.get_inputs()})
-sys.stdout.reconfigure(encoding="utf-8")
-csv.writer(sys.stdout, lineterminator="\\n").writerows([names, *(answer(outputs, row) for row in range(len(outputs[0])))])
-`;
 
 /** Reads an image's file as training does, for the model's input `given`. */
 const readPixels = `def pixels(path):
@@ -190,22 +172,14 @@ for path in sys.argv[1:]:
     out.writerow([path, *answer(session.run(None, {given.name: pixels(path)[None]}), 0)])
 `;
 
-/**
- * Reads read_table.py, which turns the cells of a table into the inputs of an exported model by the
- * schema in its metadata. It follows packages/data/src/tables, function by function, and
- * test/onnx/tables.test.ts holds the two together.
- */
-export function readTableProgram(): string {
-  return readFileSync(packageFile('src/export/onnx/read_table.py'), 'utf8');
-}
-
 /** The programs for a model, by the names of their files. */
 export function programsFor(reads: ExportedFunction['reads']): Record<string, string> {
   return {
     'run.py': python,
     'run.mjs': node,
     'index.html': browser,
-    ...(reads && { 'predict.py': { table, images, translation }[reads] }),
-    ...(reads === 'table' && { 'read_table.py': readTableProgram() }),
+    ...(reads === 'table'
+      ? tablePrograms(answer)
+      : reads && { 'predict.py': { images, translation }[reads] }),
   };
 }

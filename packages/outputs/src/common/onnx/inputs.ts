@@ -3,7 +3,7 @@
  * `convert` in the graph, and by `read` as Lockstep does it. The example of an export compares the
  * two.
  */
-import { featuresOfDate, type InputOrigin } from '@lockstep/data/inputs';
+import type { InputOrigin } from '@lockstep/data/inputs';
 import {
   conditionRows,
   type DataSpec,
@@ -21,7 +21,6 @@ import {
   type Tf,
 } from '@lockstep/shared';
 import type { AxisSizes, Graph, ModelInput, Port, Value } from '@lockstep/tensorflow';
-import { dateFeaturesIn } from './dates.ts';
 import { scaledIn } from './scale-images.ts';
 
 /** The elements of a tensor, row by row. */
@@ -65,7 +64,7 @@ export function tensorsOf(
  * Makes examples of this shape. `elementAt` gets a random number from 0 to below 1, which depends
  * on `name`, and the element's index.
  */
-function madeUp(
+export function madeUp(
   name: string,
   shape: Port['shape'],
   elementAt: (random: number, index: number) => number | string,
@@ -151,13 +150,10 @@ export function conditionInput(recipe: Recipe): Input {
   };
 }
 
-/** A field of the data. */
+/** A field of the data that is no column of a table. */
 export function dataInput(field: string, spec: DataSpec, origin: InputOrigin): Input {
   if ('range' in spec) return bytesInput(field, spec, origin.kind === 'image' ? origin : undefined);
-  const name = 'column' in origin ? origin.column.name : field;
-  if (spec.dtype === 'int32')
-    return classInput(name, spec, origin.kind === 'category' ? origin.spellings : undefined);
-  return origin.kind === 'date' ? dateInput(name, spec) : numberInput(name, spec);
+  return spec.dtype === 'int32' ? classInput(field, spec) : numberInput(field, spec);
 }
 
 /** Images of any size, padded as `translateImage` does it to multiples of `step`. */
@@ -229,7 +225,7 @@ function unless(graph: Graph, isWrong: Value, problem: string, x: Value): Value 
   ]);
 }
 
-function classInput(
+export function classInput(
   name: string,
   spec: NumberSpec,
   spellings = new Map(spec.names?.map((each, index) => [each, index])) as ReadonlyMap<
@@ -275,11 +271,11 @@ const listOf = (values: number | readonly number[] | undefined, fallback: number
   [values ?? fallback].flat();
 const missingOf = ({ missing, mean }: NumberSpec): number[] =>
   listOf(missing === 'mean' ? mean : missing, NaN);
-const missingNote = ({ missing }: NumberSpec): string =>
+export const missingNote = ({ missing }: NumberSpec): string =>
   missing === undefined ? '' : '; NaN if missing';
 
 /** Replaces missing numbers and standardizes them, in the graph. */
-function preparedIn(
+export function preparedIn(
   graph: Graph,
   name: string,
   spec: NumberSpec,
@@ -303,7 +299,7 @@ function preparedIn(
 }
 
 /** The same, as Lockstep does it. */
-function prepared(spec: NumberSpec, numbers: ArrayLike<number>): Float32Array {
+export function prepared(spec: NumberSpec, numbers: ArrayLike<number>): Float32Array {
   const missing = missingOf(spec);
   const filled = Float32Array.from(numbers, (number, index) =>
     Number.isNaN(number) ? missing[index % missing.length]! : number,
@@ -312,13 +308,13 @@ function prepared(spec: NumberSpec, numbers: ArrayLike<number>): Float32Array {
 }
 
 /** A number near the usual ones of the `index`-th element. */
-function typicalNumber(spec: NumberSpec, random: number, index: number): number {
+export function typicalNumber(spec: NumberSpec, random: number, index: number): number {
   const means = listOf(spec.mean, 0);
   const deviations = listOf(spec.deviation, 1);
   return means[index % means.length]! + (2 * random - 1) * deviations[index % deviations.length]!;
 }
 
-function numberInput(name: string, spec: NumberSpec): Input {
+export function numberInput(name: string, spec: NumberSpec): Input {
   const shape = ['batch', ...spec.shape];
   return {
     port: { name, type: 'float32', shape, description: `as in the data${missingNote(spec)}` },
@@ -327,32 +323,5 @@ function numberInput(name: string, spec: NumberSpec): Input {
       Math.fround(typicalNumber(spec, random, index % elementCount(spec.shape))),
     ),
     read: (elements: ArrayLike<number>) => prepared(spec, elements),
-  };
-}
-
-function dateInput(name: string, spec: NumberSpec): Input {
-  return {
-    port: {
-      name,
-      type: 'float64',
-      shape: ['batch'],
-      description: `a date, in seconds since 1970${missingNote(spec)}`,
-    },
-    convert(graph, input) {
-      const isMissing = graph.reshape(graph.op('IsNaN', [graph.cast(input, 'float32')]), [-1, 1]);
-      return preparedIn(graph, name, spec, dateFeaturesIn(graph, input), isMissing);
-    },
-    // The first feature of a date is its day.
-    example: madeUp(
-      name,
-      ['batch'],
-      (random) => Math.round(typicalNumber(spec, random, 0)) * 86_400,
-    ),
-    read: (elements: readonly number[]) =>
-      prepared(
-        spec,
-        elements.flatMap((seconds) => featuresOfDate(seconds * 1000)),
-      ),
-    shape: spec.shape,
   };
 }

@@ -1,0 +1,32 @@
+import { readFileSync } from 'node:fs';
+import { packageFile } from '../../common/package-file.ts';
+
+/**
+ * Reads read_table.py, which turns the cells of a table into the inputs of an exported model by the
+ * schema in its metadata. It follows packages/data/src/tables, function by function, and
+ * test/onnx/tables.test.ts holds the two together.
+ */
+export function readTableProgram(): string {
+  return readFileSync(packageFile('src/table/onnx/read_table.py'), 'utf8');
+}
+
+/** The programs beside a model that reads a table. `answer` prints the outputs of one row. */
+export const tablePrograms = (answer: string): Record<string, string> => ({
+  'read_table.py': readTableProgram(),
+  'predict.py': `# Predicts for the rows of a table, as 'coordinator predict' does. read_table.py beside it reads the cells.
+#   pip install onnxruntime && python predict.py new.csv
+import csv, json, pathlib, sys
+import numpy, onnxruntime
+from read_table import read_inputs
+
+session = onnxruntime.InferenceSession(pathlib.Path(__file__).parent / "model.onnx")
+${answer}
+
+metadata = session.get_modelmeta().custom_metadata_map
+columns = read_inputs(sys.argv[1], json.loads(metadata["table"]), json.loads(metadata["classes"]))
+types = {"tensor(string)": object, "tensor(double)": "float64", "tensor(float)": "float32", "tensor(int32)": "int32"}
+outputs = session.run(None, {each.name: numpy.array(columns[each.name], types[each.type]) for each in session.get_inputs()})
+sys.stdout.reconfigure(encoding="utf-8")
+csv.writer(sys.stdout, lineterminator="\\n").writerows([names, *(answer(outputs, row) for row in range(len(outputs[0])))])
+`,
+});
