@@ -2,7 +2,8 @@
 import assert from 'node:assert/strict';
 import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { test, type TestContext } from 'node:test';
+import { describe, test, type TestContext } from 'node:test';
+import { shellWord } from '@lockstep/shared';
 import { longOnly } from '../support/form.ts';
 import { bins, type Run, startRun, temporaryDirectory, tinyRecipe } from '../support/harness.ts';
 import { flags, hashesOf, stored } from '../support/main-job.ts';
@@ -72,7 +73,7 @@ async function assertTakesWasm(t: TestContext, system: PlayedSystem, reason: Reg
 test(
   'a worker without AVX2 takes wasm, and says why',
   { skip: sandyBridge.skip || longOnly },
-  (t) => assertTakesWasm(t, sandyBridge, /this processor lacks AVX2 or FMA/),
+  (t) => assertTakesWasm(t, sandyBridge, /lacks AVX2 or FMA\. A virtual machine may hide/),
 );
 
 test(
@@ -89,3 +90,29 @@ test(
     );
   },
 );
+
+describe('whyNoJit on macOS, where a child process tries the generated code', () => {
+  /** Prints the reason, or the error's code. `trial` is the command that starts the child's Node. */
+  async function ask(t: TestContext, trial: string, variables = {}): Promise<string> {
+    const node = join(await temporaryDirectory(t), 'node');
+    const played = macos.environment?.['NODE_OPTIONS'];
+    await writeFile(node, `#!/bin/sh\nexec ${trial} ${played} "$@"\n`, { mode: 0o755 });
+    const program = `
+      import { whyNoJit } from '@lockstep/tensorflow';
+      process.execPath = ${JSON.stringify(node)};
+      try { console.log(whyNoJit()); } catch ({ code, message }) { console.log(code, message); }`;
+    const asked = await startOn(t, macos, ['--input-type=module', '-e', program], { variables });
+    await asked.exited;
+    return asked.output();
+  }
+
+  test('names Rosetta and its cure if there is no AVX2', { skip: sandyBridge.skip }, async (t) => {
+    const trial = [sandyBridge.node, ...sandyBridge.first!].map(shellWord).join(' ');
+    assert.match(await ask(t, trial), /lacks AVX2 or FMA\. .*Rosetta.*install Node for arm64/);
+  });
+
+  test('refuses a wrong LOCKSTEP_MAX_CPU_ISA, as on Linux', { skip: macos.skip }, async (t) => {
+    const output = await ask(t, shellWord(process.execPath), { LOCKSTEP_MAX_CPU_ISA: 'sse' });
+    assert.match(output, /^usage LOCKSTEP_MAX_CPU_ISA must be avx2 or avx512/);
+  });
+});

@@ -15,10 +15,11 @@ export const canReplaceProcess = (): boolean => system.api !== 'win32' && loadKo
 export function replaceProcess(environment: NodeJS.ProcessEnv): void {
   const library = loadKoffi()?.load(null);
   if (library === undefined) return;
-  const fcntl = library.func('int fcntl(int, int, int)');
+  // On Apple's arm64, a variadic argument lies on the stack, and a fixed one in a register.
+  const fcntl = library.func('int fcntl(int, int, ...)');
   const execve = library.func('int execve(const char *, const char **, const char **)');
   // By default Node lets terminals close here.
-  for (const descriptor of standardStreams) fcntl(descriptor, F_SETFD, 0);
+  for (const descriptor of standardStreams) fcntl(descriptor, F_SETFD, 'int', 0);
   const variables = Object.entries(environment).flatMap(([name, value]) =>
     value === undefined ? [] : [`${name}=${value}`],
   );

@@ -49,9 +49,14 @@ export interface System {
    * a system that objects to it kills the process.
    */
   readonly runsGeneratedCode: boolean;
+  /** Why a processor that has AVX2 may not report it here, and the cure. */
+  readonly hiddenAvx2: string;
   /** The software that `--backend webgpu` needs to find a GPU. */
   readonly webgpuNeeds: string;
 }
+
+const virtualMachine =
+  "A virtual machine may hide them: give it the host's processor (in QEMU and Proxmox, the CPU type 'host')";
 
 const unix = {
   hasSignals: true,
@@ -72,6 +77,7 @@ const systems = {
     lock: 'abstract-socket',
     ignoresCase: false,
     runsGeneratedCode: true,
+    hiddenAvx2: virtualMachine,
     webgpuNeeds:
       "the Vulkan loader (Debian: apt-get install libvulkan1) and the GPU's Vulkan driver (NVIDIA's own; for AMD and Intel mesa-vulkan-drivers)",
   },
@@ -84,6 +90,8 @@ const systems = {
     lock: 'flock',
     ignoresCase: true,
     runsGeneratedCode: false,
+    hiddenAvx2:
+      "If this Mac has Apple's processor, Node runs under Rosetta, which hides them: install Node for arm64, and then Lockstep's packages again",
     webgpuNeeds: 'macOS 26 or newer',
   },
   win32: {
@@ -100,6 +108,7 @@ const systems = {
     syncsDirectories: false,
     renameWaitsMs: [10, 30, 100, 300, 1000, 2000],
     runsGeneratedCode: true,
+    hiddenAvx2: virtualMachine,
     webgpuNeeds: "the GPU's driver and Microsoft's Visual C++ runtime",
   },
 } as const satisfies Partial<Record<NodeJS.Platform, System>>;
@@ -113,6 +122,7 @@ export const system: System = (systems as Partial<Record<string, System>>)[proce
   name: process.platform,
   hasNativeBackends: false,
   ignoresCase: false,
+  hiddenAvx2: virtualMachine,
   webgpuNeeds: "the GPU's driver",
 };
 

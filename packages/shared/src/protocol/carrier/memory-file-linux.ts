@@ -35,10 +35,10 @@ export function linuxCalls(ffi: typeof koffi): MemoryCalls {
     name: string,
     flags: number,
   ) => number;
-  const fcntl = library.func('int fcntl(int, int, int)') as (
+  const fcntl = library.func('int fcntl(int, int, ...)') as (
     descriptor: number,
     command: number,
-    argument: number,
+    ...argument: ['int', number] | []
   ) => number;
   const mmap = library.func('void *mmap(void *, size_t, int, int, int, long)') as (
     address: Uint8Array | null,
@@ -58,14 +58,14 @@ export function linuxCalls(ffi: typeof koffi): MemoryCalls {
       if (descriptor < 0) descriptor = create(0);
       if (descriptor < 0) return undefined;
       // A seal cannot be removed, so the file can never shrink.
-      if (fcntl(descriptor, F_ADD_SEALS, F_SEAL_SHRINK) === 0) return descriptor;
+      if (fcntl(descriptor, F_ADD_SEALS, 'int', F_SEAL_SHRINK) === 0) return descriptor;
       closeSync(descriptor);
       return undefined;
     },
     pathOf: ({ pid, descriptor }) => `/proc/${pid}/fd/${descriptor}`,
     cannotShrink(descriptor) {
       // -1, every bit set, for a file that cannot be sealed.
-      const seals = fcntl(descriptor, F_GET_SEALS, 0);
+      const seals = fcntl(descriptor, F_GET_SEALS);
       return seals >= 0 && (seals & F_SEAL_SHRINK) !== 0;
     },
     map(descriptor, bytes, isWritable) {

@@ -9,7 +9,7 @@ import {
   targets,
   writeFeatureProbe,
 } from '@lockstep/compiler';
-import { LockstepError, system } from '@lockstep/shared';
+import { type ErrorCode, LockstepError, system } from '@lockstep/shared';
 import { mapCode } from './memory.ts';
 import { loadSystemCalls, type SystemCalls } from './system-calls.ts';
 
@@ -58,11 +58,14 @@ const trialTimeoutMs = 60_000;
 
 function tryInChildProcess(): void {
   const manifest = createRequire(import.meta.url).resolve('@lockstep/tensorflow/package.json');
-  const { status, signal } = spawnSync(
+  const { status, signal, stdout } = spawnSync(
     process.execPath,
     [join(dirname(manifest), 'dist', 'bundle', 'trial.js')],
-    { env: { ...process.env, NODE_OPTIONS: undefined }, stdio: 'ignore', timeout: trialTimeoutMs },
+    { env: { ...process.env, NODE_OPTIONS: undefined }, encoding: 'utf8', timeout: trialTimeoutMs },
   );
+  // `stdout` is null if the process did not start.
+  const [, code, message] = /^(usage|backend-unavailable): (.+)$/m.exec(stdout ?? '') ?? [];
+  if (message !== undefined) throw new LockstepError(code as ErrorCode, message);
   if (status !== 0)
     refuse(
       `a trial of generated code failed on ${system.name} (${signal ?? `exit code ${status}`})`,
@@ -94,6 +97,6 @@ function findInstructionSets(calls: SystemCalls): InstructionSet[] {
   calls.functionAt(code.address)(calls.addressOf(words));
   code.release();
   const { avx2, avx512 } = readFeatures(words);
-  if (!avx2) refuse('this processor lacks AVX2 or FMA');
+  if (!avx2) refuse(`this processor lacks AVX2 or FMA. ${system.hiddenAvx2}`);
   return avx512 ? ['avx512', 'avx2'] : ['avx2'];
 }

@@ -1,10 +1,17 @@
 /**
  * A program that runs generated code on two threads, and compares its result with the interpreter's.
- * It fails if they differ, and crashes if the system does not take the code.
+ * It fails if they differ, and crashes if the system does not take the code. If it is refused, it
+ * prints the error's code and message.
  */
+import { writeSync } from 'node:fs';
 import { compile, createGraph, input, interpret, matMul, softmax } from '@lockstep/compiler';
+import { LockstepError } from '@lockstep/shared';
 import { loadPlan } from './executable.ts';
 import { findProcessors } from './processor.ts';
+
+process.on('uncaughtExceptionMonitor', (error) => {
+  if (error instanceof LockstepError) writeSync(1, `${error.code}: ${error.message}\n`);
+});
 
 const [rows, depth] = [300, 37];
 const graph = createGraph([
