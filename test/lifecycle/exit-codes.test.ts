@@ -67,7 +67,7 @@ const cases: Readonly<
         '--reconnect-timeout',
         '1',
       ]),
-      says: /^worker: No coordinator answered at ipc:\/\/\/nowhere\/lockstep\.sock within 1 s \(--reconnect-timeout\)\. Start one, or check --connect\.$/m,
+      says: /^worker: No coordinator answered at ipc:\/\/\/nowhere\/lockstep\.sock within 1 s \(--reconnect-timeout\)\. (Start one, or check --connect\.$|Nothing listens at)/m,
     }),
   },
   'version-mismatch': {

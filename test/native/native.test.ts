@@ -1,6 +1,6 @@
 /** Every failure of `npm run native` is one sentence, and leaves what worked before working. */
 import assert from 'node:assert/strict';
-import { mkdirSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, test } from 'node:test';
 import type { Machine, Outcome } from './command.ts';
@@ -185,11 +185,25 @@ describe('lockstep-native installer', () => {
     assert.equal(outcome.status, 1);
     // Beyond the largest process id that Linux gives.
     writeFileSync(join(machine.store, 'tensorflow.lock'), `${2 ** 22 + 1}\n`);
-    mkdirSync(join(machine.store, 'tensorflow-interrupted'));
+    mkdirSync(join(machine.store, 'tensorflow.tmp-interrupted'));
     assertRefused(
       machine,
       runNative(machine, []),
       /\.whl was not found at any place of pip's settings/,
     );
+  });
+
+  test("keeps the user's own files in the folder of LOCKSTEP_NATIVE_DIR", (context) => {
+    const machine = emptyMachine(context);
+    const at = (path: string): string => join(machine.store, path);
+    writeFileSync(at('.gitignore'), 'mine\n');
+    mkdirSync(at('tensorflow-models'));
+    assert.match(runNative(machine, []).errors, /\.whl was not found/);
+    assert.ok(existsSync(at('tensorflow-models')));
+    assert.match(readFileSync(at('.gitignore'), 'utf8'), /^mine\n\/tensorflow\n/);
+
+    mkdirSync(at('tensorflow/source'), { recursive: true });
+    assert.match(runNative(machine, []).errors, /tensorflow would be replaced, but it has no build\.json/);
+    assert.ok(existsSync(at('tensorflow/source')));
   });
 });

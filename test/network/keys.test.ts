@@ -3,6 +3,7 @@
  * its source (`shared/src/protocol/transport/curve.test.ts`).
  */
 import assert from 'node:assert/strict';
+import { execFileSync } from 'node:child_process';
 import { copyFile, readdir, readFile, rm, stat, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { describe, test, type TestContext } from 'node:test';
@@ -97,6 +98,20 @@ describe('authentication keys', { concurrency: false }, () => {
     );
   });
 
+  test('are not staged by git, in a new folder or in one of the user', async (t) => {
+    const project = await temporaryDirectory(t);
+    const git = (...args: string[]): string =>
+      execFileSync('git', ['-c', 'core.excludesFile=', ...args], { cwd: project, encoding: 'utf8' });
+    git('init', '--quiet');
+    await writeFile(join(project, 'notes.txt'), 'mine');
+    for (const folder of ['keys', '.']) await keysCommand(['--keys', join(project, folder)]);
+    git('add', '--all');
+    assert.equal(git('ls-files'), '.gitignore\nauthorized-workers\nnotes.txt\n');
+    await assert.rejects(keysCommand(['--keys', join(project, 'keys', 'coordinator.key')]), {
+      message: /is a file, but --keys takes the folder of the keys, as in --keys \S*keys\W/,
+    });
+  });
+
   test('leave no empty file on a full disk, and are completed on a retry', async (t) => {
     const disk = await mountSmallDisk(t, 1);
     if (disk === undefined) return t.skip('needs to mount a tmpfs (root)');
@@ -109,14 +124,14 @@ describe('authentication keys', { concurrency: false }, () => {
       );
     const { blksize } = await stat(disk);
     // Each attempt has room for one file more than the last.
-    for (const files of [0, 1, 2, 3]) {
+    for (const files of [0, 1, 2, 3, 4]) {
       await writeFile(filler, Buffer.alloc(2 ** 20 - files * blksize));
       await assert.rejects(keysCommand(args), /the disk is full/);
       assert.deepEqual((await sizes()).map(Boolean), Array(files).fill(true));
     }
     await rm(filler);
     assert.equal((await refusal(t, 'coordinator', ['keys', ...args])).code, 0);
-    assert.deepEqual((await sizes()).map(Boolean), Array(4).fill(true));
+    assert.deepEqual((await sizes()).map(Boolean), Array(5).fill(true));
   });
 
   test('a run with keys rejects unknown workers and trains to the same weights', async (t) => {

@@ -75,6 +75,7 @@ describe('differentially private runs', () => {
       /Differential privacy: epsilon 2\.9.*\n.*Not covered by epsilon: .*losses, metrics and evaluations/,
     );
 
+    assert.equal(await readFile(join(directory, '.gitignore'), 'utf8'), '/privacy-secret\n');
     const secret = (await readFile(path, 'utf8')).trim();
     if (process.platform !== 'win32') assert.equal((await stat(path)).mode & 0o777, 0o600);
     for (const entry of await readdir(directory, { recursive: true, withFileTypes: true })) {

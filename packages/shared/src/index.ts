@@ -668,6 +668,7 @@ export {
   writeDirectoryAtomically,
   writeFileAtomically,
 } from './disk/files.ts';
+export { gitPatternOf, ignoreInGit } from './disk/ignore-in-git.ts';
 export { openResultFiles, type ResultFiles, resultRecordName } from './disk/result-files.ts';
 export { explain, objectIn, valueIn } from './disk/json.ts';
 export { invalidRecipe } from './recipe/invalid-recipe.ts';

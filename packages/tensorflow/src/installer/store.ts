@@ -1,6 +1,6 @@
 /**
  * Changes the store. Each of its folders, such as `tensorflow`, is whole and checked: a new one is
- * made beside it, as `tensorflow-XXXXXX`, and then takes its name. No link is made, since Windows
+ * made beside it, as `tensorflow.tmp-XXXXXX`, and then takes its name. No link is made, since Windows
  * wants a privilege for that.
  */
 import {
@@ -14,14 +14,17 @@ import {
   stat,
   writeFile,
 } from 'node:fs/promises';
-import { basename, isAbsolute, join, relative, resolve } from 'node:path';
+import { isAbsolute, join, relative, resolve } from 'node:path';
 import {
   freeBytesAt,
+  ignoreInGit,
+  ignoring,
   portablePath,
   renamePatiently,
   sizeText,
   succeeds,
   systemErrorCode,
+  temporaryPrefix,
 } from '@lockstep/shared';
 import {
   type BuildRecord,
@@ -47,9 +50,9 @@ export async function exclusively<Result>(
   name: string,
   work: () => Promise<Result>,
 ): Promise<Result> {
-  await mkdir(storeDirectory(), { recursive: true });
-  // Whoever's project it lies in.
-  await writeFile(join(storeDirectory(), '.gitignore'), '*\n');
+  const made = await mkdir(storeDirectory(), { recursive: true });
+  // The store may lie in anybody's project, and LOCKSTEP_NATIVE_DIR may name a folder with other files.
+  await ignoreInGit(storeDirectory(), made === undefined ? [`/${name}`, `/${name}.*`] : ['*']);
   const lock = join(storeDirectory(), `${name}.lock`);
   for (
     let attempt = 0;
@@ -73,17 +76,28 @@ export async function exclusively<Result>(
   }
 }
 
-/**
- * Removes folders that were interrupted or replaced. Up to 0.7.2, `name` is a link to one of them,
- * which stays.
- */
+/** How the names of unfinished and replaced folders begin. */
+const temporaryName = (name: string): string => `${name}${temporaryPrefix}`;
+
+/** Removes folders that were interrupted or replaced. */
 async function sweep(name: string): Promise<void> {
-  const linked = basename(await readlink(join(storeDirectory(), name)).catch(() => ''));
-  for (const each of await readdir(storeDirectory())) {
-    // What a running worker keeps Windows or NFS from removing goes next time.
-    if (each.startsWith(`${name}-`) && each !== linked)
-      await rm(join(storeDirectory(), each), { recursive: true }).catch(() => {});
-  }
+  for (const each of await readdir(storeDirectory()))
+    if (each.startsWith(temporaryName(name))) await removeFolder(each);
+}
+
+/** What a running worker keeps Windows or NFS from removing goes next time. */
+function removeFolder(name: string): Promise<void> {
+  return rm(join(storeDirectory(), name), { recursive: true }).catch(() => {});
+}
+
+/** Throws if the folder `name` is somebody else's, such as NVIDIA's own `cuda` in /usr/local. */
+async function refuseForeign(name: string): Promise<void> {
+  const path = join(storeDirectory(), name);
+  const names = await ignoring(readdir(path), 'ENOENT').catch(() => [name]);
+  if (names === undefined || names.length === 0 || names.includes('build.json')) return;
+  throw new Failure(
+    `${path} would be replaced, but it has no build.json, as an installation by Lockstep has; move it away, or set LOCKSTEP_NATIVE_DIR to another folder.`,
+  );
 }
 
 /** The record of a folder, if all its files are there with their sizes. */
@@ -123,13 +137,17 @@ export async function replaceFolder<Kept extends BuildRecord>(
   name: string,
   make: (directory: string) => Promise<Kept>,
 ): Promise<Kept> {
-  const directory = await mkdtemp(join(storeDirectory(), `${name}-`));
+  await refuseForeign(name);
+  // Up to 0.7.2, `name` is a link to the folder `name-XXXXXX`.
+  const linked = await readlink(join(storeDirectory(), name)).catch(() => '');
+  const directory = await mkdtemp(join(storeDirectory(), temporaryName(name)));
   try {
     // mkdtemp's 0700 would keep it from workers of another user.
     await chmod(directory, 0o755);
     const record = await make(directory);
     await writeFile(join(directory, 'build.json'), `${JSON.stringify(record, null, 2)}\n`);
     await swap(directory, join(storeDirectory(), name));
+    if (linked.startsWith(`${name}-`)) await removeFolder(linked);
     return record;
   } finally {
     await sweep(name);

@@ -1,11 +1,14 @@
 /** `coordinator keys`: makes a directory of keys, or adds workers' keys to one. */
 import { randomBytes } from 'node:crypto';
 import { appendFile, mkdir, rm, writeFile } from 'node:fs/promises';
+import { basename } from 'node:path';
 import {
   coordinatorKeyText,
   createKeyPair,
   exists,
   filePath,
+  gitPatternOf,
+  ignoreInGit,
   listOf,
   LockstepError,
   matching,
@@ -15,7 +18,7 @@ import {
   readOptions,
   workerKeyText,
 } from '@lockstep/shared';
-import { keyFilesIn } from './run-keys.ts';
+import { keyFilesIn, refuseKeyFile } from './run-keys.ts';
 
 const isName = matching(
   /^(?!coordinator$)[\w.-]{1,64}$/,
@@ -53,7 +56,10 @@ export async function makeKeys(argv: readonly string[]): Promise<number> {
   const options = await readOptions(argv, table, usage);
   const directory = options.keys;
   const files = keyFilesIn(directory);
-  await onDisk(directory, () => mkdir(directory, { recursive: true, mode: 0o700 }));
+  await refuseKeyFile(directory);
+  const made = await onDisk(directory, () => mkdir(directory, { recursive: true, mode: 0o700 }));
+  const secrets = ['/*.key', gitPatternOf(basename(files.token))];
+  await ignoreInGit(directory, made === undefined ? secrets : ['*']);
   if (!(await exists(files.coordinator)))
     await writeNew(files.coordinator, coordinatorKeyText(createKeyPair()));
   if (!(await exists(files.authorized))) await writeNew(files.authorized, listHeading);
@@ -83,9 +89,11 @@ export async function makeKeys(argv: readonly string[]): Promise<number> {
       appendFile(files.authorized, `${name} ${pair.publicKey}\n`),
     );
   }
+  const [first] = [...names, ...known.values()];
+  const found = names.length === 0 ? ' already, and none was added (--worker NAME adds one)' : '';
   process.stdout
-    .write(`Keys are in ${directory}. Give the coordinator --keys ${directory}, and each worker --key and its own copy of ${files.worker(names[0] ?? 'NAME')}.
-Whoever has that file can join. To revoke it, remove its line from ${files.authorized}: a run notices within a second.
+    .write(`Keys are in ${directory}${found}. Give the coordinator --keys ${directory}, and each worker --key and its own copy of ${files.worker(first!)}.
+Whoever has that file can join, so keep its copies out of git, which ignores the keys in this folder. To revoke it, remove its line from ${files.authorized}: a run notices within a second.
 `);
   return 0;
 }

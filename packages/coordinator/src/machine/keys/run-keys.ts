@@ -1,10 +1,14 @@
 import { unwatchFile, watchFile } from 'node:fs';
-import { join } from 'node:path';
+import { stat } from 'node:fs/promises';
+import { dirname, join } from 'node:path';
 import {
   type ClientKeys,
   createKeyPair,
+  LockstepError,
   type Logger,
+  msg,
   nameFirst,
+  option,
   readAuthorizedWorkers,
   readCoordinatorKey,
   workerKeyText,
@@ -21,6 +25,15 @@ export const keyFilesIn = (directory: string) => ({
   worker: (name: string): string => join(directory, `${name}.key`),
 });
 
+/** Throws `config-invalid` if --keys names a file, as a worker's --key does. */
+export async function refuseKeyFile(directory: string): Promise<void> {
+  if ((await stat(directory).catch(() => undefined))?.isFile() !== true) return;
+  throw new LockstepError(
+    'config-invalid',
+    msg`${directory} is a file, but ${option('keys')} takes the folder of the keys, as in ${option({ keys: dirname(directory) })}.`,
+  );
+}
+
 const maximumListed = 10;
 
 export type RunKeys = Awaited<ReturnType<typeof openRunKeys>>;
@@ -32,6 +45,7 @@ export type RunKeys = Awaited<ReturnType<typeof openRunKeys>>;
 const lookEveryMs = 1000;
 
 export async function openRunKeys(directory: string, log: Logger) {
+  await refuseKeyFile(directory);
   const files = keyFilesIn(directory);
   const { publicKey, secretKey } = await readCoordinatorKey(files.coordinator);
   const spawned: ClientKeys = { ...createKeyPair(), serverKey: publicKey };

@@ -4,11 +4,13 @@
  */
 import { randomBytes } from 'node:crypto';
 import { open, rm } from 'node:fs/promises';
-import { dirname, join, resolve, sep } from 'node:path';
+import { basename, dirname, join, resolve, sep } from 'node:path';
 import {
   decodeText,
   exists,
   faultOfKeyFile,
+  gitPatternOf,
+  ignoreInGit,
   LockstepError,
   onDisk,
   syncDirectory,
@@ -26,7 +28,7 @@ export interface Secret {
    * trained.
    */
   readonly bytes: Uint8Array | undefined;
-  /** Writes a new secret to its file. */
+  /** Writes a new secret to its file, and has git ignore that. */
   save(runDirectory: string): Promise<void>;
 }
 
@@ -58,6 +60,7 @@ export async function openSecret(
     async save(runDirectory) {
       const target = path ?? join(runDirectory, secretName);
       await onDisk(target, async () => {
+        await ignoreInGit(dirname(target), [gitPatternOf(basename(target))]);
         if (path === undefined) await rm(target, { force: true });
         const file = await open(target, 'wx', 0o600);
         try {

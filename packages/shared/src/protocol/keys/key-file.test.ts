@@ -58,6 +58,7 @@ describe('key files', () => {
     for (const text of [
       '',
       'nonsense',
+      `public-key ${secretKey}\nsecret-key ${'#'.repeat(40)}`,
       `secret-key ${secretKey.slice(1)}`,
       `a b c\n${secretKey}`,
       `secret-key ${secretKey}"`,

@@ -16,7 +16,9 @@ import type { ClientKeys, KeyPair } from '../transport/curve.ts';
 /** Path that stands for the standard input. */
 export const standardInput = '-';
 const maximumBytes = 1024 * 1024;
-const keyPattern = /^[0-9a-zA-Z.\-:+=^!/*?&<>()[\]{}@%$#]{40}$/;
+/** The digits of Z85 (https://rfc.zeromq.org/spec/32/), in which keys are written. */
+const z85Digits =
+  '0123456789abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ.-:+=^!/*?&<>()[]{}@%$#';
 const tokenPattern = /^[\w.~-]{16,256}$/;
 /** Valid names of workers, as in the option --name. */
 const namePattern = /^[\w.-]{1,64}$/;
@@ -66,7 +68,7 @@ export async function readAuthorizedWorkers(path: string): Promise<ReadonlyMap<s
   return new Map(
     lines.map((line): [string, string] => {
       const [name = '', key = '', ...more] = line.split(/\s+/);
-      if (namePattern.test(name) && keyPattern.test(key) && more.length === 0) return [key, name];
+      if (namePattern.test(name) && isKey(key) && more.length === 0) return [key, name];
       throw invalid(
         `${path} has a line that is not 'NAME KEY': '${line.slice(0, 16)}...'. Restore it, or add workers with '${commandFor('coordinator')} keys --worker NAME'.`,
       );
@@ -122,6 +124,14 @@ export function faultOf(
     : `can be read by others (${found}), and so is not secret: chmod 600 it, or make new keys if they may have read it`;
 }
 
+/** Whether a text is 32 bytes in Z85: eight groups of five digits, each below 2^32. */
+function isKey(text: string): boolean {
+  const digits = text.split('').map((character) => z85Digits.indexOf(character));
+  if (digits.length !== 40 || digits.includes(-1)) return false;
+  const groups = Array.from({ length: 8 }, (_, group) => digits.slice(5 * group, 5 * group + 5));
+  return groups.every((group) => group.reduce((sum, digit) => 85 * sum + digit) < 2 ** 32);
+}
+
 function linesOf(text: string): string[] {
   return text
     .split('\n')
@@ -137,7 +147,7 @@ function keysIn(text: string, path: string): (word: string) => string {
   const keys = new Map(pairs as [string, string][]);
   return (word) => {
     const key = keys.get(word);
-    if (key !== undefined && keyPattern.test(key)) return key;
+    if (key !== undefined && isKey(key)) return key;
     const what = path === standardInput ? 'The key on the standard input' : path;
     throw invalid(
       `${what} has no valid line '${word} KEY'. Give a complete key file from 'coordinator keys'.`,

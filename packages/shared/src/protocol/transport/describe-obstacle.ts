@@ -7,9 +7,10 @@ export interface Blockage extends Diagnosis {
 
 /** Says what keeps a worker from its coordinator, and what to do about it. */
 export function describeObstacle({ endpoint, obstacle }: Blockage): string {
-  const { host, port } = splitEndpoint(endpoint)!;
+  const { host, port } = splitEndpoint(endpoint) ?? { host: endpoint, port: 0 };
   const printed = 'Give --connect the address that the coordinator prints at its start.';
   const sentences: Readonly<Record<Obstacle, string>> = {
+    'no-socket': `Nothing listens at ${endpoint}, or this user may not open that socket. Start a coordinator with this --bind, or check the path: a relative one depends on the current directory.`,
     'unknown-name': `This machine does not know the name '${host}'. Check its spelling, or give --connect the coordinator's IP address.`,
     'no-name-server': `No name server answers for the name '${host}'. Give --connect the coordinator's IP address.`,
     'own-machine': `${host} is this machine, and nothing listens at its port ${port}. Start a coordinator here, or give --connect the address of the machine that has one.`,

@@ -8,9 +8,11 @@ import { connect } from 'node:net';
 import { networkInterfaces } from 'node:os';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { hostAndPort, isLoopback } from '../../program/http/listen.ts';
+import { socketPathOf, trySocket } from './socket-file.ts';
 
 /** What can stand between a worker and its coordinator, from the nearest to the farthest. */
 const obstacles = [
+  'no-socket',
   'unknown-name',
   'no-name-server',
   'own-machine',
@@ -53,8 +55,14 @@ export function splitEndpoint(endpoint: string): { host: string; port: number } 
   return host === undefined ? undefined : { host, port: Number(port) };
 }
 
-/** Tries every address of a tcp:// endpoint. Each step has a deadline of a few seconds. */
+/**
+ * Tries the file of an ipc:// endpoint, or every address of a tcp:// endpoint. Each step has a
+ * deadline of a few seconds.
+ */
 export async function diagnose(endpoint: string): Promise<Diagnosis> {
+  const path = socketPathOf(endpoint);
+  if (path !== undefined)
+    return { endpoint, obstacle: (await trySocket(path)) === undefined ? undefined : 'no-socket' };
   const { host, port } = splitEndpoint(endpoint)!;
   const found = await findAddresses(host);
   if (typeof found === 'string') return { endpoint, obstacle: found };

@@ -5,6 +5,7 @@
 import { isIP } from 'node:net';
 import { diagnose, splitEndpoint } from './diagnose.ts';
 import { byteLengthOf } from './pieces.ts';
+import { socketPathOf } from './socket-file.ts';
 import type { ClientEvents, Pieces } from './transport.ts';
 
 /** How long a server may be silent before it is examined, and the pause between examinations. */
@@ -25,7 +26,8 @@ export function watchConnection(
   turn: (from: string, to: string) => void,
 ) {
   const host = splitEndpoint(endpoint)?.host;
-  const isWatched = host !== undefined && (blocked !== undefined || isIP(host) === 0);
+  const hasName = host !== undefined && isIP(host) === 0;
+  const isWatched = hasName || (blocked !== undefined && (host ?? socketPathOf(endpoint)) !== undefined);
   let target = endpoint;
   let state: 'calling' | 'connected' | 'answered' | 'closed' = 'calling';
   /** The number of consecutive connections that broke during the handshake. */

@@ -5,10 +5,16 @@
 import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
+import { link, mkdtemp, readFile, rm, symlink, writeFile } from 'node:fs/promises';
+import { createServer } from 'node:net';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
 import { describe, test } from 'node:test';
 import { setTimeout } from 'node:timers/promises';
 import { Dealer, Router } from 'zeromq';
 import { bundledProgram } from '../../../../../test/support/bundled-program.ts';
+import { describeObstacle } from './describe-obstacle.ts';
+import { diagnose } from './diagnose.ts';
 import type { ClientTransport } from './transport.ts';
 import { connect, listen } from './zmq.ts';
 
@@ -19,6 +25,39 @@ describe('ZeroMQ transport', () => {
       message: /'tcp:\/\/127\.0\.0\.1': Invalid argument/,
     });
   });
+
+  test(
+    'replaces nothing at an ipc:// path but an abandoned socket',
+    { skip: process.platform === 'win32' && 'needs ipc://' },
+    async (t) => {
+      const directory = await mkdtemp(join(tmpdir(), 'lockstep-'));
+      t.after(() => rm(directory, { recursive: true }));
+      const at = (name: string): string => `ipc://${join(directory, name)}`;
+      await writeFile(join(directory, 'notes'), 'mine');
+      await symlink('nowhere', join(directory, 'link'));
+      const other = createServer((socket) => socket.destroy()).listen(join(directory, 'other'));
+      t.after(() => other.close());
+      await once(other, 'listening');
+      for (const [name, code, message] of [
+        ['notes', 'address-invalid', /would replace the file .*notes/],
+        ['link', 'address-invalid', /would replace the file .*link/],
+        ['', 'address-invalid', /is a directory/],
+        ['missing/socket', 'address-invalid', /there is no directory .*missing\./],
+        ['other', 'address-in-use', /in use by another process/],
+      ] as const)
+        await assert.rejects(listen(at(name)), { code, message });
+      assert.equal(await readFile(join(directory, 'notes'), 'utf8'), 'mine');
+
+      // A killed program leaves the file of its socket, to which nobody can connect.
+      await link(join(directory, 'other'), join(directory, 'left'));
+      await once(other.close(), 'close');
+      const { obstacle } = await diagnose(at('left'));
+      assert.match(describeObstacle({ endpoint: at('left'), obstacle: obstacle! }), /^Nothing listens at ipc:/);
+      const server = await listen(at('left'));
+      assert.equal((await diagnose(at('left'))).obstacle, undefined);
+      await server.close(0);
+    },
+  );
 
   for (const [type, member] of [
     [Dealer, 'connect'],

@@ -6,7 +6,6 @@
  * routing id, which would be the same on each of its connections: docs/decisions/protocol.md.
  */
 import { randomInt } from 'node:crypto';
-import { rm } from 'node:fs/promises';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { Dealer, Router, version } from 'zeromq';
 import { msg, option } from '../../program/user-message.ts';
@@ -23,6 +22,7 @@ import {
   type ServerPassword,
   type ServerSecurity,
 } from './curve.ts';
+import { isSocketTaken, removeSocketFile } from './socket-file.ts';
 import { watchConnection } from './watch-connection.ts';
 import { longPieceBytes } from './pieces.ts';
 import {
@@ -101,6 +101,7 @@ export async function listen(
   { keys, refused = () => {}, whenNeeded }: ListenOptions = {},
 ): Promise<ZmqServer> {
   requireVersion();
+  if (await isSocketTaken(endpoint)) throw inUse(endpoint);
   const security = keys === undefined ? undefined : await createServerSecurity(keys);
   const open = (at: string): Promise<Router> =>
     openRouter(at, security, whenNeeded === undefined ? refused : undefined);
@@ -322,15 +323,6 @@ function isIPv6(endpoint: string): boolean {
   return endpoint.startsWith('tcp://[');
 }
 
-/**
- * Removes the file of ipc://PATH, which ZeroMQ leaves behind. An abstract address (ipc://@NAME) has
- * none.
- */
-async function removeSocketFile(endpoint: string | null): Promise<void> {
-  const path = /^ipc:\/\/([^@].*)$/.exec(endpoint ?? '')?.[1];
-  if (path !== undefined) await rm(path, { force: true }).catch(() => {});
-}
-
 function setDisconnectMessage(router: Router): void {
   // zeromq.js types only released options; `setStringOption` is how it sets every other one.
   const socket = router as unknown as { setStringOption(option: number, value: string): void };
@@ -354,14 +346,15 @@ function requireVersion(): void {
   }
 }
 
+function inUse(endpoint: string): LockstepError {
+  return new LockstepError(
+    'address-in-use',
+    msg`'${endpoint}' is in use by another process. Stop it, or choose another address with ${option('bind')}.`,
+  );
+}
+
 function bindError(endpoint: string, error: unknown): LockstepError {
-  const code = (error as { code?: string }).code;
-  if (code === 'EADDRINUSE') {
-    return new LockstepError(
-      'address-in-use',
-      msg`'${endpoint}' is in use by another process. Stop it, or choose another address with ${option('bind')}.`,
-    );
-  }
+  if ((error as { code?: string }).code === 'EADDRINUSE') return inUse(endpoint);
   return new LockstepError(
     'address-invalid',
     msg`Cannot bind '${endpoint}': ${reasonOf(error)}. Give ${option('bind')} tcp://ADDRESS:PORT or ipc://PATH.`,
