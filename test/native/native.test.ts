@@ -203,7 +203,10 @@ describe('lockstep-native installer', () => {
     assert.match(readFileSync(at('.gitignore'), 'utf8'), /^mine\n\/tensorflow\n/);
 
     mkdirSync(at('tensorflow/source'), { recursive: true });
-    assert.match(runNative(machine, []).errors, /tensorflow would be replaced, but it has no build\.json/);
+    assert.match(
+      runNative(machine, []).errors,
+      /tensorflow would be replaced, but it has no build\.json/,
+    );
     assert.ok(existsSync(at('tensorflow/source')));
   });
 });

@@ -101,7 +101,10 @@ describe('authentication keys', { concurrency: false }, () => {
   test('are not staged by git, in a new folder or in one of the user', async (t) => {
     const project = await temporaryDirectory(t);
     const git = (...args: string[]): string =>
-      execFileSync('git', ['-c', 'core.excludesFile=', ...args], { cwd: project, encoding: 'utf8' });
+      execFileSync('git', ['-c', 'core.excludesFile=', ...args], {
+        cwd: project,
+        encoding: 'utf8',
+      });
     git('init', '--quiet');
     await writeFile(join(project, 'notes.txt'), 'mine');
     for (const folder of ['keys', '.']) await keysCommand(['--keys', join(project, folder)]);

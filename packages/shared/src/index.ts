@@ -267,6 +267,7 @@ export {
   visibleGpus,
 } from './machine/gpus.ts';
 export { type KernelLock, scopeOfLocks, tryKernelLock } from './disk/kernel-lock.ts';
+export { readMachineId } from './machine/machine-id.ts';
 export { freeBytesAt } from './disk/free-bytes.ts';
 export { freestGpu } from './machine/gpu-use.ts';
 export { claimGpus, type GpuClaim, type GpuRequest, noteGpuInUse } from './disk/gpu-claims.ts';
@@ -555,7 +556,12 @@ export {
 export type { Threads, UpdateTask } from './numbers/share.ts';
 export { copyInParts, copyWith, oneThread } from './numbers/share.ts';
 export type { OwnThreads } from './numbers/threads/threads.ts';
-export { type ThreadedRun, threadsPerWorker, whyOneThread } from './protocol/worker-threads.ts';
+export {
+  type ThreadedRun,
+  processesToFill,
+  threadsPerWorker,
+  whyOneThread,
+} from './protocol/worker-threads.ts';
 export { memoryBytes, smallestWorkerBytes } from './machine/memory-bytes.ts';
 export { threadsBeside, usableCores } from './numbers/threads/free-cores.ts';
 export { createThreads } from './numbers/threads/threads.ts';

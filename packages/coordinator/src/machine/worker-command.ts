@@ -17,44 +17,55 @@ export function workerCommandFor(
 ): string {
   const [reachable = endpoint.replace(/\/\/.*:/, '//127.0.0.1:')] = listEndpoints(endpoint);
   const key = flags.keys && findWorkerKey(flags.keys);
-  return `${commandFor('worker')} ${joinFlags(reachable, flags, key, recipeFile)}`;
+  return `${commandFor('worker')} ${joinFlags(flags, { connect: reachable, key, recipe: recipeFile })}`;
+}
+
+/** What a worker on another machine needs, apart from the coordinator's options. */
+export interface RemoteNeeds {
+  readonly recipe?: RecipeToCopy | undefined;
+  /** The flags with which it uses its whole machine. */
+  readonly wholeMachine: { readonly processes?: number; readonly threads?: number };
+}
+
+export interface RecipeToCopy {
+  /** The recipe's path on the other machine. */
+  readonly name: string;
+  /** Files or folders on this machine, by the paths that they need on the other. */
+  readonly paths: ReadonlyMap<string, string>;
 }
 
 /** Says what to copy to another machine, and what to run there. The command ends the sentence. */
 export function describeRemoteWorker(
   endpoint: string,
   flags: Flags,
-  recipeFile: string | undefined,
+  { recipe, wholeMachine }: RemoteNeeds,
 ): string {
-  const [reachable = endpoint, ...others] = listEndpoints(endpoint);
+  const [connect = endpoint, ...others] = listEndpoints(endpoint);
   const key = flags.keys && findWorkerKey(flags.keys);
-  const files = [key, recipeFile && shortPath(recipeFile)].filter(Boolean).join(' and ');
-  // A path to the program holds only on this machine.
-  const program = commandFor('worker') === 'worker' ? 'worker' : 'npx --no -- worker';
-  const words = joinFlags(
-    reachable,
-    flags,
-    key && basename(key),
-    recipeFile && `./${basename(recipeFile)}`,
+  const files = [...(recipe?.paths ?? [])].map(
+    ([name, path]) => `${shortPath(path)}${name === basename(path) ? '' : ` (as ${name})`}`,
   );
+  const copied = new Intl.ListFormat('en-GB').format(key ? [key, ...files] : files);
+  const folder = 'the clone or project in which Lockstep is installed on it';
+  const words = joinFlags(flags, {
+    connect,
+    key: key && basename(key),
+    recipe: recipe && `./${recipe.name}`,
+    ...wholeMachine,
+  });
   const more = others.length === 0 ? '' : `This machine is also at ${others.join(' and ')}. `;
-  return `${more}To add another machine, ${files === '' ? '' : `copy ${files} to it, and `}run there: ${program} ${words}`;
+  // npx finds the program in a clone and in a project, whatever is on that machine's PATH.
+  return `${more}To add another machine, ${copied === '' ? 'go to' : `copy ${copied} into`} ${folder}, and run there: npx --no -- worker ${words}`;
 }
 
 function joinFlags(
-  endpoint: string,
   { backend = 'auto' }: Flags,
-  key: string | undefined,
-  recipe: string | undefined,
+  values: Readonly<Record<string, string | number | undefined>>,
 ): string {
-  const flags = {
-    connect: endpoint,
-    key,
-    recipe,
-    backend: backend === 'auto' ? undefined : backend,
-  };
-  return Object.entries(flags)
-    .flatMap(([name, value]) => (value === undefined ? [] : [`--${name} ${shellWord(value)}`]))
+  return Object.entries({ ...values, backend: backend === 'auto' ? undefined : backend })
+    .flatMap(([name, value]) =>
+      value === undefined ? [] : [`--${name} ${shellWord(String(value))}`],
+    )
     .join(' ');
 }
 

@@ -50,6 +50,7 @@ function linesOf(
   announce({
     addresses: { ...links, metricsPort: 9464, isOpenToRead: false, hasKeys: false, ...others },
     options: { ...defaults, ...options },
+    devices: { workers: 1 },
     prepared,
     run,
     log,

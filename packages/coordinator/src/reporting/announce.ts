@@ -17,11 +17,11 @@ import {
   splitEndpoint,
 } from '@lockstep/shared';
 import type { DatasetInfo } from '@lockstep/data/core';
-import { describeRemoteWorker } from '../machine/worker-command.ts';
 import { type Options, optionTable } from '../options/option-table.ts';
 import { shortPath } from '../options/short-path.ts';
 import type { OpenRun } from '../planning/open-run.ts';
 import type { PreparedRun } from '../planning/plan.ts';
+import { type Invitation, inviteMachines } from './invite-machines.ts';
 import { summarizePlan } from './plan-table.ts';
 
 export interface Addresses {
@@ -40,7 +40,8 @@ export interface Addresses {
 export interface Announcement {
   readonly addresses: Addresses;
   readonly options: Pick<Options, 'bind' | 'data' | 'metricsPort' | 'spawn'> &
-    Partial<Pick<Options, 'keys' | 'backend'>>;
+    Invitation['options'];
+  readonly devices: Invitation['devices'];
   readonly prepared: PreparedRun;
   readonly run: Pick<OpenRun, 'checkpoint' | 'directory'>;
   readonly log: Logger;
@@ -70,7 +71,9 @@ export function announce(announcement: Announcement): void {
       `With only ${dataset.count} images, --recipe ${defaultRecipes.fewImages} is likely to give cleaner and larger images, and sooner (docs/guides/images.md).`,
     );
   log.info(`Run directory: ${shortPath(directory.path)}`);
-  announceAddresses(announcement, plan.recipeFile);
+  const { recipeFile, workerBytes } = plan;
+  const code = prepared.code && { files: prepared.code.files, runDirectory: directory.path };
+  announceAddresses(announcement, { run, workerBytes, recipeFile, code });
 }
 
 /** The plan in one sentence. `--dry-run` prints all of its values, and where they come from. */
@@ -105,9 +108,9 @@ function describeClasses(recipe: Recipe, { classCounts }: ImageStatistics): stri
 /** Says where workers and people can connect, and warns if strangers can too. */
 export function announceAddresses(
   announcement: Omit<Announcement, 'prepared' | 'run'>,
-  recipeFile?: string,
+  model: Omit<Invitation, 'options' | 'devices'>,
 ): void {
-  const { addresses, options, log } = announcement;
+  const { addresses, options, devices, log } = announcement;
   const { endpoint, url, link, isOpenToRead, hasKeys } = addresses;
   const { bind, metricsPort, spawn } = options;
   const isDefault =
@@ -130,8 +133,7 @@ export function announceAddresses(
     log.warn(
       msg`${endpoint} can be reached from other hosts, and any of them can join the run (${option('insecure')}): use it in a trusted network only.`,
     );
-  if (leavesHost(endpoint))
-    log.info(describeRemoteWorker(endpoint, { keys: undefined, ...options }, recipeFile));
+  if (leavesHost(endpoint)) inviteMachines(endpoint, { options, devices, ...model }, log);
   else if (!spawn && !leavesHost(bind) && splitEndpoint(endpoint) !== undefined) {
     const open = {
       bind: `tcp://0.0.0.0:${splitEndpoint(endpoint)!.port}`,

@@ -82,7 +82,7 @@ export function createTrainJob(
       return { plan, start, batches, heldOut, files };
     },
     async begin(addresses) {
-      announce({ addresses, options, prepared: planned, run, log });
+      announce({ addresses, options, devices: placement.devices, prepared: planned, run, log });
       await run.begin();
       announceStart(run, directory.path, log);
     },

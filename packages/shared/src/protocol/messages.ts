@@ -53,6 +53,8 @@ const hello = z.object({
   peer: name,
   name,
   host: name,
+  /** Equal for workers that share cores, also in containers with different host names. */
+  machine: name.exactOptional(),
   pid: count,
   backend: name,
   device: name,
@@ -241,11 +243,15 @@ const welcome = z.object({
   /** For a worker with `--backend auto` on a CPU: it takes the first of these that works. */
   backends: listOf(name, 16).exactOptional(),
   /**
-   * For a worker whose backend has threads: the number of workers that may share its machine, and
-   * the memory that each needs, if the recipe estimates that.
+   * For a worker whose backend has threads: the number of workers that may share its machine, how
+   * many of those have yet to connect, and the memory that each needs, if the recipe estimates that.
    */
   workers: z
-    .object({ count: whole, bytesEach: z.number().positive().exactOptional() })
+    .object({
+      count: whole,
+      awaited: whole.exactOptional(),
+      bytesEach: z.number().positive().exactOptional(),
+    })
     .exactOptional(),
 });
 

@@ -3,6 +3,7 @@
  * for the workers that it starts, and other workers for themselves, by the same rule. Pure.
  */
 import { hasThreads, traitsOf } from '../machine/backends.ts';
+import { smallestWorkerBytes } from '../machine/memory-bytes.ts';
 import { arithmeticHas, formatArithmetic, resolveArithmetic } from './arithmetic.ts';
 import type { RunSettings } from './run-settings.ts';
 
@@ -49,4 +50,17 @@ export function threadsPerWorker({ cores, memoryBytes, workers, workerBytes }: S
   const spareBytes = memoryBytes / workers - workerBytes;
   const fitting = 1 + spareBytes / (memoryShareOfThread * workerBytes);
   return Math.max(1, Math.floor(Math.min(cores / workers, fitting, mostThreads)));
+}
+
+/**
+ * How many processes of one worker keep all cores of a machine busy, as far as memory allows.
+ * `threads`: those of each process.
+ */
+export function processesToFill(
+  { cores, memoryBytes }: Pick<SharedHost, 'cores' | 'memoryBytes'>,
+  threads = mostThreads,
+): number {
+  // The worker that adds their gradients needs about as much memory as each of them.
+  const fitting = Math.floor(memoryBytes / smallestWorkerBytes) - 1;
+  return Math.max(1, Math.min(Math.ceil(cores / threads), fitting));
 }

@@ -25,6 +25,12 @@ describe('worker thread count', () => {
     assert.deepEqual(choose({ threads: 12 }, { workers: { count: 4 } }), [12]);
   });
 
+  test('--processes 0 leaves no room for workers that have yet to connect', () => {
+    const workers = { count: 4, awaited: 2 };
+    assert.deepEqual(choose({}, { workers }), [4]);
+    assert.deepEqual(choose({ takesMachine: true }, { workers }), [8]);
+  });
+
   test('a Slurm task shares cores only with the tasks of its node', () => {
     const run = { workers: { count: 32 } };
     const step = { SLURM_STEP_NUM_TASKS: '32', SLURM_STEP_TASKS_PER_NODE: '1,4(x7),3' };

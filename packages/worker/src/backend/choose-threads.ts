@@ -14,6 +14,8 @@ export interface ThreadedWorker {
   /** The value of --threads. */
   readonly threads: number | undefined;
   readonly processes: number;
+  /** Whether it has `--processes 0`, and so leaves no room for workers that have yet to connect. */
+  readonly takesMachine?: boolean;
   readonly backend: string;
   /** Whether its backend has threads: an old TensorFlow has none. */
   readonly hasThreads: boolean;
@@ -21,11 +23,11 @@ export interface ThreadedWorker {
 
 /**
  * Decides how many threads each process of a worker has in a run, and logs it. Without
- * --threads, it leaves room for all other workers of the run: those that have not joined yet may be
- * on this machine, and so may containers with other host names. Only Slurm says how many are.
+ * --threads, it shares the cores with the workers that the coordinator counts for this machine, or
+ * with the tasks that Slurm has on this node.
  */
 export function chooseThreads(
-  { threads: given, processes, backend, hasThreads }: ThreadedWorker,
+  { threads: given, processes, takesMachine, backend, hasThreads }: ThreadedWorker,
   run: ThreadedRun & Pick<Run, 'workers'>,
   log: Pick<Logger, 'debug' | 'info' | 'warn'>,
   machine = { cores: usableCores(), memoryBytes: memoryBytes() },
@@ -39,9 +41,13 @@ export function chooseThreads(
     else if (hasThreads) log.debug(`Using 1 CPU thread: ${obstacle}.`);
     return 1;
   }
-  const { count: inRun = 1, bytesEach: workerBytes = smallestWorkerBytes } = run.workers ?? {};
+  const {
+    count: possible = 1,
+    awaited = 0,
+    bytesEach: workerBytes = smallestWorkerBytes,
+  } = run.workers ?? {};
   const share = findNodeShare(environment, machine.cores);
-  const count = share?.tasks ?? inRun;
+  const count = share?.tasks ?? (takesMachine ? Math.max(1, possible - awaited) : possible);
   const threads =
     given ??
     threadsPerWorker({

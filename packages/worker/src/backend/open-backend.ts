@@ -58,10 +58,10 @@ export interface WorkerBackend {
  * `data-invalid`.
  */
 export async function openBackend(workerOptions: Options, log: Logger): Promise<WorkerBackend> {
-  const processes =
-    workerOptions.processes === 0
-      ? await processesFor(workerOptions.backend, process.env, log)
-      : workerOptions.processes;
+  const takesMachine = workerOptions.processes === 0;
+  const processes = takesMachine
+    ? await processesFor(workerOptions, process.env, log)
+    : workerOptions.processes;
   // Most workers read no data, and its formats take time to load.
   const data =
     workerOptions.data === undefined ? undefined : await import('../compute/inputs/own-samples.ts');
@@ -76,7 +76,7 @@ export async function openBackend(workerOptions: Options, log: Logger): Promise<
     log[level](`Backend ${backend} was skipped: ${reason}`);
   if (loaded.remark !== undefined) log.warn(loaded.remark);
   const threadsFor = cacheByVariant(async (run) =>
-    chooseThreads({ ...loaded, threads: workerOptions.threads, processes }, run, log),
+    chooseThreads({ ...loaded, threads: workerOptions.threads, processes, takesMachine }, run, log),
   );
   const times = processes === 1 ? '' : `${processes} x `;
   const identify = (): Identity => ({

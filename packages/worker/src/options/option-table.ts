@@ -18,6 +18,8 @@ import {
   whole,
 } from '@lockstep/shared';
 
+export const mostProcesses = 64;
+
 export const optionTable = {
   connect: {
     default: 'tcp://127.0.0.1:5555',
@@ -40,11 +42,11 @@ export const optionTable = {
   processes: {
     default: 1,
     describe:
-      'Run this many processes, one for each GPU if there are any, that join as one worker (0: one for each GPU). They add their gradients on this host, so only one gradient crosses the network',
-    check: whole(0, 64),
+      'Run this many processes, one for each GPU if there are any, that join as one worker (0: as many as use all GPUs, or else all cores). They add their gradients on this host, so only one gradient crosses the network',
+    check: whole(0, mostProcesses),
   },
   threads: {
-    defaultDescription: "the cores divided by the run's workers, at most 16",
+    defaultDescription: 'the cores divided by the workers on this machine, at most 16',
     describe:
       'With the backends jit and tensorflow: threads of each process. Any number gives the same weights',
     check: whole(1, 64),

@@ -55,7 +55,7 @@ const usage = {
     ['worker --gpu 1 --connect tcp://trainer:5555', 'join a coordinator on another machine'],
     [
       'worker --processes 0 --connect tcp://trainer:5555',
-      'the same with all GPUs of this machine as one worker',
+      'the same with all GPUs or cores of this machine as one worker',
     ],
     [
       'worker --connect tcp://trainer:5555 --key worker.key',

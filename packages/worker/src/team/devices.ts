@@ -6,11 +6,16 @@ import {
   describeGpus,
   DriverError,
   type Gpu,
+  hasThreads,
   LockstepError,
   type Logger,
+  memoryBytes,
+  processesToFill,
   runsOn,
+  usableCores,
   visibleGpus,
 } from '@lockstep/shared';
+import { mostProcesses, type Options } from '../options/option-table.ts';
 
 export interface Devices {
   readonly backend: BackendChoice;
@@ -19,19 +24,23 @@ export interface Devices {
 }
 
 /**
- * Number of processes for `--processes 0`: one for each GPU, or one. A missing GPU is reported when
- * the backend loads.
+ * Number of processes for `--processes 0`: one for each GPU, or as many as use all cores. A missing
+ * GPU is reported when the backend loads.
  */
 export async function processesFor(
-  backend: BackendChoice,
+  { backend, threads }: Pick<Options, 'backend' | 'threads'>,
   environment: NodeJS.ProcessEnv,
   log?: Logger,
+  machine = { cores: usableCores(), memoryBytes: memoryBytes() },
 ): Promise<number> {
   const gpus =
     backend === 'auto' || runsOn(backend, 'nvidia-gpu')
       ? await visibleGpus(environment, { log }).catch(() => [])
       : [];
-  return Math.max(1, gpus.length);
+  const isOnCpu = backend === 'auto' ? gpus.length === 0 : runsOn(backend, 'cpu');
+  if (!isOnCpu) return Math.max(1, gpus.length);
+  const wanted = processesToFill(machine, backend === 'auto' || hasThreads(backend) ? threads : 1);
+  return Math.min(wanted, mostProcesses);
 }
 
 /**

@@ -77,7 +77,10 @@ export function createPoolJob(
       return { plan, start, batches, heldOut, driver, files };
     },
     async begin(addresses) {
-      announceAddresses({ addresses, options, log }, placement.recipeFile);
+      announceAddresses(
+        { addresses, options, devices, log },
+        { run: first.run, recipeFile: placement.recipeFile },
+      );
       const shared = sharingNote(options, devices);
       if (shared !== undefined) log.warn(shared);
       const { batchSize, shardCount } = first.run;

@@ -29,6 +29,20 @@ describe('worker admission', () => {
     );
   });
 
+  test('counts only the workers that may share the machine of a new one', () => {
+    const welcomed = (state: State, peer: string, machine?: string) =>
+      step(state, { ...hello(peer), backend: 'jit', ...(machine && { machine }) } as Event, 0)
+        .flatMap((effect) => (effect.do === 'welcome' ? [effect.message.workers] : []))
+        .at(0);
+    const state = create({ workersWanted: 2 });
+    assert.deepEqual(welcomed(state, 'a', 'first'), { count: 2, awaited: 1 });
+    assert.deepEqual(welcomed(state, 'b', 'first'), { count: 2 });
+    assert.deepEqual(welcomed(state, 'c', 'second'), { count: 1 });
+    // A worker of an earlier release does not say where it is.
+    assert.deepEqual(welcomed(state, 'd'), { count: 4 });
+    assert.deepEqual(welcomed(state, 'e', 'second'), { count: 3 });
+  });
+
   test('a newer worker of the same name replaces the older one', () => {
     const state = create();
     join(state, 'a1');

@@ -133,13 +133,13 @@ function welcome(state: State, worker: Worker): void {
   const { peer, backend, readsData, region } = worker;
   worker.welcomedVariant = state.plan.run.variant?.id;
   worker.askedBackend = state.backends?.[0];
-  const { dataSpec, workersWanted, workerBytes = 0 } = state.plan;
+  const { dataSpec, workerBytes = 0 } = state.plan;
   const wildcard = state.plan.lending?.wildcard;
   const mesh = needsMesh(state.plan, deviceKindOf(backend))
     ? ({ isMesh: true, ...(wildcard && { wildcard }) } as const)
     : {};
   const workers = {
-    count: Math.max(workersWanted, state.workers.size),
+    ...countSharingMachine(state, worker),
     ...(workerBytes > 0 && { bytesEach: workerBytes }),
   };
   const message = {
@@ -152,6 +152,19 @@ function welcome(state: State, worker: Worker): void {
     ...(state.backends && { backends: state.backends }),
   } as const;
   state.effects.push({ do: 'welcome', message, region });
+}
+
+/**
+ * Counts the workers that may share a worker's machine, itself included: all but those that are known
+ * to be elsewhere. Workers that the run still awaits may be anywhere, unless it spawns them.
+ */
+function countSharingMachine({ plan, workers }: State, { machine }: Worker) {
+  const present = [...workers.values()].filter(
+    (other) => other.machine === machine || other.machine === undefined || machine === undefined,
+  );
+  const awaited =
+    plan.hasLocalWorkers === true ? 0 : Math.max(0, plan.workersWanted - workers.size);
+  return { count: present.length + awaited, ...(awaited > 0 && { awaited }) };
 }
 
 /**

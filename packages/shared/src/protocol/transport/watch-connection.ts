@@ -27,7 +27,8 @@ export function watchConnection(
 ) {
   const host = splitEndpoint(endpoint)?.host;
   const hasName = host !== undefined && isIP(host) === 0;
-  const isWatched = hasName || (blocked !== undefined && (host ?? socketPathOf(endpoint)) !== undefined);
+  const isWatched =
+    hasName || (blocked !== undefined && (host ?? socketPathOf(endpoint)) !== undefined);
   let target = endpoint;
   let state: 'calling' | 'connected' | 'answered' | 'closed' = 'calling';
   /** The number of consecutive connections that broke during the handshake. */

@@ -52,7 +52,10 @@ describe('ZeroMQ transport', () => {
       await link(join(directory, 'other'), join(directory, 'left'));
       await once(other.close(), 'close');
       const { obstacle } = await diagnose(at('left'));
-      assert.match(describeObstacle({ endpoint: at('left'), obstacle: obstacle! }), /^Nothing listens at ipc:/);
+      assert.match(
+        describeObstacle({ endpoint: at('left'), obstacle: obstacle! }),
+        /^Nothing listens at ipc:/,
+      );
       const server = await listen(at('left'));
       assert.equal((await diagnose(at('left'))).obstacle, undefined);
       await server.close(0);
