@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { describe, it } from 'node:test';
 import * as c from '@lockstep/compiler';
-import type { Access, Kernel } from '../../packages/compiler/src/forms/kernel.ts';
+import type { Access, Kernel } from '../../packages/compiler/src/ir/kernel.ts';
 import { findReach, verifyCall } from '../../packages/compiler/src/passes/verify.ts';
 import { loadPlan } from '../../packages/tensorflow/src/jit/runtime/executable.ts';
 import { findProcessors } from '../../packages/tensorflow/src/jit/runtime/processor.ts';

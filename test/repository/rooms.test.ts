@@ -56,7 +56,7 @@ const rooms: Readonly<Record<string, readonly string[]>> = {
     'repairs',
     'backend',
   ],
-  compiler: ['passes', 'targets', 'forms', 'operators', 'graph'],
+  compiler: ['passes', 'targets', 'ir', 'operators', 'graph'],
   models: ['export', 'recipes', 'bases', 'hub', 'formats', 'families', 'layers', 'inference'],
   data: [
     'inputs',

@@ -1,20 +1,20 @@
 /** The passes, in their order: from a graph to a plan. */
-import { frameSize } from './forms/kernel.ts';
-import type { Buffer, Place } from './forms/layout.ts';
-import { describeNest, type ExternalStep, type NestStep, type Step } from './forms/nest.ts';
-import type { Address, Plan, Segment } from './forms/plan.ts';
-import type { TiledStep, Tiling } from './forms/tiling.ts';
+import { frameSize } from './ir/kernel.ts';
+import type { Buffer, Place } from './ir/layout.ts';
+import { describeNest, type ExternalOp, type NestOp, type Op } from './ir/nest.ts';
+import type { Address, Plan, Launch } from './ir/plan.ts';
+import type { TiledOp, Tiling } from './ir/tiling.ts';
 import type { Graph } from './graph/graph.ts';
 import { sizeOf, sumOf } from './graph/shape.ts';
-import { deduplicate } from './passes/deduplicate.ts';
+import { eliminateCommonSubexpressions } from './passes/cse.ts';
 import { emit } from './passes/emit.ts';
-import { fuse } from './passes/fuse.ts';
+import { fuse } from './passes/fuse/fuse.ts';
 import { hoist } from './passes/hoist.ts';
-import { type Call, lineBytes, writeLists } from './passes/lists.ts';
+import { type Call, lineBytes, writeDispatch } from './passes/dispatch.ts';
 import { planScratch, type ScratchPlan } from './passes/memory.ts';
 import { pack } from './passes/pack.ts';
 import { allocateRegisters } from './passes/registers.ts';
-import { groupSteps } from './passes/segments.ts';
+import { groupLaunches } from './passes/launches.ts';
 import { split } from './passes/split.ts';
 import { tile } from './passes/tile.ts';
 import { unroll } from './passes/unroll.ts';
@@ -32,20 +32,20 @@ export interface CompileOptions {
   readonly leastCycles?: number;
 }
 
-/** A segment has threads only if it takes so many times `leastCycles`, since they have to be started. */
+/** A launch has threads only if it takes so many times `leastCycles`, since they have to be started. */
 const partsWorthStarting = 200;
 
 export function compile(graph: Graph, options: CompileOptions): Plan {
   const { target, threads = 1, pausesAfter = [], leastCycles = 5000 } = options;
-  const steps = schedule(fuse(hoist(deduplicate(graph)), target), target);
-  const scratch = planScratch(steps);
+  const ops = schedule(fuse(hoist(eliminateCommonSubexpressions(graph)), target), target);
+  const scratch = planScratch(ops);
   const memory = createAddresses(scratch);
   const code = createCode();
   const assembler = target.createAssembler(code);
   const control = assembler.writeControl();
   const kernels = new Map<string, { readonly position: number; readonly reach: Reach }>();
 
-  function callOf({ nest, places, tiling }: TiledStep): Call {
+  function callOf({ nest, places, tiling }: TiledOp): Call {
     const description = `${describeNest(nest)} ${JSON.stringify(tiling)}`;
     const known = kernels.get(description);
     if (known !== undefined) verifyCall(known.reach, places);
@@ -62,21 +62,21 @@ export function compile(graph: Graph, options: CompileOptions): Plan {
     return [{ region: 'code', bytes: position }, ...places.map(memory.addressOf)];
   }
 
-  const segments = groupSteps(steps, pausesAfter).map(({ completes, ...group }): Segment => {
+  const launches = groupLaunches(ops, pausesAfter).map(({ completes, ...group }): Launch => {
     if (!('nests' in group)) {
       const [result, ...operands] = group.places.map(memory.addressOf);
       return { id: group.id, result: result!, operands, completes };
     }
     const cycles = sumOf(group.nests.map(({ tiling }) => tiling.cycles));
     const usedThreads = cycles >= partsWorthStarting * leastCycles ? threads : 1;
-    const parts = group.nests.map((step) => split(step, usedThreads, leastCycles));
+    const parts = group.nests.map((op) => split(op, usedThreads, leastCycles));
     const calls = parts.map((each) => each.map(callOf));
-    return { ...writeLists(calls, control), completes };
+    return { ...writeDispatch(calls, control), completes };
   });
   return {
     code: code.bytes(),
     entry: control.enter,
-    segments,
+    launches,
     ...memory.describe(),
     scratchBytes: 4 * scratch.size,
     frameBytes: frameHeader.bytes + 4 * frameSize,
@@ -85,16 +85,16 @@ export function compile(graph: Graph, options: CompileOptions): Plan {
 }
 
 /** Tiles each nest, and packs the factors of large products. */
-function schedule(steps: readonly Step[], target: Target): (TiledStep | ExternalStep)[] {
+function schedule(ops: readonly Op[], target: Target): (TiledOp | ExternalOp)[] {
   const tilings = new Map<string, Tiling>();
-  function tiled(step: NestStep): TiledStep {
-    const description = describeNest(step.nest);
-    if (!tilings.has(description)) tilings.set(description, tile(step.nest, target));
-    return { ...step, tiling: tilings.get(description)! };
+  function tiled(op: NestOp): TiledOp {
+    const description = describeNest(op.nest);
+    if (!tilings.has(description)) tilings.set(description, tile(op.nest, target));
+    return { ...op, tiling: tilings.get(description)! };
   }
-  return steps.flatMap((step): (TiledStep | ExternalStep)[] => {
-    if (!('nest' in step)) return [step];
-    const { copies, step: product } = pack(tiled(step), target);
+  return ops.flatMap((op): (TiledOp | ExternalOp)[] => {
+    if (!('nest' in op)) return [op];
+    const { copies, op: product } = pack(tiled(op), target);
     return [...copies.map(tiled), product];
   });
 }

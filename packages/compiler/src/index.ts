@@ -1,7 +1,7 @@
 /** The compiler: graphs, the operators that build them, their interpreter, and `compile`. All of it is pure. */
 export { compile, type CompileOptions } from './compile.ts';
-export { reportFields } from './forms/kernel.ts';
-export type { Address, ExternalCall, Lists, Plan, Region } from './forms/plan.ts';
+export { reportFields } from './ir/kernel.ts';
+export type { Address, ExternalCall, Lists, Plan, Region } from './ir/plan.ts';
 export { createGraph, type Graph } from './graph/graph.ts';
 export { IndexOutOfRange, interpret } from './graph/interpret.ts';
 export {

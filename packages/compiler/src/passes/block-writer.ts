@@ -1,6 +1,6 @@
 /** Writes the instructions of a block for `unroll.ts`. Each result gets a new register, and nothing is loaded twice. */
-import type { Access, Instruction } from '../forms/kernel.ts';
-import type { Expression } from '../forms/nest.ts';
+import type { Access, Instruction } from '../ir/kernel.ts';
+import type { Assignment } from '../ir/nest.ts';
 import type { Formula } from '../graph/formula.ts';
 import type { Fold } from './cycles.ts';
 
@@ -15,7 +15,7 @@ export type BlockWriter = ReturnType<typeof createBlockWriter>;
 
 /** The first `totals` registers are taken. */
 export function createBlockWriter(
-  expressions: readonly Expression[],
+  assignments: readonly Assignment[],
   totals: number,
   lanes: number,
 ) {
@@ -59,22 +59,22 @@ export function createBlockWriter(
     return registers.at(-1)!;
   }
 
-  /** Returns the register of an expression for each vector. `totalOf` gives that of a fold. */
+  /** Returns the register of an assignment for each vector. `totalOf` gives that of a fold. */
   function evaluate(
     index: number,
     vectors: readonly Vector[],
     totalOf?: (fold: Fold, vector: number) => number,
     known: number[][] = [],
   ): number[] {
-    const expression = expressions[index]!;
-    if (expression.kind === 'apply') {
+    const assignment = assignments[index]!;
+    if (assignment.kind === 'apply') {
       const operandOf = (operand: number): number[] => evaluate(operand, vectors, totalOf, known);
-      return (known[index] ??= apply(expression.formula, expression.operands.map(operandOf)));
+      return (known[index] ??= apply(assignment.formula, assignment.operands.map(operandOf)));
     }
     return vectors.map(({ offsets, strides, count }, vector) => {
-      if (expression.kind === 'word') return word(expression.word);
-      if (expression.kind === 'fold') return totalOf!(expression, vector);
-      const { pointer } = expression;
+      if (assignment.kind === 'word') return word(assignment.word);
+      if (assignment.kind === 'fold') return totalOf!(assignment, vector);
+      const { pointer } = assignment;
       return load({ pointer, offset: offsets[pointer]!, stride: strides[pointer]!, count });
     });
   }

@@ -1,26 +1,26 @@
 /** A rough count of a nest's cycles, by which other passes choose. Only speed depends on it. */
-import type { Machine } from '../forms/machine.ts';
-import type { Expression, Loop, Nest } from '../forms/nest.ts';
+import type { Machine } from '../ir/machine.ts';
+import type { Assignment, Loop, Nest } from '../ir/nest.ts';
 import { sizeOf, sumOf } from '../graph/shape.ts';
 
-export type Fold = Extract<Expression, { readonly kind: 'fold' }>;
+export type Fold = Extract<Assignment, { readonly kind: 'fold' }>;
 
-export const foldsIn = ({ expressions }: Nest): Fold[] =>
-  expressions.filter((each) => each.kind === 'fold');
+export const foldsIn = ({ assignments }: Nest): Fold[] =>
+  assignments.filter((each) => each.kind === 'fold');
 
 export const depthOf = ({ depth }: Fold): number => sizeOf(depth.map(({ count }) => count));
 
-/** The pointers that some expressions read, and the number of their primitives. Folds are left out. */
-export function workOf({ expressions }: Nest, roots: readonly number[]) {
+/** The pointers that some assignments read, and the number of their primitives. Folds are left out. */
+export function workOf({ assignments }: Nest, roots: readonly number[]) {
   const reached = new Set(roots);
   const pointers = new Set<number>();
   let primitives = 0;
   for (const index of reached) {
-    const expression = expressions[index]!;
-    if (expression.kind === 'load') pointers.add(expression.pointer);
-    if (expression.kind !== 'apply') continue;
-    primitives += expression.formula.cost;
-    for (const operand of expression.operands) reached.add(operand);
+    const assignment = assignments[index]!;
+    if (assignment.kind === 'load') pointers.add(assignment.pointer);
+    if (assignment.kind !== 'apply') continue;
+    primitives += assignment.formula.cost;
+    for (const operand of assignment.operands) reached.add(operand);
   }
   return { pointers: [...pointers], primitives };
 }
@@ -31,9 +31,9 @@ export const accessCycles = (stride: number, lanes: number): number =>
 
 /** Finds the loop along which the lanes of a vector should lie. -1 if the nest has no loop. */
 export function chooseLaneLoop(nest: Nest, { lanes }: Machine): { loop: number; cycles: number } {
-  const { loops, expressions, rows } = nest;
+  const { loops, assignments, rows } = nest;
   const elements = sizeOf([...loops, ...(rows?.loops ?? [])].map(({ count }) => count));
-  const outer = workOf(nest, [expressions.length - 1]);
+  const outer = workOf(nest, [assignments.length - 1]);
   const folds = foldsIn(nest).map((fold) => ({ fold, ...workOf(nest, fold.operands) }));
   const cyclesAlong = (count: number, steps: readonly number[]): number => {
     const used = Math.min(count, lanes);

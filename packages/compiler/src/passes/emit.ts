@@ -1,5 +1,5 @@
 /** Writes a kernel as machine code. */
-import type { Kernel } from '../forms/kernel.ts';
+import type { Kernel } from '../ir/kernel.ts';
 import type { Assembler } from '../targets/assembler.ts';
 
 /** How many loops lie within one another. */

@@ -1,6 +1,6 @@
 /** Gives each temporary buffer its place in one scratch memory. One that is read no more makes room. */
-import type { Buffer } from '../forms/layout.ts';
-import type { Step } from '../forms/nest.ts';
+import type { Buffer } from '../ir/layout.ts';
+import type { Op } from '../ir/nest.ts';
 
 export interface ScratchPlan {
   /** In elements. */
@@ -19,11 +19,11 @@ interface Gap {
  */
 const roomFor = ({ size }: Buffer): number => 16 * (Math.ceil(size / 16) + (size >= 1024 ? 5 : 0));
 
-export function planScratch(steps: readonly Step[]): ScratchPlan {
-  const buffersOf = ({ places }: Step): Set<Buffer> =>
+export function planScratch(ops: readonly Op[]): ScratchPlan {
+  const buffersOf = ({ places }: Op): Set<Buffer> =>
     new Set(places.map(({ buffer }) => buffer).filter(({ kind }) => kind === 'scratch'));
-  const lastSteps = new Map<Buffer, Step>();
-  for (const step of steps) for (const buffer of buffersOf(step)) lastSteps.set(buffer, step);
+  const lastOps = new Map<Buffer, Op>();
+  for (const op of ops) for (const buffer of buffersOf(op)) lastOps.set(buffer, op);
   const offsets = new Map<Buffer, number>();
   /** The free memory, in ascending order. */
   const gaps: Gap[] = [{ start: 0, end: Infinity }];
@@ -49,13 +49,13 @@ export function planScratch(steps: readonly Step[]): ScratchPlan {
     if (gaps[next - 1]?.end === gap.start) gaps[next - 1]!.end = gaps.splice(next, 1)[0]!.end;
   }
 
-  for (const step of steps) {
-    const buffers = buffersOf(step);
+  for (const op of ops) {
+    const buffers = buffersOf(op);
     for (const buffer of buffers)
       if (!offsets.has(buffer)) offsets.set(buffer, take(roomFor(buffer)));
     for (const buffer of buffers) {
       const start = offsets.get(buffer)!;
-      if (lastSteps.get(buffer) === step) release({ start, end: start + roomFor(buffer) });
+      if (lastOps.get(buffer) === op) release({ start, end: start + roomFor(buffer) });
     }
   }
   return { size, offsets };

@@ -3,31 +3,31 @@
  * Otherwise each step along the depth lands on another page, where the processor does not prefetch,
  * and rows whose length is a power of two evict one another from the caches.
  */
-import { type Place, temporary } from '../forms/layout.ts';
-import type { Machine } from '../forms/machine.ts';
-import { type Expression, type Loop, nestFor, type NestStep } from '../forms/nest.ts';
-import { load } from '../forms/term.ts';
-import { type TiledStep, tileSizeOf } from '../forms/tiling.ts';
+import { type Place, temporary } from '../ir/layout.ts';
+import type { Machine } from '../ir/machine.ts';
+import { type Assignment, type Loop, nestFor, type NestOp } from '../ir/nest.ts';
+import { load } from '../ir/expression.ts';
+import { type TiledOp, tileSizeOf } from '../ir/tiling.ts';
 import { range, sizeOf } from '../graph/shape.ts';
 import { type Fold, foldsIn, footprintOf, workOf } from './cycles.ts';
 
-/** Returns the copies, and the step that reads them. */
+/** Returns the copies, and the op that reads them. */
 export function pack(
-  step: TiledStep,
+  op: TiledOp,
   { packsFrom }: Machine,
-): { readonly copies: NestStep[]; readonly step: TiledStep } {
-  const copies: NestStep[] = [];
-  let packed = step;
-  foldsIn(step.nest).forEach((fold, index) => {
-    for (const pointer of workOf(step.nest, fold.operands).pointers)
-      if (isWorthPacking(step, fold, pointer, packsFrom))
+): { readonly copies: NestOp[]; readonly op: TiledOp } {
+  const copies: NestOp[] = [];
+  let packed = op;
+  foldsIn(op.nest).forEach((fold, index) => {
+    for (const pointer of workOf(op.nest, fold.operands).pointers)
+      if (isWorthPacking(op, fold, pointer, packsFrom))
         packed = packFactor(packed, foldsIn(packed.nest)[index]!, pointer, copies);
   });
-  return { copies, step: packed };
+  return { copies, op: packed };
 }
 
 function isWorthPacking(
-  { nest, tiling }: TiledStep,
+  { nest, tiling }: TiledOp,
   { depth }: Fold,
   pointer: number,
   least: Machine['packsFrom'],
@@ -50,8 +50,8 @@ function isWorthPacking(
 }
 
 /** The copy has the axes: loops that only choose tiles, the tiles along one loop, the depth, and the tile's width. */
-function packFactor(step: TiledStep, fold: Fold, pointer: number, copies: NestStep[]): TiledStep {
-  const { nest, tiling, places } = step;
+function packFactor(op: TiledOp, fold: Fold, pointer: number, copies: NestOp[]): TiledOp {
+  const { nest, tiling, places } = op;
   const moving = range(nest.loops.length).filter((loop) => nest.loops[loop]!.steps[pointer] !== 0);
   const tiled = moving.find((loop) => tileSizeOf(tiling, loop) > 1)!;
   const outer = moving.filter((loop) => loop !== tiled);
@@ -89,8 +89,8 @@ function packFactor(step: TiledStep, fold: Fold, pointer: number, copies: NestSt
   const depth = fold.depth.map((loop, at) =>
     withStep(loop, target.strides[outer.length + 1 + at]!),
   );
-  const expressions = nest.expressions.map((each): Expression =>
+  const assignments = nest.assignments.map((each): Assignment =>
     each === fold ? { ...fold, depth } : each,
   );
-  return { nest: { ...nest, loops, expressions }, tiling, places: places.with(pointer, target) };
+  return { nest: { ...nest, loops, assignments }, tiling, places: places.with(pointer, target) };
 }

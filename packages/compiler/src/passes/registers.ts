@@ -9,8 +9,8 @@ import {
   framePointer,
   type Instruction,
   type Kernel,
-} from '../forms/kernel.ts';
-import type { Machine } from '../forms/machine.ts';
+} from '../ir/kernel.ts';
+import type { Machine } from '../ir/machine.ts';
 import { range } from '../graph/shape.ts';
 
 export function allocateRegisters(kernel: Kernel, machine: Machine): Kernel {

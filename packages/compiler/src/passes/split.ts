@@ -1,15 +1,15 @@
 /** Divides a nest among threads. Each element is still computed by one of them, so no bit changes. */
-import { type TiledStep, tileSizeOf } from '../forms/tiling.ts';
+import { type TiledOp, tileSizeOf } from '../ir/tiling.ts';
 import { range, sumOf } from '../graph/shape.ts';
 import { foldsIn, footprintOf } from './cycles.ts';
 
-/** For a part of less than `leastCycles`, threads would lose more time in meeting than they save. */
-export function split(step: TiledStep, threads: number, leastCycles: number): TiledStep[] {
-  const { nest, places, tiling } = step;
+/** For a part of less than `leastCycles`, threads would lose more time at the barrier than they save. */
+export function split(op: TiledOp, threads: number, leastCycles: number): TiledOp[] {
+  const { nest, places, tiling } = op;
   const { laneLoop, cycles } = tiling;
   const wanted = Math.min(threads, Math.floor(cycles / leastCycles));
   // Two rows may have the same index.
-  if (wanted < 2 || laneLoop === -1 || nest.rows !== undefined) return [step];
+  if (wanted < 2 || laneLoop === -1 || nest.rows !== undefined) return [op];
   const all = [...nest.loops, ...foldsIn(nest).flatMap(({ depth }) => depth)];
   const footprints = places.map((_, pointer) => footprintOf(pointer, all));
 

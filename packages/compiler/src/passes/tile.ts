@@ -2,9 +2,9 @@
  * Chooses how a nest is cut: into *tiles*, whose elements are in registers together, and into blocks
  * that fit the caches. The chain of each element keeps its order, so no choice changes a bit.
  */
-import type { Machine } from '../forms/machine.ts';
-import type { Loop, Nest } from '../forms/nest.ts';
-import type { Level, Tiling } from '../forms/tiling.ts';
+import type { Machine } from '../ir/machine.ts';
+import type { Loop, Nest } from '../ir/nest.ts';
+import type { Level, Tiling } from '../ir/tiling.ts';
 import { range, sizeOf, sumOf } from '../graph/shape.ts';
 import {
   accessCycles,
@@ -62,7 +62,7 @@ function tileFold(nest: Nest, fold: Fold, laneLoop: number, machine: Machine): C
   const others = range(loops.length).filter((loop) => loop !== laneLoop);
   const { pointers } = workOf(nest, fold.operands);
   const isBlocked =
-    depthOf(fold) > machine.longestUnblockedDepth && nest.expressions.at(-1) === fold;
+    depthOf(fold) > machine.longestUnblockedDepth && nest.assignments.at(-1) === fold;
   const tileCount = sizeOf(loops.map(({ count }, loop) => Math.ceil(count / sizes[loop]!)));
   const depthBlock = isBlocked && tileCount > 1 ? chooseDepthBlock(fold, machine) : undefined;
   const depth = fold.depth.map((loop, at) => {

@@ -1,8 +1,8 @@
 /** Writes a nest out as a kernel: the loops of its tiling, and the instructions of each kind of tile. */
-import { type Access, type Block, framePointer, type Kernel } from '../forms/kernel.ts';
-import type { Machine } from '../forms/machine.ts';
-import type { Loop, Nest } from '../forms/nest.ts';
-import type { Level, Tiling } from '../forms/tiling.ts';
+import { type Access, type Block, framePointer, type Kernel } from '../ir/kernel.ts';
+import type { Machine } from '../ir/machine.ts';
+import type { Loop, Nest } from '../ir/nest.ts';
+import type { Level, Tiling } from '../ir/tiling.ts';
 import { wordOf } from '../graph/primitives.ts';
 import { range } from '../graph/shape.ts';
 import { type BlockWriter, createBlockWriter, type Vector } from './block-writer.ts';
@@ -112,9 +112,9 @@ const resultOf = ({ offsets, strides, count }: Vector): Access => ({
 });
 
 function createTileWriter(nest: Nest, { prefetched = [] }: Tiling, { lanes, registers }: Machine) {
-  const { expressions } = nest;
+  const { assignments } = nest;
   const block = (totals: number, keepsTotals: boolean, write: (to: BlockWriter) => void): Block => {
-    const writer = createBlockWriter(expressions, totals, lanes);
+    const writer = createBlockWriter(assignments, totals, lanes);
     write(writer);
     return { kind: 'block', instructions: writer.instructions, totals, keepsTotals };
   };
@@ -178,7 +178,7 @@ function createTileWriter(nest: Nest, { prefetched = [] }: Tiling, { lanes, regi
           const group = vectors.slice(start, start + together);
           const totalOf = (fold: Fold, index: number): number =>
             fold === folds.at(-1) ? start + index : writer.load(slotOf(fold, start + index));
-          const results = writer.evaluate(expressions.length - 1, group, totalOf);
+          const results = writer.evaluate(assignments.length - 1, group, totalOf);
           group.forEach((vector, index) => writer.store(resultOf(vector), results[index]!));
         }
       });

@@ -5,8 +5,8 @@
  * Loops have fixed counts and steps, and a lookup runs only for an index within its table. So the
  * elements that each pointer can reach lie between two bounds, which interval arithmetic finds.
  */
-import { framePointer, frameSize, type Kernel, reportFields } from '../forms/kernel.ts';
-import type { Place } from '../forms/layout.ts';
+import { framePointer, frameSize, type Kernel, reportFields } from '../ir/kernel.ts';
+import type { Place } from '../ir/layout.ts';
 
 /** The least and the greatest offset from where a pointer began. */
 interface Interval {

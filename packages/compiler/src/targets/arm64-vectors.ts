@@ -1,5 +1,5 @@
 /** The instructions of a kernel in NEON, which need the last two registers for themselves. */
-import type { Access, Instruction } from '../forms/kernel.ts';
+import type { Access, Instruction } from '../ir/kernel.ts';
 import { fractionBits, wordOf } from '../graph/primitives.ts';
 import { range } from '../graph/shape.ts';
 import { type Arm64Encoder, fitsImmediate } from './arm64-encoder.ts';

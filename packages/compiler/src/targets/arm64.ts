@@ -2,8 +2,8 @@
  * The target for arm64 with NEON. x0 to x11 are a kernel's pointers. x18, which macOS and Windows keep
  * for themselves, is left alone.
  */
-import { framePointer } from '../forms/kernel.ts';
-import { usualTuning } from '../forms/machine.ts';
+import { framePointer } from '../ir/kernel.ts';
+import { usualTuning } from '../ir/machine.ts';
 import { type Arm64Encoder, createArm64Encoder, fitsImmediate, sp, zero } from './arm64-encoder.ts';
 import { createVectorWriter } from './arm64-vectors.ts';
 import {
@@ -60,7 +60,7 @@ function createAssembler(code: Code): Assembler {
   });
 
   return {
-    writeControl: () => ({ ...writeEntry(code, encoder), ...writeMeeting(code, encoder) }),
+    writeControl: () => ({ ...writeEntry(code, encoder), ...writeBarrier(code, encoder) }),
     instruction: (instruction) => writeVector(instruction, isExact),
     kernel(pointerCount, body) {
       for (let pointer = 0; pointer < pointerCount; pointer += 1)
@@ -159,7 +159,7 @@ function writeEntry(code: Code, encoder: Arm64Encoder): Pick<Control, 'enter' | 
   return { enter, leave };
 }
 
-function writeMeeting(
+function writeBarrier(
   code: Code,
   encoder: Arm64Encoder,
 ): Pick<Control, 'wait' | 'claim' | 'signal'> {

@@ -6,9 +6,9 @@
  * the next call ("threaded code"). So the code holds no address of a buffer, and a kernel that a
  * recurrent network runs a thousand times is there once.
  */
-import type { Instruction } from '../forms/kernel.ts';
-import type { Machine } from '../forms/machine.ts';
-import type { Lookup } from '../forms/nest.ts';
+import type { Instruction } from '../ir/kernel.ts';
+import type { Machine } from '../ir/machine.ts';
+import type { Lookup } from '../ir/nest.ts';
 import type { Code } from './code.ts';
 
 /** The positions of the routines that are no kernels. */

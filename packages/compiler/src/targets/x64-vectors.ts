@@ -1,5 +1,5 @@
 /** The instructions of a kernel in AVX2 with FMA, and in AVX-512. Each needs one register for itself, the last. */
-import type { Access, Instruction } from '../forms/kernel.ts';
+import type { Access, Instruction } from '../ir/kernel.ts';
 import { fractionBits } from '../graph/primitives.ts';
 import { range } from '../graph/shape.ts';
 import type { Operand, VectorName, VectorOptions, X64Encoder } from './x64-encoder.ts';

@@ -2,8 +2,8 @@
  * The targets for x86-64. rbp is the frame, rbx counts the innermost loop, rax names the present call
  * or is free, and the twelve other registers are a kernel's pointers.
  */
-import { framePointer } from '../forms/kernel.ts';
-import { usualTuning } from '../forms/machine.ts';
+import { framePointer } from '../ir/kernel.ts';
+import { usualTuning } from '../ir/machine.ts';
 import {
   type Assembler,
   type CallingConvention,
@@ -75,7 +75,7 @@ function createAssembler(
   return {
     writeControl: () => ({
       ...writeEntry(code, encoder, convention),
-      ...writeMeeting(code, encoder),
+      ...writeBarrier(code, encoder),
     }),
     instruction: createVectorWriter(encoder, addressOf, variant),
     kernel(pointerCount, body) {
@@ -165,7 +165,7 @@ function writeEntry(
   return { enter, leave };
 }
 
-function writeMeeting(code: Code, encoder: X64Encoder): Pick<Control, 'wait' | 'claim' | 'signal'> {
+function writeBarrier(code: Code, encoder: X64Encoder): Pick<Control, 'wait' | 'claim' | 'signal'> {
   const { scalar, plain, jump } = encoder;
 
   const wait = code.position();

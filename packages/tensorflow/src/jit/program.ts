@@ -23,7 +23,7 @@ export interface Engine {
 }
 
 /** One run, which has to be closed. */
-export interface Pass {
+export interface Computation {
   /** Computes as far as an output needs, and returns it as a new tensor. Each can be taken once. */
   readonly take: (output: number) => Tensor;
   readonly close: () => void;
@@ -32,13 +32,13 @@ export interface Pass {
 export interface Program {
   /** The outputs, in the order in which they are complete. */
   readonly order: readonly number[];
-  readonly begin: (inputs: readonly Tensor[]) => Pass;
+  readonly begin: (inputs: readonly Tensor[]) => Computation;
   /** The first outputs are written `into` these arrays. Returns the others. */
   readonly run: (inputs: readonly Tensor[], into?: readonly Float32Array[]) => Tensor[];
   readonly close: () => void;
 }
 
-/** `isStaged`: whether a pass pauses after each output. */
+/** `isStaged`: whether a computation pauses after each output. */
 export function openProgram(
   engine: Engine,
   { program, uncovered }: Pick<Translation, 'program' | 'uncovered'>,
@@ -58,7 +58,7 @@ export function openProgram(
   });
   const executable = loadPlan(heap.calls, plan);
 
-  function begin(given: readonly Tensor[], into: readonly Float32Array[] = []): Pass & Run {
+  function begin(given: readonly Tensor[], into: readonly Float32Array[] = []): Computation & Run {
     const held = new Set<TensorInfo>();
     const hold = (info: TensorInfo): TensorInfo => (held.add(info), info);
     let run: Run | undefined;
@@ -92,7 +92,7 @@ export function openProgram(
         const output = outputs[index]!;
         compute(computed.indexOf(output));
         const words = results.get(output)!;
-        // Later steps of the pass may still read it.
+        // Later kernels of the computation may still read it.
         if (output.dtype !== 'bool') heap.backend.incRef(words.dataId);
         return tf
           .engine()
@@ -106,17 +106,17 @@ export function openProgram(
   }
 
   return {
-    order: plan.segments.flatMap(({ completes }) =>
+    order: plan.launches.flatMap(({ completes }) =>
       completes.map((index) => outputs.indexOf(computed[index]!)),
     ),
     begin,
     run(inputs, into = []) {
-      const pass = begin(inputs, into);
+      const computation = begin(inputs, into);
       try {
-        pass.compute();
-        return [...outputs.keys()].slice(into.length).map(pass.take);
+        computation.compute();
+        return [...outputs.keys()].slice(into.length).map(computation.take);
       } finally {
-        pass.close();
+        computation.close();
       }
     },
     close: executable.close,
@@ -144,7 +144,7 @@ function inWordsOfWasm(compute: () => void): void {
     const message =
       operation === 'gather'
         ? `GatherV2: the index value ${index} is not in [0, ${height - 1}]`
-        : `UnsortedSegmentSum: segment id ${index} is out of range [0, ${height})`;
+        : `UnsortedSegmentSum: launch id ${index} is out of range [0, ${height})`;
     throw new Error(message, { cause: error });
   }
 }

@@ -50,13 +50,13 @@ export function loadPlan(calls: SystemCalls, plan: Plan): Executable {
   const own = createOwnMemory(calls, plan);
   const scratch = reserveScratch(calls, plan.scratchBytes);
   const tables = new Map(
-    plan.segments.flatMap((each) => ('table' in each ? [[each, indexTable(each)]] : [])),
+    plan.launches.flatMap((each) => ('table' in each ? [[each, indexTable(each)]] : [])),
   );
   let isClosed = false;
 
   function runLists(lists: Lists, baseOf: (region: Region) => number): void {
     tables.get(lists as never)!(own.table.words, baseOf);
-    own.meeting.words.fill(0, 0, lists.meetingBytes / 4);
+    own.barrier.words.fill(0, 0, lists.barrierBytes / 4);
     const [first, ...others] = lists.starts.map((start, thread) => {
       writeAddress(own.frames.words, (thread * plan.frameBytes) / 4, own.table.address + start);
       return own.frames.address + thread * plan.frameBytes;
@@ -94,11 +94,11 @@ export function loadPlan(calls: SystemCalls, plan: Plan): Executable {
     return {
       compute(output) {
         if (isClosed || !isOpen) throw new Error('a plan cannot run after it was closed');
-        while (next < plan.segments.length && !completed.has(output)) {
-          const segment = plan.segments[next++]!;
-          if ('table' in segment) runLists(segment, baseOf);
-          else callExternal(segment);
-          for (const each of segment.completes) completed.add(each);
+        while (next < plan.launches.length && !completed.has(output)) {
+          const launch = plan.launches[next++]!;
+          if ('table' in launch) runLists(launch, baseOf);
+          else callExternal(launch);
+          for (const each of launch.completes) completed.add(each);
         }
       },
       close() {
@@ -133,17 +133,17 @@ function checkBindings(plan: Plan, { inputs, outputs }: Bindings): Map<Region, B
   return bound;
 }
 
-const ownRegions = ['constants', 'table', 'meeting', 'report', 'frames'] as const;
+const ownRegions = ['constants', 'table', 'barrier', 'report', 'frames'] as const;
 
 /** The memory that belongs to a plan alone, in one array. Each part begins at a cache line. */
 function createOwnMemory(calls: SystemCalls, plan: Plan) {
-  const lists = plan.segments.filter((each) => 'table' in each);
+  const lists = plan.launches.filter((each) => 'table' in each);
   const most = (bytesOf: (each: Lists) => number): number =>
     lists.reduce((bytes, each) => Math.max(bytes, bytesOf(each)), 0);
   const sizes = {
     constants: plan.constantBytes,
     table: most(({ table }) => 8 * table.length),
-    meeting: most(({ meetingBytes }) => meetingBytes),
+    barrier: most(({ barrierBytes }) => barrierBytes),
     report: 4 * reportFields.length,
     frames: most(({ starts }) => starts.length * plan.frameBytes),
   };

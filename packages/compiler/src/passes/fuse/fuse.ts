@@ -1,39 +1,39 @@
 /**
- * Turns a graph into nests of loops. A node stays a term for as long as possible, so that a product,
+ * Turns a graph into nests of loops. A node stays an expression for as long as possible, so that a product,
  * its bias and its activation become one nest, and nothing between them goes through memory. Every
  * element still gets the primitives of its nodes, in their order.
  */
-import { contiguous, viewLayout } from '../forms/layout.ts';
-import type { Machine } from '../forms/machine.ts';
-import { mostPointers, type Step } from '../forms/nest.ts';
-import { changeLayouts, costOf, foldsOf, layoutsOf, type Term } from '../forms/term.ts';
-import type { Graph } from '../graph/graph.ts';
-import { type Node, type NodeOf, uniformWord, withoutReshape } from '../graph/node.ts';
-import { sizeOf } from '../graph/shape.ts';
+import { contiguous, viewLayout } from '../../ir/layout.ts';
+import type { Machine } from '../../ir/machine.ts';
+import { mostPointers, type Op } from '../../ir/nest.ts';
+import { changeLayouts, costOf, foldsOf, layoutsOf, type Expression } from '../../ir/expression.ts';
+import type { Graph } from '../../graph/graph.ts';
+import { type Node, type NodeOf, uniformWord, withoutReshape } from '../../graph/node.ts';
+import { sizeOf } from '../../graph/shape.ts';
 import { findHomes, outputHome, partHomes } from './homes.ts';
 import { createLookups } from './lookups.ts';
 import { createOrienter } from './orient.ts';
 import { findShared } from './sharing.ts';
 import { createValues, hasFold, inMemory, type Value, type Values } from './values.ts';
 
-export function fuse(graph: Graph, machine: Machine): Step[] {
-  const steps: Step[] = [];
-  const values = createValues(steps);
+export function fuse(graph: Graph, machine: Machine): Op[] {
+  const ops: Op[] = [];
+  const values = createValues(ops);
   const ofOutputs = graph.outputs.map(outputHome);
   const homes = findHomes(graph, ofOutputs);
   const shared = findShared(graph, homes);
   const known = new Map<Node, Value>();
   const valueOf = (node: Node): Value => known.get(withoutReshape(node))!;
-  const orient = createOrienter(graph, machine, steps, (node) =>
+  const orient = createOrienter(graph, machine, ops, (node) =>
     values.layoutOf(valueOf(node), node.shape),
   );
-  const lookups = createLookups(steps, values);
+  const lookups = createLookups(ops, values);
 
   function lower(node: Node, operands: readonly Value[]): Value {
     const { shape } = node;
     const size = sizeOf(shape);
     const word = uniformWord(node);
-    if (word !== undefined) return { shape, term: { kind: 'word', word, operands: [] } };
+    if (word !== undefined) return { shape, expression: { kind: 'word', word, operands: [] } };
     switch (node.kind) {
       case 'input':
         return inMemory(contiguous({ kind: 'input', index: node.index, size }, shape), shape);
@@ -57,7 +57,7 @@ export function fuse(graph: Graph, machine: Machine): Step[] {
         return lookups[node.kind](node, operands[0]!, operands[1]!, homes.get(node));
       case 'external': {
         const result = contiguous({ kind: 'scratch', size }, shape);
-        steps.push({ id: node.id, places: [result, ...operands.map(values.contiguousLayoutOf)] });
+        ops.push({ id: node.id, places: [result, ...operands.map(values.contiguousLayoutOf)] });
         return inMemory(result, shape);
       }
     }
@@ -68,33 +68,35 @@ export function fuse(graph: Graph, machine: Machine): Step[] {
     const value = lower(node, node.operands.map(valueOf));
     known.set(node, value);
     const home = homes.get(node);
-    if (home !== undefined && value.term.operands.length > 0) values.moveInto(value, home);
+    if (home !== undefined && value.expression.operands.length > 0) values.moveInto(value, home);
     else if ((shared.has(node) && !isCheap(value)) || isLongFold(value, machine))
       values.store(value);
   }
   graph.outputs.forEach((output, index) => values.moveInto(valueOf(output), ofOutputs[index]!));
-  return steps;
+  return ops;
 }
 
 /** Whether computing a value again costs about as much as reading it. */
 function isCheap(value: Value): boolean {
-  const whole = layoutsOf(value.term).filter(({ strides }) =>
+  const whole = layoutsOf(value.expression).filter(({ strides }) =>
     value.shape.every((size, axis) => size === 1 || strides[axis] !== 0),
   );
-  return whole.length <= 1 && costOf(value.term) <= 4 && !hasFold(value);
+  return whole.length <= 1 && costOf(value.expression) <= 4 && !hasFold(value);
 }
 
 /** Such a fold is computed in blocks, between which its totals lie in the result. */
-const isLongFold = ({ term }: Value, { longestUnblockedDepth }: Machine): boolean =>
-  term.kind === 'fold' && sizeOf(term.depth) > longestUnblockedDepth;
+const isLongFold = ({ expression }: Value, { longestUnblockedDepth }: Machine): boolean =>
+  expression.kind === 'fold' && sizeOf(expression.depth) > longestUnblockedDepth;
 
-function lowerView(node: NodeOf<'view'>, source: Value, { store, termOf }: Values): Value {
+function lowerView(node: NodeOf<'view'>, source: Value, { store, expressionOf }: Values): Value {
   const { shape } = node.operands[0]!;
   // A view that has elements twice would compute them twice.
   const repeats = node.axes.some(({ size, step }) => step === 0 && size > 1);
   if (repeats || sizeOf(node.shape) > sizeOf(shape)) store(source);
-  const term = changeLayouts(termOf(source, shape), (layout) => viewLayout(layout, node));
-  return { shape: node.shape, term };
+  const expression = changeLayouts(expressionOf(source, shape), (layout) =>
+    viewLayout(layout, node),
+  );
+  return { shape: node.shape, expression };
 }
 
 /** Limits of one nest, which bound its code and its frame. A lookup needs three more pointers. */
@@ -102,8 +104,8 @@ const mostLoads = mostPointers - 3;
 const mostPrimitives = 100;
 const mostFolds = 4;
 
-function fitsOneNest(term: Term, rank: number): boolean {
-  const folds = foldsOf(term);
+function fitsOneNest(expression: Expression, rank: number): boolean {
+  const folds = foldsOf(expression);
   // Several folds share their tile, and so the axis along which the lanes lie.
   const isPlainProduct = ({ reducer, operands }: (typeof folds)[number]): boolean =>
     reducer.formula.cost === 1 &&
@@ -111,23 +113,23 @@ function fitsOneNest(term: Term, rank: number): boolean {
       (each) => each.kind === 'load' && [0, 1].includes(each.layout.strides[rank - 1]!),
     );
   return (
-    layoutsOf(term).length <= mostLoads &&
-    costOf(term) <= mostPrimitives &&
+    layoutsOf(expression).length <= mostLoads &&
+    costOf(expression) <= mostPrimitives &&
     (folds.length <= 1 || (folds.length <= mostFolds && folds.every(isPlainProduct)))
   );
 }
 
 /** Computes the costliest of some values that are not in memory. */
 function storeOne(operands: readonly Value[], { store }: Values): void {
-  const weightOf = ({ term }: Value): number =>
-    term.operands.length === 0 ? -1 : costOf(term) + 10 * layoutsOf(term).length;
+  const weightOf = ({ expression }: Value): number =>
+    expression.operands.length === 0 ? -1 : costOf(expression) + 10 * layoutsOf(expression).length;
   store(operands.reduce((most, each) => (weightOf(each) > weightOf(most) ? each : most)));
 }
 
 function lowerMap(node: NodeOf<'map'>, operands: readonly Value[], values: Values): Value {
-  const { shape, terms } = values.align(operands);
-  const term: Term = { kind: 'apply', formula: node.formula, operands: terms };
-  if (fitsOneNest(term, shape.length)) return { shape, term };
+  const { shape, expressions } = values.align(operands);
+  const expression: Expression = { kind: 'apply', formula: node.formula, operands: expressions };
+  if (fitsOneNest(expression, shape.length)) return { shape, expression };
   storeOne(operands, values);
   return lowerMap(node, operands, values);
 }
@@ -141,9 +143,14 @@ function lowerFold(
   const { shape, reducer } = node;
   const whole = node.operands[0]!.shape;
   operands.filter(hasFold).forEach(values.store);
-  const terms = operands.map((operand) => values.termOf(operand, whole));
-  const term: Term = { kind: 'fold', reducer, depth: whole.slice(shape.length), operands: terms };
-  if (fitsOneNest(term, shape.length)) return { shape, term: orient(node, term) };
+  const expressions = operands.map((operand) => values.expressionOf(operand, whole));
+  const expression: Expression = {
+    kind: 'fold',
+    reducer,
+    depth: whole.slice(shape.length),
+    operands: expressions,
+  };
+  if (fitsOneNest(expression, shape.length)) return { shape, expression: orient(node, expression) };
   storeOne(operands, values);
   return lowerFold(node, operands, values, orient);
 }

@@ -1,5 +1,5 @@
 /** How a nest is cut: into *tiles*, whose elements are in registers together, and into blocks that fit the caches. */
-import type { NestStep } from './nest.ts';
+import type { NestOp } from './nest.ts';
 
 /** Goes through a loop in pieces of `size` iterations, and then through what is left. */
 export interface Level {
@@ -23,7 +23,7 @@ export interface Tiling {
   readonly cycles: number;
 }
 
-export interface TiledStep extends NestStep {
+export interface TiledOp extends NestOp {
   readonly tiling: Tiling;
 }
 

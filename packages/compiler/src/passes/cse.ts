@@ -2,7 +2,7 @@
 import type { Graph } from '../graph/graph.ts';
 import type { Node } from '../graph/node.ts';
 
-export function deduplicate({ nodes, outputs }: Graph): Graph {
+export function eliminateCommonSubexpressions({ nodes, outputs }: Graph): Graph {
   const kept: Node[] = [];
   const byDescription = new Map<string, number>();
   const indices = new Map<Node, number>();

@@ -6,7 +6,7 @@ import type { Formula } from '../graph/formula.ts';
 import type { Reducer } from '../graph/node.ts';
 import type { Shape } from '../graph/shape.ts';
 import type { Layout, Place } from './layout.ts';
-import type { Term } from './term.ts';
+import type { Expression } from './expression.ts';
 
 export interface Loop {
   readonly count: number;
@@ -16,8 +16,8 @@ export interface Loop {
   readonly stepsInTile?: readonly number[];
 }
 
-/** A `Term` as a list. Operands are indices of earlier entries, and the last entry is the result. */
-export type Expression = { readonly operands: readonly number[] } & (
+/** An `Expression` as a list. Operands are indices of earlier entries, and the last entry is the result. */
+export type Assignment = { readonly operands: readonly number[] } & (
   | { readonly kind: 'word'; readonly word: number }
   | { readonly kind: 'load'; readonly pointer: number }
   | { readonly kind: 'apply'; readonly formula: Formula }
@@ -36,25 +36,25 @@ export interface Lookup {
 export interface Nest {
   /** The loops over the result's elements. Their order is free: no element depends on another. */
   readonly loops: readonly Loop[];
-  readonly expressions: readonly Expression[];
+  readonly assignments: readonly Assignment[];
   /** If present, `loops` go along one row, and these loops, in their order, through the indices. */
   readonly rows?: { readonly loops: readonly Loop[]; readonly lookup: Lookup };
 }
 
 /** A nest, with the place of each of its pointers. */
-export interface NestStep {
+export interface NestOp {
   readonly nest: Nest;
   readonly places: readonly Place[];
 }
 
 /** A call of the host's function `id`. Its result, and then its operands, are contiguous. */
-export interface ExternalStep {
+export interface ExternalOp {
   readonly id: number;
   readonly places: readonly Place[];
 }
 
-/** What a plan does, one after the other. Each step writes to its first place. */
-export type Step = NestStep | ExternalStep;
+/** What a plan does, one after the other. Each op writes to its first place. */
+export type Op = NestOp | ExternalOp;
 
 /** The most pointers of a nest: x64 has no more registers to spare. */
 export const mostPointers = 12;
@@ -62,25 +62,25 @@ export const mostPointers = 12;
 interface Pointer {
   readonly layout: Layout;
   /** The fold whose depth moves it. */
-  readonly fold: Term | undefined;
+  readonly fold: Expression | undefined;
 }
 
 /**
- * Makes the nest that writes a term of this shape. `further` layouts get the pointers behind the
+ * Makes the nest that writes an expression of this shape. `further` layouts get the pointers behind the
  * result's. The loops are one for each axis, until `mergeLoops`.
  */
 export function createNest(
   result: Layout,
   shape: Shape,
-  term: Term,
+  expression: Expression,
   further: readonly Layout[] = [],
-): NestStep {
+): NestOp {
   const pointers = [result, ...further].map((layout): Pointer => ({ layout, fold: undefined }));
-  const pointerTo = (layout: Layout, fold: Term | undefined): number => {
+  const pointerTo = (layout: Layout, fold: Expression | undefined): number => {
     const found = pointers.findIndex((each) => each.fold === fold && isSame(each.layout, layout));
     return found === -1 ? pointers.push({ layout, fold }) - 1 : found;
   };
-  const loopsOf = (counts: Shape, firstAxis: number, fold?: Term): Loop[] =>
+  const loopsOf = (counts: Shape, firstAxis: number, fold?: Expression): Loop[] =>
     counts.map((count, axis) => ({
       count,
       steps: pointers.map((each) =>
@@ -89,9 +89,9 @@ export function createNest(
     }));
 
   /** A fold's loops are known once all pointers are. */
-  const entries: (() => Expression)[] = [];
-  const listed = new Map<Term | undefined, Map<Term, number>>();
-  const list = (part: Term, fold: Term | undefined): number => {
+  const entries: (() => Assignment)[] = [];
+  const listed = new Map<Expression | undefined, Map<Expression, number>>();
+  const list = (part: Expression, fold: Expression | undefined): number => {
     const known = listed.get(fold) ?? listed.set(fold, new Map()).get(fold)!;
     if (known.has(part)) return known.get(part)!;
     const operands = part.operands.map((each) => list(each, part.kind === 'fold' ? part : fold));
@@ -103,9 +103,9 @@ export function createNest(
     });
     return known.set(part, entries.length - 1).get(part)!;
   };
-  list(term, undefined);
+  list(expression, undefined);
   return {
-    nest: { loops: loopsOf(shape, 0), expressions: entries.map((entry) => entry()) },
+    nest: { loops: loopsOf(shape, 0), assignments: entries.map((entry) => entry()) },
     places: pointers.map(({ layout: { buffer, offset } }) => ({ buffer, offset })),
   };
 }
@@ -127,20 +127,20 @@ export function mergeLoops(loops: readonly Loop[]): Loop[] {
   return merged;
 }
 
-/** Makes the nest that writes a term, with as few loops as possible, in the order of the result's memory. */
-export function nestFor(result: Layout, shape: Shape, term: Term): NestStep {
-  const { nest, places } = createNest(result, shape, term);
+/** Makes the nest that writes an expression, with as few loops as possible, in the order of the result's memory. */
+export function nestFor(result: Layout, shape: Shape, expression: Expression): NestOp {
+  const { nest, places } = createNest(result, shape, expression);
   const ordered = nest.loops.toSorted((left, right) => right.steps[0]! - left.steps[0]!);
   return { nest: { ...nest, loops: mergeLoops(ordered) }, places };
 }
 
 /** A text that is equal for nests with equal code. */
-export function describeNest({ loops, expressions, rows }: Nest): string {
+export function describeNest({ loops, assignments, rows }: Nest): string {
   const describeLoops = (list: readonly Loop[]): string =>
     list
       .map(({ count, steps, stepsInTile }) => `${count}:${steps.join()}:${stepsInTile?.join()}`)
       .join(' ');
-  const described = expressions.map((each) => {
+  const described = assignments.map((each) => {
     if (each.kind === 'word') return each.word;
     if (each.kind === 'load') return `*${each.pointer}`;
     if (each.kind === 'apply') return `${each.formula.name}(${each.operands.join()})`;

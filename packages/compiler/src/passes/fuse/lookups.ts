@@ -1,18 +1,18 @@
 /** The nests of `gather` and `scatterAdd`, for `fuse.ts`. Each goes through the indices, and then along a row. */
-import { reportFields } from '../forms/kernel.ts';
-import { type Buffer, type Layout, reshapeLayout, temporary } from '../forms/layout.ts';
+import { reportFields } from '../../ir/kernel.ts';
+import { type Buffer, type Layout, reshapeLayout, temporary } from '../../ir/layout.ts';
 import {
   createNest,
-  type Expression,
+  type Assignment,
   type Lookup,
   mergeLoops,
   nestFor,
-  type Step,
-} from '../forms/nest.ts';
-import { load, type Term } from '../forms/term.ts';
-import type { Node } from '../graph/node.ts';
-import { type Shape, sizeOf } from '../graph/shape.ts';
-import { formulas } from '../operators/elementwise.ts';
+  type Op,
+} from '../../ir/nest.ts';
+import { load, type Expression } from '../../ir/expression.ts';
+import type { Node } from '../../graph/node.ts';
+import { type Shape, sizeOf } from '../../graph/shape.ts';
+import { formulas } from '../../operators/elementwise.ts';
 import type { Home } from './homes.ts';
 import { hasFold, inMemory, type Value, type Values } from './values.ts';
 
@@ -21,7 +21,7 @@ const report: Buffer = { kind: 'report', size: reportFields.length };
 /** The first row of a table [batch, height, width], for each index. */
 const firstRows = (tables: Layout): Layout => ({ ...tables, strides: tables.strides.with(1, 0) });
 
-export function createLookups(steps: Step[], values: Values) {
+export function createLookups(ops: Op[], values: Values) {
   const placeFor = ({ shape }: Node, home: Home | undefined): Layout =>
     (home && reshapeLayout(home.layout, home.shape, shape)) ?? temporary(shape);
 
@@ -34,21 +34,21 @@ export function createLookups(steps: Step[], values: Values) {
   /** `shape` may split the axes of the rows, whose `width` is then the product of its last ones. */
   function push(
     [result, index]: readonly [Layout, Layout],
-    term: Term,
+    expression: Expression,
     [shape, width]: readonly [Shape, number],
     lookup: Omit<Lookup, 'pointers'>,
   ): void {
     const noted = { buffer: report, offset: 0, strides: shape.map(() => 0) };
-    const { nest, places } = createNest(result, shape, term, [index, noted]);
+    const { nest, places } = createNest(result, shape, expression, [index, noted]);
     // A gather loads nothing else, and a sum begins with the table.
-    const { pointer: table } = nest.expressions[0] as Extract<Expression, { kind: 'load' }>;
+    const { pointer: table } = nest.assignments[0] as Extract<Assignment, { kind: 'load' }>;
     const isOuter = (axis: number): boolean => sizeOf(shape.slice(axis)) > width;
     const rows = {
       loops: mergeLoops(nest.loops.filter((_, axis) => isOuter(axis))),
       lookup: { ...lookup, pointers: { table, index: 1, report: 2 } },
     };
     const loops = mergeLoops(nest.loops.filter((_, axis) => !isOuter(axis)));
-    steps.push({ nest: { ...nest, loops, rows }, places });
+    ops.push({ nest: { ...nest, loops, rows }, places });
   }
 
   return {
@@ -74,10 +74,10 @@ export function createLookups(steps: Step[], values: Values) {
         inOwnShape.every((each) => each !== undefined) && hasRows(rows.shape, width);
       const shape = keepsShape ? rows.shape : node.operands[0]!.shape;
       const [target, index] = (keepsShape ? inOwnShape : layouts) as [Layout, Layout];
-      const operands = [load(target), values.termOf(rows, shape)];
-      const sum: Term = { kind: 'apply', formula: formulas.add, operands };
+      const operands = [load(target), values.expressionOf(rows, shape)];
+      const sum: Expression = { kind: 'apply', formula: formulas.add, operands };
       const lookup = { operation: 'scatterAdd', height, stride: result.strides[1]! } as const;
-      steps.push(nestFor(result, node.shape, { kind: 'word', word: 0, operands: [] }));
+      ops.push(nestFor(result, node.shape, { kind: 'word', word: 0, operands: [] }));
       push([target, index], sum, [shape, width], lookup);
       return inMemory(result, node.shape);
     },

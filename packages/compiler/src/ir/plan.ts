@@ -9,7 +9,7 @@ export type Region =
   | 'constants'
   | 'table'
   | 'scratch'
-  | 'meeting'
+  | 'barrier'
   | 'report'
   | 'yield'
   | 'number'
@@ -26,8 +26,8 @@ export interface Lists {
   readonly table: readonly Address[];
   /** For each thread, the bytes into the table at which its list begins. */
   readonly starts: readonly number[];
-  /** So much of the region `meeting` has to be zero. */
-  readonly meetingBytes: number;
+  /** So much of the region `barrier` has to be zero. */
+  readonly barrierBytes: number;
 }
 
 export interface ExternalCall {
@@ -36,7 +36,7 @@ export interface ExternalCall {
   readonly operands: readonly Address[];
 }
 
-export type Segment = (Lists | ExternalCall) & {
+export type Launch = (Lists | ExternalCall) & {
   /** The outputs that are complete after it. */
   readonly completes: readonly number[];
 };
@@ -46,7 +46,7 @@ export interface Plan {
   /** The position in `code` of the function that a thread calls with its frame. */
   readonly entry: number;
   /** They run one after the other. */
-  readonly segments: readonly Segment[];
+  readonly launches: readonly Launch[];
   readonly constants: readonly { readonly words: Int32Array; readonly bytes: number }[];
   readonly constantBytes: number;
   readonly scratchBytes: number;

@@ -1,7 +1,7 @@
 /** Finds the nodes that `fuse.ts` should not leave to their readers to compute. */
-import { findReaders, type Graph } from '../graph/graph.ts';
-import { type Node, withoutReshape } from '../graph/node.ts';
-import { sizeOf, sumOf } from '../graph/shape.ts';
+import { findReaders, type Graph } from '../../graph/graph.ts';
+import { type Node, withoutReshape } from '../../graph/node.ts';
+import { sizeOf, sumOf } from '../../graph/shape.ts';
 
 /**
  * A node that is read by one nest, however often, can be computed in that nest. Returns the others,

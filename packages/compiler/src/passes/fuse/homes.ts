@@ -2,10 +2,10 @@
  * Finds the nodes that can be computed where they are needed: in an output, or in their place within
  * a concatenation. Joining gradients or time steps, and padding an image, then copy nothing.
  */
-import { contiguous, type Layout, reshapeLayout, temporary } from '../forms/layout.ts';
-import type { Graph } from '../graph/graph.ts';
-import { type Node, type NodeOf, withoutReshape } from '../graph/node.ts';
-import { type Shape, sizeOf } from '../graph/shape.ts';
+import { contiguous, type Layout, reshapeLayout, temporary } from '../../ir/layout.ts';
+import type { Graph } from '../../graph/graph.ts';
+import { type Node, type NodeOf, withoutReshape } from '../../graph/node.ts';
+import { type Shape, sizeOf } from '../../graph/shape.ts';
 
 /** Memory for the elements of a node, under a shape that may be another than the node's. */
 export interface Home {

@@ -3,19 +3,19 @@
  * axis of the result, and each factor should be contiguous or constant along it. With a transposed
  * matrix, or with fewer channels than lanes, that may hold for no long axis.
  */
-import { type Layout, temporary, viewLayout } from '../forms/layout.ts';
-import type { Machine } from '../forms/machine.ts';
-import { nestFor, type NestStep, type Step } from '../forms/nest.ts';
-import { load, type Term } from '../forms/term.ts';
-import { findReaders, type Graph } from '../graph/graph.ts';
-import type { Node, NodeOf } from '../graph/node.ts';
-import { range, sizeOf, sumOf } from '../graph/shape.ts';
-import { chooseLaneLoop } from './cycles.ts';
+import { type Layout, temporary, viewLayout } from '../../ir/layout.ts';
+import type { Machine } from '../../ir/machine.ts';
+import { nestFor, type NestOp, type Op } from '../../ir/nest.ts';
+import { load, type Expression } from '../../ir/expression.ts';
+import { findReaders, type Graph } from '../../graph/graph.ts';
+import type { Node, NodeOf } from '../../graph/node.ts';
+import { range, sizeOf, sumOf } from '../../graph/shape.ts';
+import { chooseLaneLoop } from '../cycles.ts';
 
 /** A copy of a tensor in which another axis is contiguous. It is made when it is first chosen. */
 interface Transposed {
   readonly layout: Layout;
-  readonly step: NestStep;
+  readonly op: NestOp;
   /** The cycles of the copy, divided among the folds that could use it. */
   readonly cycles: number;
   isMade: boolean;
@@ -25,9 +25,9 @@ interface Transposed {
 export function createOrienter(
   graph: Graph,
   machine: Machine,
-  steps: Step[],
+  ops: Op[],
   layoutOf: (node: Node) => Layout,
-): (node: NodeOf<'fold'>, term: Term) => Term {
+): (node: NodeOf<'fold'>, expression: Expression) => Expression {
   const readers = findReaders(graph);
   const copies = new Map<Node, Transposed[]>();
 
@@ -37,26 +37,26 @@ export function createOrienter(
     if (known[axis] !== undefined) return known[axis];
     const moved = temporary([...shape.toSpliced(axis, 1), shape[axis]!]);
     const layout = { ...moved, strides: moved.strides.slice(0, -1).toSpliced(axis, 0, 1) };
-    const step = nestFor(layout, shape, load(layoutOf(source)));
+    const op = nestFor(layout, shape, load(layoutOf(source)));
     const views = readers.get(source)!.filter(({ kind }) => kind === 'view');
     const uses = sumOf(views.map((view) => readers.get(view)!.length));
-    const cycles = chooseLaneLoop(step.nest, machine).cycles / uses;
-    return (known[axis] = { layout, step, cycles, isMade: false });
+    const cycles = chooseLaneLoop(op.nest, machine).cycles / uses;
+    return (known[axis] = { layout, op, cycles, isMade: false });
   }
 
-  return (node, term) => {
+  return (node, expression) => {
     const { shape } = node;
     const result = temporary(shape);
-    const cyclesOf = (each: Term): number =>
+    const cyclesOf = (each: Expression): number =>
       chooseLaneLoop(nestFor(result, shape, each).nest, machine).cycles;
-    const plain = { term, needed: [] as Transposed[], cycles: cyclesOf(term) };
+    const plain = { expression, needed: [] as Transposed[], cycles: cyclesOf(expression) };
     // No copy pays for a sum, or for a product that takes less than a cycle for each vector.
     const vectors = sizeOf(node.operands[0]!.shape) / machine.lanes;
-    if (term.operands.length < 2 || plain.cycles < vectors) return term;
+    if (expression.operands.length < 2 || plain.cycles < vectors) return expression;
 
     const candidates = range(shape.length).map((axis) => {
       const needed: Transposed[] = [];
-      const operands = term.operands.map((operand, index) => {
+      const operands = expression.operands.map((operand, index) => {
         const view = node.operands[index]!;
         if (operand.kind !== 'load' || view.kind !== 'view') return operand;
         if ([0, 1].includes(operand.layout.strides[axis]!) || view.axes[axis]!.step !== 1)
@@ -66,17 +66,17 @@ export function createOrienter(
       });
       if (needed.length === 0) return plain;
       const copying = sumOf(needed.map(({ cycles, isMade }) => (isMade ? 0 : cycles)));
-      const oriented = { ...term, operands };
-      return { term: oriented, needed, cycles: copying + cyclesOf(oriented) };
+      const oriented = { ...expression, operands };
+      return { expression: oriented, needed, cycles: copying + cyclesOf(oriented) };
     });
     const best = candidates.reduce(
       (least, each) => (each.cycles < least.cycles ? each : least),
       plain,
     );
     for (const copy of best.needed) {
-      if (!copy.isMade) steps.push(copy.step);
+      if (!copy.isMade) ops.push(copy.op);
       copy.isMade = true;
     }
-    return best.term;
+    return best.expression;
   };
 }

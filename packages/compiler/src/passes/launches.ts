@@ -1,0 +1,34 @@
+/** Groups ops into launches, between which the host has its turn. */
+import type { ExternalOp, Op } from '../ir/nest.ts';
+import type { TiledOp } from '../ir/tiling.ts';
+
+export type OpGroup = ({ readonly nests: TiledOp[] } | ExternalOp) & {
+  readonly completes: number[];
+};
+
+/** A launch ends before and after each external op, and once one of `pausesAfter`, outputs, is complete. */
+export function groupLaunches(
+  ops: readonly (TiledOp | ExternalOp)[],
+  pausesAfter: readonly number[],
+): OpGroup[] {
+  const lastWrites = new Map<number, Op>();
+  const outputOf = ({ places: [result] }: Op): number =>
+    result!.buffer.kind === 'output' ? result!.buffer.index : -1;
+  for (const op of ops) lastWrites.set(outputOf(op), op);
+  const groups: OpGroup[] = [];
+  let open: Extract<OpGroup, { nests: unknown }> | undefined;
+  for (const op of ops) {
+    if (!('nest' in op)) {
+      groups.push({ ...op, completes: [] });
+      open = undefined;
+      continue;
+    }
+    if (open === undefined) groups.push((open = { nests: [], completes: [] }));
+    open.nests.push(op);
+    const output = outputOf(op);
+    if (output === -1 || lastWrites.get(output) !== op) continue;
+    open.completes.push(output);
+    if (pausesAfter.includes(output)) open = undefined;
+  }
+  return groups;
+}
