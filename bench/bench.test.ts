@@ -26,7 +26,7 @@ const program = fileURLToPath(new URL('main.ts', import.meta.url));
 async function bench(args: readonly string[]): Promise<{ code: number | null; output: string }> {
   const child = spawn(
     process.execPath,
-    ['--conditions=source', '--import', 'tsx', program, ...args],
+    ['--conditions=source', '--import', './scripts/run-sources.mjs', program, ...args],
     {
       stdio: ['ignore', 'pipe', 'pipe'],
     },
@@ -98,6 +98,15 @@ describe('bench command', () => {
       /Made by `npm run bench -- synchronisation --quick --repeats 1 --workers 2 --carriers [\w,-]+`/,
     );
     assert.ok(!page.includes(directory), 'the page shows whose machine it was');
+  });
+
+  test('calls names the layer and the speed of each product of a model', async () => {
+    const { code, output } = await bench(['calls', '--quick', '--rows', 'normalized-mlp']);
+    assert.equal(code, 0, output);
+    assert.match(
+      output,
+      /dot\(100\).* _FusedMatMul \[1,64,100\] \[1,100,256\] -> \[1,64,256\] +[\dx]+v[\dx]* +\d+ +[\d.]+ +\d+ % +\d+ +\d+\n/,
+    );
   });
 
   test('a mistake on the command line gives one sentence and exit code 2', async () => {

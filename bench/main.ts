@@ -7,6 +7,7 @@
  */
 import { readFile, writeFile } from 'node:fs/promises';
 import { runProgram } from '@lockstep/shared';
+import { calls } from './calls.ts';
 import { hasBlock, replaceBlock } from './document.ts';
 import { fit } from './fit.ts';
 import { gpu, gpuLlama } from './gpu.ts';
@@ -36,6 +37,10 @@ const benchmarks: Readonly<Record<string, { readonly about: string; readonly run
   models: {
     about: 'samples/s of ten models from tutorials, in Lockstep and in PyTorch',
     run: models,
+  },
+  calls: {
+    about: 'each call of generated code in a step of --recipe or --rows: time, GFLOP/s and GB/s',
+    run: calls,
   },
   privacy: { about: 'images/s of DP-SGD (--epsilon) in Lockstep and in Opacus', run: privacy },
   fit: { about: "samples/s of a script with Lockstep's fit and with model.fit", run: fit },
@@ -78,8 +83,8 @@ ${Object.entries(benchmarks)
   --slowdown F       gpu predicts for a host that is so many times as fast as this one [1]
   --speeds N,N,...   megabits a second of the links [100,1000]
   --rows NAMES       rows of links [star,star-fp8,mesh,mesh-bf16,mesh-fp8,zeromq,gloo,computing,ddp,ddp-16] or
-                     large [star,checkpoints,mesh], or the models of models, gpu and fit
-  --recipe NAME      what training trains: conv-gan, gan-seed, dcgan, pictures-32, captions-32,
+                     large [star,checkpoints,mesh], or the models of models, calls, gpu and fit
+  --recipe NAME      what training and calls train: conv-gan, gan-seed, dcgan, pictures-32, captions-32,
                      pictures-64, stylegan or llama [conv-gan]
   --backends NAMES   Lockstep's backends to measure; tensorflow-eager is tensorflow with --execution eager,
                      tensorflow-star and tensorflow-mesh with that --topology [jit]

@@ -1,5 +1,4 @@
 /** `models`: the models of `tutorial-models.ts` in Lockstep, and in PyTorch (`peers/pytorch_models.py`). */
-import { LockstepError } from '@lockstep/shared';
 import { backendFault, build, temporaryDirectory, train } from './coordinator.ts';
 import type { Options } from './options.ts';
 import { flagsOf, run } from './processes.ts';
@@ -7,7 +6,7 @@ import { stepProcessorSeconds } from './processor-time.ts';
 import { findPyTorch, peer } from './pytorch.ts';
 import type { Report } from './report.ts';
 import { median, spreadOf, withRange } from './statistics.ts';
-import { furtherModels, type ModelSpec, tutorialModels, writeModel } from './tutorial-models.ts';
+import { findModel, type ModelSpec, tutorialModels, writeModel } from './tutorial-models.ts';
 
 /** Neither side measures its first steps. */
 const warmUpSteps = 10;
@@ -17,13 +16,8 @@ const peerSeconds = 2;
 type Rates = Readonly<Record<'pyTorch' | 'lockstep', number>>;
 
 export async function models(options: Options, logLine: (line: string) => void): Promise<Report> {
-  const known = { ...tutorialModels, ...furtherModels };
   const names = options.rows ?? Object.keys(tutorialModels);
-  if (!names.every((name) => Object.hasOwn(known, name)))
-    throw new LockstepError(
-      'usage',
-      `--rows takes these models: ${Object.keys(known).join(', ')}.`,
-    );
+  const specs = names.map(findModel);
   await build();
   const about = {
     name: 'models',
@@ -43,8 +37,8 @@ export async function models(options: Options, logLine: (line: string) => void):
 
   const results = names.map((name) => ({ name, samples: [] as Rates[] }));
   for (let repeat = 0; repeat < options.repeats; repeat += 1)
-    for (const { name, samples } of results) {
-      samples.push(await measure(known[name]!, options));
+    for (const [index, { name, samples }] of results.entries()) {
+      samples.push(await measure(specs[index]!, options));
       logLine(`${name}: ${JSON.stringify(samples.at(-1))}`);
     }
   const ratios = results.map(

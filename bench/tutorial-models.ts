@@ -1,7 +1,7 @@
 /** Models as tutorials have them. Lockstep and PyTorch both build them from this list. */
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import type { Recipe, Tensor, Tf } from '@lockstep/shared';
+import { LockstepError, type Recipe, type Tensor, type Tf } from '@lockstep/shared';
 
 /** A name in `tf.layers` with its options. `residual` adds its input to the result of its layers. */
 interface LayerSpec {
@@ -123,7 +123,23 @@ export const furtherModels: Readonly<Record<string, ModelSpec>> = {
   ),
   'simple-rnn': model(64, [28, 28], layer('simpleRNN', { units: 128 }), dense(10)),
   recommender: model(256, [2], embedding(100_000, 32), layer('flatten'), dense(64, relu), dense(1)),
+  wide: model(128, [1024], dense(2048, relu), dense(2048, relu), dense(10)),
+  table: model(
+    128,
+    [40],
+    embedding(100_000, 64),
+    layer('globalAveragePooling1d'),
+    dense(64, relu),
+    dense(1),
+  ),
 };
+
+/** The model that `--rows` names. */
+export function findModel(name: string): ModelSpec {
+  const known = { ...tutorialModels, ...furtherModels };
+  if (Object.hasOwn(known, name)) return known[name]!;
+  throw new LockstepError('usage', `--rows takes these models: ${Object.keys(known).join(', ')}.`);
+}
 
 /** A recipe that fits a model's outputs to a constant. It uses nothing but its argument, so that its source can be a recipe file. */
 export function recipeOf({ batchSize, shape, layers }: ModelSpec): Recipe {

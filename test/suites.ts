@@ -15,6 +15,7 @@ export const quickFiles: readonly string[] = [
   'packages/data/src/pairs/infer-pairings.test.ts',
   'packages/worker/src/networks/recurrent/scan.test.ts',
   'test/compatibility/jit-runs.test.ts',
+  'test/jit/calling-convention.test.ts',
   'test/jit/random-graphs.test.ts',
   'test/lifecycle/long-runs.test.ts',
 ];

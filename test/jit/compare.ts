@@ -1,5 +1,6 @@
 /** A program for another system: `node compare.mjs SEED COUNT` prints its instruction sets, and what they compute wrongly. */
 import { findProcessors } from '../../packages/tensorflow/src/jit/runtime/processor.ts';
+import { comparePrimitives } from './primitives.ts';
 import { compareRandomGraphs, findMissedIndices } from './random-graphs.ts';
 
 const [seed, count] = process.argv.slice(2).map(Number);
@@ -7,6 +8,10 @@ const processors = findProcessors();
 console.log(
   JSON.stringify({
     instructionSets: processors.map((each) => each.instructionSet),
-    problems: [...compareRandomGraphs(processors, seed!, count!), ...findMissedIndices(processors)],
+    problems: [
+      ...comparePrimitives(processors),
+      ...compareRandomGraphs(processors, seed!, count!),
+      ...findMissedIndices(processors),
+    ],
   }),
 );

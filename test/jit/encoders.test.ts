@@ -97,7 +97,7 @@ function scalarWrites({ scalar, jump, plain }: X64Encoder, code: Code): Write[] 
     lea: ['lea R,M', [64], 0],
     add: ['add R,X', [32, 64]],
     cmp: ['cmp R,X', [32, 64]],
-    xchg: ['xchg M,R', [32, 64]],
+    xadd: ['xadd M,R', [32, 64]],
     imul: ['imul R,X,I', [32, 64]],
     movImmediate: ['mov X,I', [32, 64]],
     addImmediate: ['add X,I', [32, 64]],

@@ -236,7 +236,7 @@ export function randomCase(seed: number, index: number): Case {
         height,
       );
     },
-    (x) => c.external(elementCount(x.shape), [x], x.shape),
+    (x) => c.external(elementCount(x.shape), [x, c.apply('negate', ofShape(x.shape))], x.shape),
   ];
 
   const known = new Set<c.Node>();
@@ -255,7 +255,8 @@ export function randomCase(seed: number, index: number): Case {
 }
 
 /** What the external nodes of these graphs compute. Their id is their size. */
-const reversed = (words: Int32Array) => words.toReversed();
+const interleaved = ([even, odd]: readonly Int32Array[]) =>
+  even!.map((word, at) => (at % 2 === 0 ? word : odd!.at(-at)!));
 
 /** Runs a plan with guards before and behind each output, and fails if one has changed. */
 export function runCompiled(
@@ -275,10 +276,13 @@ export function runCompiled(
   const run = executable.begin({
     inputs: inputs.map(bind),
     outputs: outputs.map(bind),
-    callExternal(size, [operand], result) {
-      const words = guarded(size);
-      calls.copy(calls.addressOf(words), operand!(), words.byteLength);
-      words.set(reversed(words));
+    callExternal(size, operands, result) {
+      const copies = operands.map((operand) => {
+        const words = guarded(size);
+        return (calls.copy(calls.addressOf(words), operand(), words.byteLength), words);
+      });
+      const [words] = copies as [Int32Array];
+      words.set(interleaved(copies));
       calls.copy(result(), calls.addressOf(words), words.byteLength);
     },
   });
@@ -299,7 +303,7 @@ export function runCompiled(
 }
 
 export const interpreted = ({ graph, inputs }: Case) =>
-  c.interpret(graph, inputs, (_, [words]) => reversed(words!));
+  c.interpret(graph, inputs, (_, operands) => interleaved(operands));
 
 /** Describes the first element whose bits differ. All NaNs count as one. */
 export function findDifference(

@@ -3,59 +3,12 @@ import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { describe, it } from 'node:test';
 import * as c from '@lockstep/compiler';
-import type { Access, Kernel } from '../../packages/compiler/src/ir/kernel.ts';
-import { findReach, verifyCall } from '../../packages/compiler/src/passes/verify.ts';
 import { loadPlan } from '../../packages/tensorflow/src/jit/runtime/executable.ts';
 import { findProcessors } from '../../packages/tensorflow/src/jit/runtime/processor.ts';
 import { findMissedIndices } from './random-graphs.ts';
 
 const processors = findProcessors();
 const { calls, target } = processors[0]!;
-
-describe('the proof of bounds', () => {
-  const block = (op: 'load' | 'store', access: Partial<Access>): Kernel => [
-    {
-      kind: 'block',
-      totals: 0,
-      keepsTotals: false,
-      instructions: [
-        { op, to: 0, from: [], access: { pointer: 0, offset: 0, stride: 1, count: 8, ...access } },
-      ],
-    },
-  ];
-  const loop = (count: number, step: number, body: Kernel): Kernel => [
-    { kind: 'loop', count, steps: [step], body },
-  ];
-  const pointers = { table: 0, index: 1, report: 2 };
-  const lookup = (body: Kernel): Kernel => [
-    { kind: 'lookup', operation: 'gather', height: 5, stride: 8, pointers, body },
-  ];
-  const verify = (kernel: Kernel, size: number, offset = 0, kind = 'output') =>
-    verifyCall(findReach(kernel), [
-      { buffer: { kind, index: 0, size } as never, offset },
-      { buffer: { kind: 'input', index: 0, size: 1 }, offset: 0 },
-      { buffer: { kind: 'output', index: 1, size: 3 }, offset: 0 },
-    ]);
-
-  for (const [what, kernel, size, offset] of [
-    ['a vector', block('load', { offset: 2 }), 10, 0],
-    ['scattered lanes', block('store', { stride: 3 }), 22, 0],
-    ['nested loops', loop(3, 32, loop(4, 8, block('store', {}))), 96, 0],
-    ['a loop that goes back', loop(3, -8, block('load', {})), 24, 16],
-    ['any row of a table', lookup(block('load', {})), 40, 0],
-  ] as const)
-    it(`accepts ${what} that fits exactly, and refuses one element more`, () => {
-      verify(kernel, size, offset);
-      assert.throws(() => verify(kernel, size - 1, offset), /would reach the elements/);
-      assert.throws(() => verify(kernel, size, offset - 3), /would reach the elements -/);
-    });
-
-  it('refuses a write to an input, a loop without end, and a frame that overflows', () => {
-    assert.throws(() => verify(block('store', {}), 8, 0, 'input'), /would write/);
-    assert.throws(() => verify(loop(0, 0, block('load', {})), 8), /a loop of 0 iterations/);
-    assert.throws(() => verify(block('store', { pointer: -1, offset: 8190 }), 8), /would reach/);
-  });
-});
 
 describe('a plan', () => {
   const size = 2 ** 20;

@@ -22,8 +22,10 @@ const watchdog = new Worker(thread, { eval: true, execArgv: [] });
 await once(watchdog, 'online');
 watchdog.unref();
 
-const limitSeconds = Number(process.env['LOCKSTEP_WATCHDOG_SECONDS'] ?? 300);
-const state = { lastTest: 'none', limitSeconds };
+const state = {
+  lastTest: 'none',
+  limitSeconds: Number(process.env['LOCKSTEP_WATCHDOG_SECONDS'] ?? 300),
+};
 const restartTimer = (): void => watchdog.postMessage(state);
 restartTimer();
 beforeEach((t) => {
@@ -35,5 +37,11 @@ afterEach(restartTimer);
 /** Raises the limit for this process. */
 export function allowSeconds(seconds: number): void {
   state.limitSeconds = Math.max(state.limitSeconds, seconds);
+  restartTimer();
+}
+
+/** Sets the limit for this process, also to a lower one. */
+export function limitSeconds(seconds: number): void {
+  state.limitSeconds = seconds;
   restartTimer();
 }

@@ -1,4 +1,4 @@
-/** Random graphs give the interpreter's bits also with the calls of Windows, and in NEON. */
+/** Primitives and random graphs give the interpreter's bits also with the calls of Windows, and in NEON. */
 import assert from 'node:assert/strict';
 import { join } from 'node:path';
 import { test } from 'node:test';
@@ -23,10 +23,14 @@ for (const [name, system, instructionSet] of [
   ['Windows', windows, 'avx2'],
   ['arm64', arm64, 'neon'],
 ] as const)
-  test(`random graphs have the interpreter's bits on ${name}`, { skip: system.skip }, async (t) => {
-    const program = await startOn(t, system, [compare, String(seed), isLong ? '400' : '10']);
-    await within(program, 'the end', program.exited, timeoutMs);
-    const { problems, instructionSets } = JSON.parse(program.output());
-    assert.deepEqual(problems, []);
-    assert.equal(instructionSets.at(-1), instructionSet);
-  });
+  test(
+    `primitives and random graphs have the interpreter's bits on ${name}`,
+    { skip: system.skip },
+    async (t) => {
+      const program = await startOn(t, system, [compare, String(seed), isLong ? '400' : '20']);
+      await within(program, 'the end', program.exited, timeoutMs);
+      const { problems, instructionSets } = JSON.parse(program.output());
+      assert.deepEqual(problems, []);
+      assert.equal(instructionSets.at(-1), instructionSet);
+    },
+  );

@@ -1,24 +1,26 @@
 /** The passes, in their order: from a graph to a plan. */
-import { frameSize } from './ir/kernel.ts';
-import type { Buffer, Place } from './ir/layout.ts';
-import { describeNest, type ExternalOp, type NestOp, type Op } from './ir/nest.ts';
-import type { Address, Plan, Launch } from './ir/plan.ts';
-import type { TiledOp, Tiling } from './ir/tiling.ts';
 import type { Graph } from './graph/graph.ts';
 import { sizeOf, sumOf } from './graph/shape.ts';
+import { frameSize } from './ir/kernel.ts';
+import type { Buffer, Place } from './ir/layout.ts';
+import { describeNest, type ExternalOp, type NestOp } from './ir/nest.ts';
+import type { Address, Launch, Plan } from './ir/plan.ts';
+import type { TiledOp, Tiling } from './ir/tiling.ts';
+import { createDumper, type Dump } from './dump.ts';
 import { eliminateCommonSubexpressions } from './passes/cse.ts';
+import { type Call, lineBytes, writeDispatch } from './passes/dispatch.ts';
 import { emit } from './passes/emit.ts';
 import { fuse } from './passes/fuse/fuse.ts';
 import { hoist } from './passes/hoist.ts';
-import { type Call, lineBytes, writeDispatch } from './passes/dispatch.ts';
+import { groupLaunches } from './passes/launches.ts';
 import { planScratch, type ScratchPlan } from './passes/memory.ts';
 import { pack } from './passes/pack.ts';
 import { allocateRegisters } from './passes/registers.ts';
-import { groupLaunches } from './passes/launches.ts';
 import { split } from './passes/split.ts';
+import { summarize } from './passes/summarize.ts';
 import { tile } from './passes/tile.ts';
 import { unroll } from './passes/unroll.ts';
-import { findReach, type Reach, verifyCall } from './passes/verify.ts';
+import { findReach, type Reach, verifyCall, verifyParts, verifyScratch } from './passes/verify.ts';
 import { frameHeader, type Target } from './targets/assembler.ts';
 import { createCode } from './targets/code.ts';
 
@@ -30,52 +32,80 @@ export interface CompileOptions {
   readonly pausesAfter?: readonly number[];
   /** The fewest cycles that are worth a thread's while. */
   readonly leastCycles?: number;
+  /** Gives each op a launch of its own, with a summary, so that the host can time it. */
+  readonly isProfiled?: boolean;
+  readonly dump?: Dump | undefined;
 }
 
 /** A launch has threads only if it takes so many times `leastCycles`, since they have to be started. */
 const partsWorthStarting = 200;
 
-export function compile(graph: Graph, options: CompileOptions): Plan {
-  const { target, threads = 1, pausesAfter = [], leastCycles = 5000 } = options;
-  const ops = schedule(fuse(hoist(eliminateCommonSubexpressions(graph)), target), target);
-  const scratch = planScratch(ops);
+export function compile(given: Graph, options: CompileOptions): Plan {
+  const { target, threads = 1, pausesAfter = [], leastCycles = 5000, isProfiled = false } = options;
+  const after = createDumper(options.dump);
+  const graph = after.hoist(hoist(after.cse(eliminateCommonSubexpressions(given))));
+  const tiled = createTiler(target);
+  const fused = after.fuse(fuse(graph, target));
+  const ops = after.pack(
+    after.tile(fused.map((op) => ('nest' in op ? tiled(op) : op))).flatMap((op): Scheduled[] => {
+      if (!('nest' in op)) return [op];
+      const { copies, op: product } = pack(op, target);
+      return [...copies.map((copy) => tiled({ ...copy, origin: op.origin })), product];
+    }),
+  );
+  const scratch = after.memory(planScratch(ops));
+  verifyScratch(ops, scratch);
   const memory = createAddresses(scratch);
   const code = createCode();
   const assembler = target.createAssembler(code);
   const control = assembler.writeControl();
-  const kernels = new Map<string, { readonly position: number; readonly reach: Reach }>();
+  const kernels = new Map<string, Plan['kernels'][number] & { readonly reach: Reach }>();
 
-  function callOf({ nest, places, tiling }: TiledOp): Call {
+  /** Equal nests share their kernel. */
+  function kernelOf(op: TiledOp) {
+    const { nest, places, tiling } = op;
     const description = `${describeNest(nest)} ${JSON.stringify(tiling)}`;
     const known = kernels.get(description);
-    if (known !== undefined) verifyCall(known.reach, places);
-    else {
-      const kernel = allocateRegisters(unroll(nest, tiling, target, places.length), target);
-      const reach = findReach(kernel);
-      verifyCall(reach, places);
-      code.align(lineBytes);
-      kernels.set(description, { position: code.position(), reach });
-      emit(kernel, places.length, assembler);
-      code.placeConstants();
-    }
-    const { position } = kernels.get(description)!;
-    return [{ region: 'code', bytes: position }, ...places.map(memory.addressOf)];
+    if (known !== undefined) return (verifyCall(known.reach, places), known);
+    const unrolled = after.unroll(unroll(nest, tiling, target, places.length), op);
+    const kernel = after.registers(allocateRegisters(unrolled, target), op);
+    const reach = findReach(kernel);
+    verifyCall(reach, places);
+    code.align(lineBytes);
+    const position = code.position();
+    emit(kernel, places.length, assembler);
+    const made = { name: summarize(op).name, position, bytes: code.position() - position, reach };
+    code.placeConstants();
+    return kernels.set(description, made).get(description)!;
   }
 
-  const launches = groupLaunches(ops, pausesAfter).map(({ completes, ...group }): Launch => {
+  function callsOf(queues: readonly (readonly TiledOp[])[]): Call[][] {
+    const parts = queues.map((queue) => queue.map((op) => ({ ...op, ...kernelOf(op) })));
+    verifyParts(parts.flat());
+    return parts.map((queue) =>
+      queue.map(({ position, places }) => [
+        { region: 'code', bytes: position },
+        ...places.map(memory.addressOf),
+      ]),
+    );
+  }
+
+  const groups = after.launches(groupLaunches(ops, pausesAfter, isProfiled));
+  const launches = groups.map(({ completes, ...group }): Launch => {
     if (!('nests' in group)) {
       const [result, ...operands] = group.places.map(memory.addressOf);
       return { id: group.id, result: result!, operands, completes };
     }
     const cycles = sumOf(group.nests.map(({ tiling }) => tiling.cycles));
     const usedThreads = cycles >= partsWorthStarting * leastCycles ? threads : 1;
-    const parts = group.nests.map((op) => split(op, usedThreads, leastCycles));
-    const calls = parts.map((each) => each.map(callOf));
-    return { ...writeDispatch(calls, control), completes };
+    const queues = after.split(group.nests.map((op) => split(op, usedThreads, leastCycles)));
+    const lists = after.dispatch(writeDispatch(queues.map(callsOf), control));
+    return { ...lists, completes, ...(isProfiled && { summary: summarize(group.nests[0]!) }) };
   });
   return {
     code: code.bytes(),
     entry: control.enter,
+    kernels: after.emit([...kernels.values()].map(({ reach: _, ...symbol }) => symbol)),
     launches,
     ...memory.describe(),
     scratchBytes: 4 * scratch.size,
@@ -84,19 +114,16 @@ export function compile(graph: Graph, options: CompileOptions): Plan {
   };
 }
 
-/** Tiles each nest, and packs the factors of large products. */
-function schedule(ops: readonly Op[], target: Target): (TiledOp | ExternalOp)[] {
+type Scheduled = TiledOp | ExternalOp;
+
+/** Equal nests are tiled once. */
+function createTiler(target: Target): (op: NestOp) => TiledOp {
   const tilings = new Map<string, Tiling>();
-  function tiled(op: NestOp): TiledOp {
+  return (op) => {
     const description = describeNest(op.nest);
     if (!tilings.has(description)) tilings.set(description, tile(op.nest, target));
     return { ...op, tiling: tilings.get(description)! };
-  }
-  return ops.flatMap((op): (TiledOp | ExternalOp)[] => {
-    if (!('nest' in op)) return [op];
-    const { copies, op: product } = pack(tiled(op), target);
-    return [...copies.map(tiled), product];
-  });
+  };
 }
 
 /** Gives the places in buffers their addresses, and notes the inputs and constants that are used. */

@@ -1,7 +1,8 @@
 /** The compiler: graphs, the operators that build them, their interpreter, and `compile`. All of it is pure. */
 export { compile, type CompileOptions } from './compile.ts';
+export { type Dump, passNames } from './dump.ts';
 export { reportFields } from './ir/kernel.ts';
-export type { Address, ExternalCall, Lists, Plan, Region } from './ir/plan.ts';
+export type { Address, ExternalCall, Launch, Lists, OpSummary, Plan, Region } from './ir/plan.ts';
 export { createGraph, type Graph } from './graph/graph.ts';
 export { IndexOutOfRange, interpret } from './graph/interpret.ts';
 export {
@@ -12,6 +13,7 @@ export {
   gather,
   input,
   type Node,
+  noteOrigin,
   reshape,
   scatterAdd,
   ShapeError,

@@ -32,7 +32,12 @@ export type Operation =
   | { readonly kind: 'scatterAdd' }
   | { readonly kind: 'external'; readonly id: number };
 
-export type Node = Operation & { readonly shape: Shape; readonly operands: readonly Node[] };
+export type Node = Operation & {
+  readonly shape: Shape;
+  readonly operands: readonly Node[];
+  /** For people: the call of the user's program that the node belongs to. */
+  origin?: string | undefined;
+};
 export type NodeOf<Kind extends Node['kind']> = Extract<Node, { readonly kind: Kind }>;
 
 /** The operands of a node do not fit together, or it would be empty. */
@@ -195,3 +200,10 @@ export const external = (id: number, operands: readonly Node[], shape: Shape): N
   shape,
   operands,
 });
+
+/** Gives a node an origin, and so all that it is made of and that has none. */
+export function noteOrigin(node: Node, origin: string): void {
+  if (node.origin !== undefined || node.operands.length === 0) return;
+  node.origin = origin;
+  for (const operand of node.operands) noteOrigin(operand, origin);
+}

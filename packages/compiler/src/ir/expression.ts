@@ -1,16 +1,16 @@
 /** An expression says how to compute each element of a tensor from tensors in memory. */
 import type { Formula } from '../graph/formula.ts';
-import type { Reducer } from '../graph/node.ts';
+import type { Node, Reducer } from '../graph/node.ts';
 import { isSameShape, type Shape, sumOf } from '../graph/shape.ts';
 import { type Layout, reshapeLayout } from './layout.ts';
 
 /** The layouts within a fold have further strides, for the axes of its depth. */
-export type Expression = { readonly operands: readonly Expression[] } & (
-  | { readonly kind: 'word'; readonly word: number }
-  | { readonly kind: 'load'; readonly layout: Layout }
-  | { readonly kind: 'apply'; readonly formula: Formula }
-  | { readonly kind: 'fold'; readonly reducer: Reducer; readonly depth: Shape }
-);
+export type Expression = Pick<Node, 'origin'> & { readonly operands: readonly Expression[] } & (
+    | { readonly kind: 'word'; readonly word: number }
+    | { readonly kind: 'load'; readonly layout: Layout }
+    | { readonly kind: 'apply'; readonly formula: Formula }
+    | { readonly kind: 'fold'; readonly reducer: Reducer; readonly depth: Shape }
+  );
 
 export const load = (layout: Layout): Expression => ({ kind: 'load', layout, operands: [] });
 

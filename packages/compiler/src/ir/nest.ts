@@ -3,10 +3,10 @@
  * number 0 is the result. It holds no address, so that equal nests share their code.
  */
 import type { Formula } from '../graph/formula.ts';
-import type { Reducer } from '../graph/node.ts';
+import type { Node, Reducer } from '../graph/node.ts';
 import type { Shape } from '../graph/shape.ts';
 import type { Layout, Place } from './layout.ts';
-import type { Expression } from './expression.ts';
+import { type Expression, foldsOf } from './expression.ts';
 
 export interface Loop {
   readonly count: number;
@@ -42,13 +42,13 @@ export interface Nest {
 }
 
 /** A nest, with the place of each of its pointers. */
-export interface NestOp {
+export interface NestOp extends Pick<Node, 'origin'> {
   readonly nest: Nest;
   readonly places: readonly Place[];
 }
 
 /** A call of the host's function `id`. Its result, and then its operands, are contiguous. */
-export interface ExternalOp {
+export interface ExternalOp extends Pick<Node, 'origin'> {
   readonly id: number;
   readonly places: readonly Place[];
 }
@@ -107,6 +107,7 @@ export function createNest(
   return {
     nest: { loops: loopsOf(shape, 0), assignments: entries.map((entry) => entry()) },
     places: pointers.map(({ layout: { buffer, offset } }) => ({ buffer, offset })),
+    origin: (foldsOf(expression)[0] ?? expression).origin,
   };
 }
 
@@ -129,9 +130,9 @@ export function mergeLoops(loops: readonly Loop[]): Loop[] {
 
 /** Makes the nest that writes an expression, with as few loops as possible, in the order of the result's memory. */
 export function nestFor(result: Layout, shape: Shape, expression: Expression): NestOp {
-  const { nest, places } = createNest(result, shape, expression);
+  const { nest, ...op } = createNest(result, shape, expression);
   const ordered = nest.loops.toSorted((left, right) => right.steps[0]! - left.steps[0]!);
-  return { nest: { ...nest, loops: mergeLoops(ordered) }, places };
+  return { ...op, nest: { ...nest, loops: mergeLoops(ordered) } };
 }
 
 /** A text that is equal for nests with equal code. */

@@ -36,15 +36,36 @@ export interface ExternalCall {
   readonly operands: readonly Address[];
 }
 
+/** What a profile says about an op. */
+export interface OpSummary {
+  /** The result's loops and what is computed in them, as in `[32x128] dot(784) add relu`. */
+  readonly name: string;
+  readonly origin: string;
+  /** For each loop, the results that are in registers together, as in `6x64v`. `v` marks the lanes. */
+  readonly tile: string;
+  /** Of its products. */
+  readonly flops: number;
+  /** What it reads and writes, if each element counts once. */
+  readonly bytes: number;
+}
+
 export type Launch = (Lists | ExternalCall) & {
   /** The outputs that are complete after it. */
   readonly completes: readonly number[];
+  /** In a plan that is profiled, of the launch's one nest. */
+  readonly summary?: OpSummary;
 };
 
 export interface Plan {
   readonly code: Uint8Array;
   /** The position in `code` of the function that a thread calls with its frame. */
   readonly entry: number;
+  /** Where in `code` each kernel lies, for profilers. */
+  readonly kernels: readonly {
+    readonly name: string;
+    readonly position: number;
+    readonly bytes: number;
+  }[];
   /** They run one after the other. */
   readonly launches: readonly Launch[];
   readonly constants: readonly { readonly words: Int32Array; readonly bytes: number }[];

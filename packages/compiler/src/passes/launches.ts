@@ -6,10 +6,14 @@ export type OpGroup = ({ readonly nests: TiledOp[] } | ExternalOp) & {
   readonly completes: number[];
 };
 
-/** A launch ends before and after each external op, and once one of `pausesAfter`, outputs, is complete. */
+/**
+ * A launch ends before and after each external op, and once one of `pausesAfter`, outputs, is
+ * complete. With `isEachAlone`, it ends after every op.
+ */
 export function groupLaunches(
   ops: readonly (TiledOp | ExternalOp)[],
   pausesAfter: readonly number[],
+  isEachAlone = false,
 ): OpGroup[] {
   const lastWrites = new Map<number, Op>();
   const outputOf = ({ places: [result] }: Op): number =>
@@ -23,7 +27,7 @@ export function groupLaunches(
       open = undefined;
       continue;
     }
-    if (open === undefined) groups.push((open = { nests: [], completes: [] }));
+    if (open === undefined || isEachAlone) groups.push((open = { nests: [], completes: [] }));
     open.nests.push(op);
     const output = outputOf(op);
     if (output === -1 || lastWrites.get(output) !== op) continue;

@@ -159,10 +159,7 @@ function writeEntry(code: Code, encoder: Arm64Encoder): Pick<Control, 'enter' | 
   return { enter, leave };
 }
 
-function writeBarrier(
-  code: Code,
-  encoder: Arm64Encoder,
-): Pick<Control, 'wait' | 'claim' | 'signal'> {
+function writeBarrier(code: Code, encoder: Arm64Encoder): Omit<Control, 'enter' | 'leave'> {
   const { registers, immediate, set, jump } = encoder;
   const [address, value, next, status] = [0, 1, 2, 3];
   /** Adds 1 to the word that the first argument names, and leaves its former value. */
@@ -194,17 +191,27 @@ function writeBarrier(
   reached();
   goOn(encoder, 3);
 
-  const claim = code.position();
+  const take = code.position();
   increment();
-  immediate('subsImmediate', zero, value, 0);
-  const taken = jump('ne');
-  goOn(encoder, 2);
-  taken();
-  immediate('ldrX', call, call, 16);
+  immediate('ldrX', next, call, 16);
+  registers('subs', zero, value, next);
+  const empty = jump('hs');
+  immediate('strX', call, frame, frameHeader.lastTake);
+  immediate('ldrX', call, call, 24);
+  set(next, 8);
+  registers('mul', value, value, next);
+  registers('add', call, call, value);
+  immediate('ldrX', call, call);
+  goOn(encoder);
+  empty();
+  goOn(encoder, 3);
+
+  const resume = code.position();
+  immediate('ldrX', call, frame, frameHeader.lastTake);
   goOn(encoder);
 
   const signal = code.position();
   increment();
   goOn(encoder, 1);
-  return { wait, claim, signal };
+  return { wait, take, resume, signal };
 }

@@ -19,14 +19,25 @@ export interface Control {
   readonly leave: number;
   /** (counter, value, yield): waits for a counter to reach a value, and calls `yield` now and then. */
   readonly wait: number;
-  /** (flag, call): sets a flag. If it was set already, goes on at that call. */
-  readonly claim: number;
+  /**
+   * (counter, count, parts): adds 1 to the counter of a queue. If that was below `count`, goes on at
+   * the call that it numbers in the list `parts`.
+   */
+  readonly take: number;
+  /** Goes back to the thread's last `take`. */
+  readonly resume: number;
   /** (counter): adds 1, after which other threads see what this one has written. */
   readonly signal: number;
 }
 
 /** The bytes of a frame before the elements that `framePointer` reaches. */
-export const frameHeader = { firstCall: 0, savedPointer: 8, counters: 16, bytes: 256 } as const;
+export const frameHeader = {
+  firstCall: 0,
+  savedPointer: 8,
+  lastTake: 16,
+  counters: 24,
+  bytes: 256,
+} as const;
 
 /** How often `wait` looks at its counter before it offers the core to other threads. */
 export const spinsBeforeYield = 200;

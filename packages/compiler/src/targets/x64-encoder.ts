@@ -17,7 +17,7 @@ const scalarOpcodes = {
   lea: { opcode: [0x8d] },
   add: { opcode: [0x03] },
   cmp: { opcode: [0x3b] },
-  xchg: { opcode: [0x87] },
+  xadd: { opcode: [0x0f, 0xc1] },
   imul: { opcode: [0x69] },
   movImmediate: { opcode: [0xc7], digit: 0 },
   addImmediate: { opcode: [0x81], digit: 0 },

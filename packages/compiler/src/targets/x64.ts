@@ -165,7 +165,7 @@ function writeEntry(
   return { enter, leave };
 }
 
-function writeBarrier(code: Code, encoder: X64Encoder): Pick<Control, 'wait' | 'claim' | 'signal'> {
+function writeBarrier(code: Code, encoder: X64Encoder): Omit<Control, 'enter' | 'leave'> {
   const { scalar, plain, jump } = encoder;
 
   const wait = code.position();
@@ -186,15 +186,27 @@ function writeBarrier(code: Code, encoder: X64Encoder): Pick<Control, 'wait' | '
   reached();
   goOn(encoder, 3, rbx);
 
-  const claim = code.position();
+  const take = code.position();
   scalar('load', 64, rcx, at(rax, 8));
+  // A look leaves the cache line of an empty queue shared.
+  scalar('load', 32, rdx, at(rcx));
+  scalar('cmp', 32, rdx, at(rax, 16));
+  const empty = [jump('ae')];
   scalar('movImmediate', 32, 0, rdx, 1);
-  scalar('xchg', 32, rdx, at(rcx));
-  scalar('cmpImmediate', 32, 0, rdx, 0);
-  const taken = jump('ne');
-  goOn(encoder, 2);
-  taken();
-  scalar('load', 64, rax, at(rax, 16));
+  plain('lock');
+  scalar('xadd', 32, rdx, at(rcx));
+  scalar('cmp', 32, rdx, at(rax, 16));
+  empty.push(jump('ae'));
+  scalar('store', 64, rax, at(rbp, frameHeader.lastTake));
+  scalar('imul', 64, rdx, rdx, 8);
+  scalar('add', 64, rdx, at(rax, 24));
+  scalar('load', 64, rax, at(rdx));
+  scalar('jmp', 32, 0, at(rax));
+  for (const end of empty) end();
+  goOn(encoder, 3);
+
+  const resume = code.position();
+  scalar('load', 64, rax, at(rbp, frameHeader.lastTake));
   scalar('jmp', 32, 0, at(rax));
 
   const signal = code.position();
@@ -202,7 +214,7 @@ function writeBarrier(code: Code, encoder: X64Encoder): Pick<Control, 'wait' | '
   plain('lock');
   scalar('inc', 32, 0, at(rcx));
   goOn(encoder, 1);
-  return { wait, claim, signal };
+  return { wait, take, resume, signal };
 }
 
 /**

@@ -8,6 +8,7 @@ import type { Backend, Replayed, TensorFunction } from '../backend/backend.ts';
 import { compileFunction, compileRecorded, type Recorder } from '../recording/compile.ts';
 import type { Session } from '../recording/session.ts';
 import { loadWasm } from '../wasm/wasm.ts';
+import { readDebugging } from './debug.ts';
 import { openHeap } from './heap.ts';
 import { createKernelTranslator } from './kernels/index.ts';
 import { openPhase } from './phase.ts';
@@ -15,13 +16,24 @@ import { type Engine, openFunction } from './program.ts';
 import { createTracer, type TracedCall } from './trace.ts';
 import { translate, type Translation } from './translate.ts';
 
-/** Throws `backend-unavailable` if this machine cannot run generated code. */
-export async function loadJit(processor: Processor = findProcessor()): Promise<Backend> {
+/**
+ * Throws `backend-unavailable` if this machine cannot run generated code. `profile` is told the time
+ * of each nest and of each kernel of `wasm`.
+ */
+export async function loadJit(
+  processor: Processor = findProcessor(),
+  profile?: Engine['onLaunch'],
+): Promise<Backend> {
   const { tf } = await loadWasm();
-  return jitBackend(tf, processor);
+  return jitBackend(tf, processor, profile);
 }
 
-function jitBackend(tf: Tf, { calls, target, instructionSet }: Processor): Backend {
+function jitBackend(
+  tf: Tf,
+  { calls, target, instructionSet }: Processor,
+  profile: Engine['onLaunch'],
+): Backend {
+  const debugging = { ...readDebugging(), isProfiled: profile !== undefined, onLaunch: profile };
   const heap = openHeap(tf, calls);
   const translateKernel = createKernelTranslator(tf);
   const { isTracing, ...tracer } = createTracer(tf, heap, translateKernel);
@@ -31,7 +43,7 @@ function jitBackend(tf: Tf, { calls, target, instructionSet }: Processor): Backe
       into.set(heap.floatsOf(tensor).subarray(start, start + into.length));
 
   function withThreads(threads: number): Backend {
-    const engine = { tf, heap, target, threads };
+    const engine = { tf, heap, target, threads, ...debugging };
     const recorderFor = (
       open: (engine: Engine, translation: Translation) => Session,
     ): Recorder<TracedCall> => ({

@@ -8,18 +8,21 @@ import {
 } from '@lockstep/compiler';
 import { sizeText, type Tensor, type Tf } from '@lockstep/shared';
 import type { TensorInfo } from '@tensorflow/tfjs';
-import { loadPlan, type Run } from './runtime/executable.ts';
+import { type Bindings, loadPlan, type Run } from './runtime/executable.ts';
+import type { Debugging } from './debug.ts';
 import { canonical } from './gradient.ts';
 import { beyondLimit, type Heap } from './heap.ts';
 import type { Typed } from './kernels/rule.ts';
 import type { Translation } from './translate.ts';
 import { computeUncovered } from './uncovered.ts';
 
-export interface Engine {
+export interface Engine extends Debugging, Pick<Bindings, 'onLaunch'> {
   readonly tf: Tf;
   readonly heap: Heap;
   readonly target: Target;
   readonly threads: number;
+  /** Whether each nest is launched alone, so that `onLaunch` gets its time. */
+  readonly isProfiled: boolean;
 }
 
 /** One run, which has to be closed. */
@@ -45,18 +48,18 @@ export function openProgram(
   outputs: readonly Typed[],
   isStaged = false,
 ): Program {
-  const { tf, heap, target, threads } = engine;
+  const { tf, heap, onLaunch, onLoad, ...options } = engine;
   const computed = outputs.filter(({ node }) => !node.shape.includes(0));
   const graph = createGraph(
     computed.map(({ node }) => node),
     program,
   );
   const plan = compileOrRefuse(graph, {
-    target,
-    threads,
+    ...options,
     pausesAfter: isStaged ? [...computed.keys()] : [],
   });
   const executable = loadPlan(heap.calls, plan);
+  onLoad?.(plan, executable.address);
 
   function begin(given: readonly Tensor[], into: readonly Float32Array[] = []): Computation & Run {
     const held = new Set<TensorInfo>();
@@ -86,6 +89,7 @@ export function openProgram(
         ),
         callExternal: (id, operands, result) =>
           computeUncovered(heap, uncovered[id]!, operands, result),
+        onLaunch,
       });
       const compute = (output?: number): void => inWordsOfWasm(() => run!.compute(output));
       const take = (index: number): Tensor => {

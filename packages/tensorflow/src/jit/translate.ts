@@ -6,6 +6,7 @@ import {
   filled,
   input,
   type Node,
+  noteOrigin,
   reshape,
   withoutReshape,
 } from '@lockstep/compiler';
@@ -31,6 +32,12 @@ const linear =
 
 const constantOf = (values: Values, shape: readonly number[]): Node =>
   constant(values instanceof Uint8Array ? Float32Array.from(values) : values, shape);
+
+/** A call as in `Conv2D [32,28,28,1] [3,3,1,64] -> [32,14,14,64]`. */
+function describeCall({ name, inputs, call }: Operation<TracedCall>): string {
+  const shapes = inputs.slice(0, 2).map((use) => `[${use!.shape.join()}]`);
+  return `${name} ${shapes.join(' ')} -> [${call.results[0]!.shape.join()}]`;
+}
 
 export function translate(
   recording: Recording<TracedCall>,
@@ -95,7 +102,11 @@ export function translate(
 
   for (const step of recording.steps) {
     if ('call' in step)
-      resultsOf(step).forEach((node, index) => node && nodes.set(step.results[index]!, node));
+      resultsOf(step).forEach((node, index) => {
+        if (node === undefined) return;
+        noteOrigin(node, describeCall(step));
+        nodes.set(step.results[index]!, node);
+      });
     else if (step.values.length > 0) nodes.set(step.slot, constantOf(step.values, step.shape));
   }
   return {

@@ -65,12 +65,15 @@ export function fuse(graph: Graph, machine: Machine): Op[] {
 
   for (const node of graph.nodes) {
     if (node.kind === 'reshape') continue;
+    const first = ops.length;
     const value = lower(node, node.operands.map(valueOf));
     known.set(node, value);
     const home = homes.get(node);
     if (home !== undefined && value.expression.operands.length > 0) values.moveInto(value, home);
     else if ((shared.has(node) && !isCheap(value)) || isLongFold(value, machine))
       values.store(value);
+    // A copy belongs to the node that needs it.
+    for (let at = first; at < ops.length; at += 1) ops[at]!.origin ??= node.origin;
   }
   graph.outputs.forEach((output, index) => values.moveInto(valueOf(output), ofOutputs[index]!));
   return ops;
@@ -128,7 +131,8 @@ function storeOne(operands: readonly Value[], { store }: Values): void {
 
 function lowerMap(node: NodeOf<'map'>, operands: readonly Value[], values: Values): Value {
   const { shape, expressions } = values.align(operands);
-  const expression: Expression = { kind: 'apply', formula: node.formula, operands: expressions };
+  const { formula, origin } = node;
+  const expression: Expression = { kind: 'apply', formula, operands: expressions, origin };
   if (fitsOneNest(expression, shape.length)) return { shape, expression };
   storeOne(operands, values);
   return lowerMap(node, operands, values);
@@ -140,7 +144,7 @@ function lowerFold(
   values: Values,
   orient: ReturnType<typeof createOrienter>,
 ): Value {
-  const { shape, reducer } = node;
+  const { shape, reducer, origin } = node;
   const whole = node.operands[0]!.shape;
   operands.filter(hasFold).forEach(values.store);
   const expressions = operands.map((operand) => values.expressionOf(operand, whole));
@@ -149,6 +153,7 @@ function lowerFold(
     reducer,
     depth: whole.slice(shape.length),
     operands: expressions,
+    origin,
   };
   if (fitsOneNest(expression, shape.length)) return { shape, expression: orient(node, expression) };
   storeOne(operands, values);

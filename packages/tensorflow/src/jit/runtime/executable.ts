@@ -3,6 +3,7 @@ import {
   type Address,
   type ExternalCall,
   IndexOutOfRange,
+  type Launch,
   type Lists,
   type Plan,
   type Region,
@@ -29,6 +30,8 @@ export interface Bindings {
     operands: readonly (() => number)[],
     result: () => number,
   ) => void;
+  /** Is told how long each launch has taken. */
+  readonly onLaunch?: ((launch: Launch, ms: number) => void) | undefined;
 }
 
 /** One run of a plan, which has to be closed. */
@@ -39,6 +42,8 @@ export interface Run {
 }
 
 export interface Executable {
+  /** Where the code lies. */
+  readonly address: number;
   readonly begin: (bindings: Bindings) => Run;
   /** Frees the code and the buffers. */
   readonly close: () => void;
@@ -96,8 +101,10 @@ export function loadPlan(calls: SystemCalls, plan: Plan): Executable {
         if (isClosed || !isOpen) throw new Error('a plan cannot run after it was closed');
         while (next < plan.launches.length && !completed.has(output)) {
           const launch = plan.launches[next++]!;
+          const startMs = performance.now();
           if ('table' in launch) runLists(launch, baseOf);
           else callExternal(launch);
+          bindings.onLaunch?.(launch, performance.now() - startMs);
           for (const each of launch.completes) completed.add(each);
         }
       },
@@ -109,6 +116,7 @@ export function loadPlan(calls: SystemCalls, plan: Plan): Executable {
   }
 
   return {
+    address: code.address,
     begin,
     close() {
       if (isClosed) return;

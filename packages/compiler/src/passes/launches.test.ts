@@ -1,0 +1,38 @@
+import assert from 'node:assert/strict';
+import { describe, it } from 'node:test';
+import { external, input } from '../graph/node.ts';
+import { apply } from '../operators/elementwise.ts';
+import { linesAfter } from './testing.ts';
+
+const x = input(0, [8]);
+const outputs = [apply('exp', x), apply('log', x)];
+
+describe('launches', () => {
+  it('computes all outputs in one launch', () => {
+    assert.deepEqual(linesAfter('launches', outputs), [
+      'launch, completes output0, completes output1:',
+      '[8] exp',
+      '[8] log',
+    ]);
+  });
+
+  it('returns to the host after an output that it waits for', () => {
+    assert.deepEqual(linesAfter('launches', outputs, { pausesAfter: [0] }), [
+      'launch, completes output0:',
+      '[8] exp',
+      'launch, completes output1:',
+      '[8] log',
+    ]);
+  });
+
+  it('gives the host its turn for an external op', () => {
+    assert.deepEqual(linesAfter('launches', apply('log', external(7, [apply('exp', x)], [8]))), [
+      'launch:',
+      '[8] exp',
+      'launch:',
+      'scratch0 = external 7(scratch1)',
+      'launch, completes output0:',
+      '[8] log',
+    ]);
+  });
+});
