@@ -43,6 +43,18 @@ describe('the proof of bounds', () => {
       assert.throws(() => verify(kernel, size, offset - 3), /would reach the elements -/);
     });
 
+  it('refuses more pointers than there are registers for', () => {
+    const place = { buffer: { kind: 'input', index: 0, size: 1 }, offset: 0 } as const;
+    assert.throws(
+      () =>
+        verifyCall(
+          findReach([]),
+          Array.from({ length: 13 }, () => place),
+        ),
+      /13 pointers/,
+    );
+  });
+
   it('refuses a write to an input, a loop without end, and a frame that overflows', () => {
     assert.throws(() => verify(block('store', {}), 8, 0, 'input'), /would write/);
     assert.throws(() => verify(loop(0, 0, block('load', {})), 8), /a loop of 0 iterations/);

@@ -8,7 +8,7 @@
  */
 import { framePointer, frameSize, type Kernel, reportFields } from '../ir/kernel.ts';
 import type { Buffer, Place } from '../ir/layout.ts';
-import type { NestOp, Op } from '../ir/nest.ts';
+import { mostPointers, type NestOp, type Op } from '../ir/nest.ts';
 import type { ScratchPlan } from './memory.ts';
 
 /** The least and the greatest offset from where a pointer began. */
@@ -91,6 +91,7 @@ const frame: Place = { buffer: { kind: 'scratch', size: frameSize }, offset: 0 }
 
 /** Throws unless a kernel that is given these places stays within their buffers, and writes to no input. */
 export function verifyCall(reach: Reach, places: readonly Place[]): void {
+  if (places.length > mostPointers) throw new Error(`a kernel has ${places.length} pointers`);
   for (const [pointer, { low, high, stores }] of reach) {
     const place = pointer === framePointer ? frame : places[pointer];
     if (place === undefined) throw new Error(`a kernel has no place for its pointer ${pointer}`);

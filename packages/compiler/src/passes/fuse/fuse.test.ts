@@ -50,6 +50,16 @@ describe('fuse', () => {
     assert.equal(nestsOf(denseLayer(32, 4096, 128)), 2);
   });
 
+  it('counts a pointer for each product that reads a shared factor', () => {
+    const kernel = input(0, [5, 16]);
+    const term = (index: number): Node =>
+      apply('multiply', matMul(input(1 + index, [8, 5]), kernel), input(5 + index, [8, 16]));
+    const pair = (first: number): Node => apply('add', term(first), term(first + 1));
+    assert.equal(nestsOf(pair(0)), 1);
+    // Nine tensors, but thirteen pointers.
+    assert.equal(nestsOf(apply('add', pair(0), pair(2))), 2);
+  });
+
   it('transposes a factor whose lanes would be scattered', () => {
     const product = matMul(input(0, [256, 128]), input(1, [64, 128]), false, true);
     assert.deepEqual(linesAfter('fuse', product).slice(0, 4), [

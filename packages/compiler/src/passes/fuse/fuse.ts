@@ -115,8 +115,13 @@ function fitsOneNest(expression: Expression, rank: number): boolean {
     operands.every(
       (each) => each.kind === 'load' && [0, 1].includes(each.layout.strides[rank - 1]!),
     );
+  const loads = layoutsOf(expression).length;
+  // Each fold has a pointer of its own for a factor that several share, and the result has one.
+  const factors = folds.flatMap(layoutsOf);
+  const pointers = loads + factors.length - new Set(factors).size + 1;
   return (
-    layoutsOf(expression).length <= mostLoads &&
+    loads <= mostLoads &&
+    pointers <= mostPointers &&
     costOf(expression) <= mostPrimitives &&
     (folds.length <= 1 || (folds.length <= mostFolds && folds.every(isPlainProduct)))
   );
