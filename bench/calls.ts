@@ -28,7 +28,7 @@ import { findModel, writeModel } from './tutorial-models.ts';
 const warmUpSteps = 4;
 const shownCalls = 25;
 
-const ofWasm: OpSummary = { name: 'kernels of wasm', origin: '', tile: '', flops: 0, bytes: 0 };
+const ofWasm = (origin = ''): OpSummary => ({ name: 'wasm', origin, tile: '', flops: 0, bytes: 0 });
 
 /** Equal calls of one layer. */
 interface Timed {
@@ -38,7 +38,8 @@ interface Timed {
 
 export async function calls({ rows, recipe, repeats }: Options): Promise<Report> {
   let timed = new Map<string, Timed>();
-  const backend = await loadJit(undefined, ({ summary = ofWasm }, ms) => {
+  const backend = await loadJit(undefined, (launch, ms) => {
+    const summary = 'id' in launch ? ofWasm(launch.origin) : launch.summary!;
     const key = `${summary.origin} ${summary.name}`;
     (timed.get(key) ?? timed.set(key, { summary, samplesMs: [] }).get(key)!).samplesMs.push(ms);
   });

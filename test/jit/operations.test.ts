@@ -5,7 +5,9 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { newestArithmetic, sequence, type Tensor, uniform } from '@lockstep/shared';
-import { loadBackend, useArithmetic } from '../../packages/tensorflow/src/index.ts';
+import { useArithmetic } from '../../packages/tensorflow/src/index.ts';
+import { loadJit } from '../../packages/tensorflow/src/jit/backend.ts';
+import { listRules } from '../../packages/tensorflow/src/jit/kernels/index.ts';
 import {
   type Input,
   mapInputs,
@@ -16,8 +18,14 @@ import {
 import { rareCalls } from '../numerics/rare-calls.ts';
 import { isLong } from '../support/form.ts';
 import { seed } from '../support/seed.ts';
+import { withoutRule } from './without-rule.ts';
 
-const { backend } = await loadBackend('jit', undefined);
+/** The calls that `wasm` has computed within compiled functions. */
+const leftToWasm: string[] = [];
+const backend = await loadJit(
+  undefined,
+  (launch) => void ('id' in launch && leftToWasm.push(launch.origin!)),
+);
 const { tf } = backend;
 useArithmetic(tf, newestArithmetic);
 
@@ -103,7 +111,15 @@ function problemsOf(name: string, args: readonly unknown[]): string[] {
   return [forward, ...gradients].flatMap((compute, index) => {
     const wanted = resultsOf(compute, inputs);
     if (wanted === undefined) return [];
+    leftToWasm.length = 0;
     const { results, isCompiled } = compiled(compute, inputs);
+    // A rule may leave other dtypes and empty tensors, neither of which has a gradient.
+    const unlisted = leftToWasm.find((call) => !withoutRule.has(call.split(' ')[0]!));
+    const isOfFloats = inputs.every(
+      ({ dtype, values }) => dtype === 'float32' && values.length > 0,
+    );
+    if (unlisted !== undefined && isOfFloats && !/[[,]0[,\]]/.test(unlisted))
+      return `${shownCall(name, args)} leaves ${unlisted} to wasm`;
     const problem =
       isCompiled || readingValues.test(name) ? findDifference(results, wanted) : 'ran eagerly';
     return problem === undefined
@@ -113,6 +129,15 @@ function problemsOf(name: string, args: readonly unknown[]): string[] {
 }
 
 describe('operations on jit', () => {
+  it('each kernel of wasm has a rule, or is listed with the reason why it has none', () => {
+    const ruled = listRules(tf).flatMap(([rules]) => Object.keys(rules));
+    const kernels = tf.getKernelsForBackend('wasm').map(({ kernelName }) => kernelName);
+    assert.deepEqual(
+      kernels.filter((name) => !ruled.includes(name)).toSorted(),
+      [...withoutRule.keys()].toSorted(),
+    );
+  });
+
   for (const [name, argsOf] of Object.entries(operations))
     it(`${name} and its gradients are compiled, and agree with wasm`, () => {
       const problems = Array.from({ length: callCount }, () => problemsOf(name, argsOf())).flat();

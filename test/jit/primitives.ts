@@ -1,6 +1,6 @@
 /** Each primitive by itself, on the numbers at which processors tend to differ. */
 import * as c from '@lockstep/compiler';
-import { defineFormula, type Scalar, scalar } from '../../packages/compiler/src/graph/formula.ts';
+import { defineFormula, type Scalar } from '../../packages/compiler/src/graph/formula.ts';
 import { map } from '../../packages/compiler/src/graph/node.ts';
 import { type Primitive, primitives } from '../../packages/compiler/src/graph/primitives.ts';
 import type { Processor } from '../../packages/tensorflow/src/jit/runtime/processor.ts';
@@ -24,14 +24,14 @@ function operandsOf(name: Primitive): Int32Array[] {
 export function comparePrimitives(processors: readonly Processor[]): string[] {
   return (Object.keys(primitives) as Primitive[]).flatMap((name) => {
     const inputs = operandsOf(name);
-    const define = (...given: Scalar[]) => (scalar[name] as (...all: Scalar[]) => Scalar)(...given);
+    const define = (...given: Scalar[]) => ({ primitive: name, operands: given });
     const formula = defineFormula(
       name,
       Object.defineProperty(define, 'length', { value: inputs.length }),
     );
     const operands = inputs.map((words, index) => c.input(index, [words.length]));
     // These return integers, of which many would pass for the same NaN.
-    const isInteger = /^(toInt|and|xor|addInts|\w+Exponent)$/.test(name);
+    const isInteger = /^(toInt|and|xor|\w+Ints|\w+Exponent)$/.test(name);
     const given = { graph: c.createGraph([map(formula, operands)]), inputs };
     const wanted = interpreted(given);
     return processors.flatMap((processor) => {

@@ -108,8 +108,8 @@ export function randomCase(seed: number, index: number): Case {
   function elementwise(x: c.Node) {
     const name = pick(Object.keys(formulas)) as c.ElementwiseName;
     // These read the bits of a NaN, which differ between processors.
-    if (['toInt', 'toFloat', 'whereEqualInts'].includes(name))
-      return c.apply('toFloat', c.apply('toInt', x));
+    if (/^to(Int|Float)$|Ints$/.test(name))
+      return c.apply('toFloat', c.apply('multiplyInts', c.apply('toInt', x), c.apply('toInt', 3)));
     const count = formulas[name].steps.filter((step) => 'parameter' in step).length;
     const other = () =>
       chance(0.2) ? number() : ofShape(x.shape.map((side) => (chance(0.3) ? 1 : side)));

@@ -2,15 +2,22 @@
  * Whole phases on `jit`: compiled, they have the gradients of `wasm` within rounding, and the same bits
  * in every instruction set, with threads, with shards in one pass, and in buckets.
  *
- * The hashes of the built-in recipes are stored. Only a change of the numbers may write them anew, with UPDATE_GOLDEN=1.
+ * The hashes of the built-in recipes are stored. UPDATE_GOLDEN=1 writes those of the newest arithmetic, until it is released.
  */
 import assert from 'node:assert/strict';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, test, type TestContext } from 'node:test';
 import { builtInRecipe, recipeNames } from '@lockstep/models';
-import { memoryBytes, newestArithmetic, type Recipe, sha256, systemClock } from '@lockstep/shared';
-import { type Backend, backendFor } from '@lockstep/tensorflow';
+import {
+  memoryBytes,
+  newestArithmetic,
+  type Recipe,
+  sha256,
+  systemClock,
+  type Tensor,
+} from '@lockstep/shared';
+import { type Backend, backendFor, useArithmetic } from '@lockstep/tensorflow';
 import fc from 'fast-check';
 import { recipeOf as tutorialRecipeOf } from '../../bench/tutorial-models.ts';
 import { loadJit } from '../../packages/tensorflow/src/jit/backend.ts';
@@ -63,8 +70,11 @@ async function checkStep(t: TestContext, prepared: Parameters<typeof openStep>[1
   // After a few steps, shards are computed in one pass where that is faster.
   for (let repeat = 0; repeat < 4; repeat += 1) assert.deepEqual(await step(), found);
   assert.deepEqual(await (await openStep(t, prepared, narrowest.withThreads!(3)))(), found);
-  return sha256(Buffer.concat(found.map(({ gradient }) => Buffer.from(gradient.buffer))));
+  return hashOf(found);
 }
+
+const hashOf = (phases: readonly { gradient: Float32Array }[]) =>
+  sha256(Buffer.concat(phases.map(({ gradient }) => Buffer.from(gradient.buffer))));
 
 const planOf = (recipe: Recipe, batchSize: number, shardCount: number) => ({
   recipe,
@@ -73,16 +83,29 @@ const planOf = (recipe: Recipe, batchSize: number, shardCount: number) => ({
 
 describe('phases on jit', () => {
   const file = join(root, 'test/fixtures/jit-hashes.json');
-  const stored = JSON.parse(readFileSync(file, 'utf8'));
+  const stored: Record<number, Record<string, string>> = JSON.parse(readFileSync(file, 'utf8'));
+  /** An arithmetic lists only the hashes that it has changed. */
+  const hashIn = (arithmetic: number, name: string): string | undefined =>
+    stored[arithmetic] && (stored[arithmetic][name] ?? hashIn(arithmetic - 1, name));
   for (const name of recipeNames.filter((each) => !gpt2s.includes(each)))
-    test(`${name} has its stored hash`, async (t) => {
-      const hash = await checkStep(t, await planBuiltIn(t, name, 2));
-      if (process.env['UPDATE_GOLDEN'] === '1')
-        writeFileSync(
-          file,
-          `${JSON.stringify(Object.assign(stored, { [name]: hash }), null, 2)}\n`,
+    test(`${name} has its stored hash in each arithmetic`, async (t) => {
+      const { recipe, plan } = await planBuiltIn(t, name, 2);
+      const hash = await checkStep(t, { recipe, plan });
+      if (process.env['UPDATE_GOLDEN'] === '1') {
+        delete stored[newestArithmetic]![name];
+        if (hash !== hashIn(newestArithmetic, name)) stored[newestArithmetic]![name] = hash;
+        writeFileSync(file, `${JSON.stringify(stored, null, 2)}\n`);
+      }
+      assert.equal(hash, hashIn(newestArithmetic, name));
+      for (const arithmetic of Object.keys(stored).map(Number)) {
+        if (hashIn(arithmetic, name) === hash) continue;
+        const step = await openStep(
+          t,
+          { recipe, plan: { run: { ...plan.run, arithmetic } } },
+          widest,
         );
-      assert.equal(hash, stored[name]);
+        assert.equal(hashOf(await step()), hashIn(arithmetic, name), `arithmetic ${arithmetic}`);
+      }
     });
 
   for (const [name, layer] of Object.entries(layerCases))
@@ -137,6 +160,58 @@ describe('phases on jit', () => {
       );
       compute.dispose();
       assert.ok(counts.includes(8));
+    });
+});
+
+describe('a recipe of its own on jit', () => {
+  const dense = { kind: 'dense', units: 1 };
+  const withLoss = (size: number, loss: (x: Tensor) => Tensor): Recipe => ({
+    ...tutorialRecipeOf({ batchSize: 4, shape: [size], layers: [dense] }),
+    phases: [
+      {
+        name: 'fit',
+        updates: 'model',
+        inputs: ['x'],
+        loss: ({ networks, x }) => ({
+          loss: tf.mean(tf.mul(networks['model']!(x as Tensor), loss(x as Tensor))),
+        }),
+      },
+    ],
+  });
+  const { tf } = widest;
+
+  test('is told of a kernel of wasm that takes a large share of its time', async (t) => {
+    const recipe = withLoss(5000, (x) => tf.topk(x, 2).values);
+    const compute = await createCompute({
+      backend: widest,
+      recipe,
+      run: planOf(recipe, 4, 1).plan.run,
+    });
+    t.after(compute.dispose);
+    // Each launch takes a millisecond.
+    let nowMs = 0;
+    t.mock.method(performance, 'now', () => (nowMs += 1));
+    let remark = '';
+    await compute.fingerprint(({ reason }) => (remark = reason));
+    assert.match(
+      remark,
+      /phase 'fit' spends about \d+ % of its time in TopK, which the backend jit does not compile/,
+    );
+  });
+
+  const gradients = {
+    'a division': [(x: Tensor) => tf.div(x, tf.add(x, 1e-20)), 0, 1e20],
+    'a reciprocal': [(x: Tensor) => tf.mul(tf.reciprocal(x), 1e-30), 1e-20, -1e10],
+  } as const;
+  for (const [name, [compute, x, wanted]] of Object.entries(gradients))
+    test(`has a finite gradient of ${name} whose divisor is 1e-20`, (t) => {
+      useArithmetic(tf, newestArithmetic);
+      const { run, close } = widest.replay!(({ inputs }) => [tf.grad(compute)(inputs['x']!)]);
+      t.after(close);
+      const found = tf.tidy(
+        () => run({ weights: {}, inputs: { x: tf.tensor([x]) } })[0]!.dataSync()[0]!,
+      );
+      assert.ok(Math.abs(found / wanted - 1) < 1e-6, `${found}`);
     });
 });
 

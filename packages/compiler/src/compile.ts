@@ -6,7 +6,7 @@ import type { Buffer, Place } from './ir/layout.ts';
 import { describeNest, type ExternalOp, type NestOp } from './ir/nest.ts';
 import type { Address, Launch, Plan } from './ir/plan.ts';
 import type { TiledOp, Tiling } from './ir/tiling.ts';
-import { createDumper, type Dump } from './dump.ts';
+import { createDumper, type Dump, type Dumper } from './dump.ts';
 import { eliminateCommonSubexpressions } from './passes/cse.ts';
 import { type Call, lineBytes, writeDispatch } from './passes/dispatch.ts';
 import { emit } from './passes/emit.ts';
@@ -56,28 +56,7 @@ export function compile(given: Graph, options: CompileOptions): Plan {
   const scratch = after.memory(planScratch(ops));
   verifyScratch(ops, scratch);
   const memory = createAddresses(scratch);
-  const code = createCode();
-  const assembler = target.createAssembler(code);
-  const control = assembler.writeControl();
-  const kernels = new Map<string, Plan['kernels'][number] & { readonly reach: Reach }>();
-
-  /** Equal nests share their kernel. */
-  function kernelOf(op: TiledOp) {
-    const { nest, places, tiling } = op;
-    const description = `${describeNest(nest)} ${JSON.stringify(tiling)}`;
-    const known = kernels.get(description);
-    if (known !== undefined) return (verifyCall(known.reach, places), known);
-    const unrolled = after.unroll(unroll(nest, tiling, target, places.length), op);
-    const kernel = after.registers(allocateRegisters(unrolled, target), op);
-    const reach = findReach(kernel);
-    verifyCall(reach, places);
-    code.align(lineBytes);
-    const position = code.position();
-    emit(kernel, places.length, assembler);
-    const made = { name: summarize(op).name, position, bytes: code.position() - position, reach };
-    code.placeConstants();
-    return kernels.set(description, made).get(description)!;
-  }
+  const { control, kernelOf, finish } = createKernels(target, after);
 
   function callsOf(queues: readonly (readonly TiledOp[])[]): Call[][] {
     const parts = queues.map((queue) => queue.map((op) => ({ ...op, ...kernelOf(op) })));
@@ -94,7 +73,7 @@ export function compile(given: Graph, options: CompileOptions): Plan {
   const launches = groups.map(({ completes, ...group }): Launch => {
     if (!('nests' in group)) {
       const [result, ...operands] = group.places.map(memory.addressOf);
-      return { id: group.id, result: result!, operands, completes };
+      return { id: group.id, origin: group.origin, result: result!, operands, completes };
     }
     const cycles = sumOf(group.nests.map(({ tiling }) => tiling.cycles));
     const usedThreads = cycles >= partsWorthStarting * leastCycles ? threads : 1;
@@ -103,9 +82,7 @@ export function compile(given: Graph, options: CompileOptions): Plan {
     return { ...lists, completes, ...(isProfiled && { summary: summarize(group.nests[0]!) }) };
   });
   return {
-    code: code.bytes(),
-    entry: control.enter,
-    kernels: after.emit([...kernels.values()].map(({ reach: _, ...symbol }) => symbol)),
+    ...finish(),
     launches,
     ...memory.describe(),
     scratchBytes: 4 * scratch.size,
@@ -115,6 +92,34 @@ export function compile(given: Graph, options: CompileOptions): Plan {
 }
 
 type Scheduled = TiledOp | ExternalOp;
+
+/** Takes nests through the passes that end in machine code. Equal nests share their kernel. */
+function createKernels(target: Target, after: Dumper) {
+  const code = createCode();
+  const assembler = target.createAssembler(code);
+  const control = assembler.writeControl();
+  const kernels = new Map<string, { readonly position: number; readonly reach: Reach }>();
+  const symbols: Plan['kernels'][number][] = [];
+
+  function kernelOf(op: TiledOp) {
+    const { nest, places, tiling } = op;
+    const description = `${describeNest(nest)} ${JSON.stringify(tiling)}`;
+    const known = kernels.get(description);
+    if (known !== undefined) return (verifyCall(known.reach, places), known);
+    const unrolled = after.unroll(unroll(nest, tiling, target, places.length), op);
+    const kernel = after.registers(allocateRegisters(unrolled, target), op);
+    const reach = findReach(kernel);
+    verifyCall(reach, places);
+    code.align(lineBytes);
+    const position = code.position();
+    emit(kernel, places.length, assembler);
+    symbols.push({ name: summarize(op).name, position, bytes: code.position() - position });
+    code.placeConstants();
+    return kernels.set(description, { position, reach }).get(description)!;
+  }
+  const finish = () => ({ code: code.bytes(), entry: control.enter, kernels: after.emit(symbols) });
+  return { control, kernelOf, finish };
+}
 
 /** Equal nests are tiled once. */
 function createTiler(target: Target): (op: NestOp) => TiledOp {

@@ -56,7 +56,7 @@ function createPrinters() {
 export const passNames = Object.keys(createPrinters()) as readonly PassName[];
 
 /** For each pass, the function that offers its result to `dump`, and returns it. */
-type Dumper = {
+export type Dumper = {
   readonly [Name in PassName]: ReturnType<typeof createPrinters>[Name] extends (
     form: infer Form,
     ...more: infer More

@@ -24,7 +24,7 @@ export { floatOf } from './graph/primitives.ts';
 export { countActivations, replicate } from './graph/replicate.ts';
 export type { Shape } from './graph/shape.ts';
 export { convolve, filterGradient, inputGradient } from './operators/convolution.ts';
-export { apply, type ElementwiseName } from './operators/elementwise.ts';
+export { apply, type ElementwiseName, isApplied } from './operators/elementwise.ts';
 export { matMul } from './operators/mat-mul.ts';
 export {
   broadcastTo,
@@ -37,8 +37,14 @@ export {
   tile,
   transpose,
 } from './operators/movement.ts';
-export { averagePool, maxPool, maxPoolGradient, sumPoolGradient } from './operators/pooling.ts';
-export { mean, reduce, reducers, softmax } from './operators/reductions.ts';
+export {
+  averagePool,
+  maxPool,
+  maxPoolGradient,
+  sumPool,
+  sumPoolGradient,
+} from './operators/pooling.ts';
+export { findExtreme, mean, reduce, reducers, scan, softmax } from './operators/reductions.ts';
 export { resize, resizeGradient } from './operators/resize.ts';
 export type { Slide } from './operators/windows.ts';
 export { TensorTooLarge } from './passes/verify.ts';

@@ -203,7 +203,7 @@ export const external = (id: number, operands: readonly Node[], shape: Shape): N
 
 /** Gives a node an origin, and so all that it is made of and that has none. */
 export function noteOrigin(node: Node, origin: string): void {
-  if (node.origin !== undefined || node.operands.length === 0) return;
+  if (node.origin !== undefined || node.kind === 'input' || node.kind === 'constant') return;
   node.origin = origin;
   for (const operand of node.operands) noteOrigin(operand, origin);
 }

@@ -92,6 +92,7 @@ export const primitives = {
   and: (a, b) => a & b,
   xor: (a, b) => a ^ b,
   addInts: (a, b) => (a + b) | 0,
+  multiplyInts: (a, b) => Math.imul(a, b),
   /** Shifts an integer to the place of a float32's exponent. */
   toExponent: (a) => a << fractionBits,
   fromExponent: (a) => a >>> fractionBits,

@@ -1,4 +1,5 @@
 /** A compiled graph: machine code, and all else that a host needs to run it. It holds no real address yet. */
+import type { Node } from '../graph/node.ts';
 
 /**
  * The memories that a host provides for a plan, each at a multiple of 64 bytes. `yield` is a function
@@ -30,7 +31,7 @@ export interface Lists {
   readonly barrierBytes: number;
 }
 
-export interface ExternalCall {
+export interface ExternalCall extends Pick<Node, 'origin'> {
   readonly id: number;
   readonly result: Address;
   readonly operands: readonly Address[];

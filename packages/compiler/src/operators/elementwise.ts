@@ -6,15 +6,19 @@ import { defineFormula, type Formula, type Scalar, scalar } from '../graph/formu
 import { filled, map, type Node } from '../graph/node.ts';
 import * as functions from './functions.ts';
 import { broadcastShape, broadcastTo } from './movement.ts';
+import * as trigonometry from './trigonometry.ts';
 
 const { add, subtract, multiply, divide, sqrt, fma, floor, round } = scalar;
-const { ifLess, ifAtMost, ifEqual, toInt, toFloat, xor } = scalar;
+const { ifLess, ifAtMost, ifEqual, toInt, toFloat, and, xor, addInts, multiplyInts } = scalar;
 const { abs, atLeast, atMost, expm1, negate, sigmoid } = functions;
 
 /** GELU in its tanh form is x sigmoid(x (linear + cubic x^2)). */
 const linear = 2 * Math.sqrt(2 / Math.PI);
 const cubic = 0.044_715 * linear;
 const geluShare = (x: Scalar): Scalar => sigmoid(multiply(x, fma(multiply(x, x), cubic, linear)));
+
+const subtractInts = (a: Scalar, b: Scalar): Scalar =>
+  addInts(addInts(a, xor(b, { word: -1 })), { word: 1 });
 
 const definitions = {
   add: (a, b) => add(a, b),
@@ -40,6 +44,19 @@ const definitions = {
   log: functions.log,
   log1p: functions.log1p,
   erf: functions.erf,
+  pow: functions.pow,
+  mod: functions.mod,
+  sinh: functions.sinh,
+  cosh: functions.cosh,
+  asinh: functions.asinh,
+  acosh: functions.acosh,
+  atanh: functions.atanh,
+  sin: trigonometry.sin,
+  cos: trigonometry.cos,
+  tan: trigonometry.tan,
+  asin: trigonometry.asin,
+  acos: trigonometry.acos,
+  atan2: trigonometry.atan2,
 
   sigmoid,
   tanh: functions.tanh,
@@ -70,6 +87,16 @@ const definitions = {
   toFloat: (x) => toFloat(x),
   /** Chooses by whether two int32 are equal. */
   whereEqualInts: (a, b, then, otherwise) => ifEqual(toFloat(xor(a, b)), 0, then, otherwise),
+  /** Chooses by whether one int32 is less than another. Two that round to one float32 are close. */
+  whereLessInts(a, b, then, otherwise) {
+    const difference = subtract(toFloat(a), toFloat(b));
+    const exact = ifEqual(difference, 0, toFloat(subtractInts(a, b)), difference);
+    return ifLess(exact, 0, then, otherwise);
+  },
+  addInts: (a, b) => addInts(a, b),
+  subtractInts,
+  multiplyInts: (a, b) => multiplyInts(a, b),
+  andInts: (a, b) => and(a, b),
   /** Sets what is smaller than a bound to +0. */
   flushBelow: (x, bound) => ifLess(abs(x), bound, 0, x),
   /** Gives all NaNs the same bits, whichever processor has made them. */
@@ -91,3 +118,7 @@ export function apply(name: ElementwiseName, ...operands: readonly (Node | numbe
     nodes.map((node) => broadcastTo(node, shape)),
   );
 }
+
+/** Whether a node is the result of an operator. */
+export const isApplied = (name: ElementwiseName, node: Node): boolean =>
+  node.kind === 'map' && node.formula === formulas[name];

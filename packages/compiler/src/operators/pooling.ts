@@ -26,9 +26,11 @@ const pool = (reducer: Reducer, x: Node, slides: readonly Slide[]): Node =>
 
 export const maxPool = (x: Node, slides: readonly Slide[]): Node => pool(reducers.max, x, slides);
 
+export const sumPool = (x: Node, slides: readonly Slide[]): Node => pool(reducers.sum, x, slides);
+
 /** The padding does not count. */
 export const averagePool = (x: Node, slides: readonly Slide[]): Node =>
-  apply('divide', pool(reducers.sum, x, slides), countPixels(slides));
+  apply('divide', sumPool(x, slides), countPixels(slides));
 
 /** For each window, the number of its taps that lie within the image: [...positions, 1]. */
 function countPixels(slides: readonly Slide[]): Node {

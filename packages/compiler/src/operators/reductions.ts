@@ -1,12 +1,23 @@
 /** Sums and maxima along axes. The order of their additions depends on shapes alone. */
 import { defineFormula, scalar } from '../graph/formula.ts';
-import { concat, fold, type Node, type Reducer, reshape } from '../graph/node.ts';
+import {
+  concat,
+  constant,
+  filled,
+  fold,
+  map,
+  type Node,
+  type Reducer,
+  reshape,
+} from '../graph/node.ts';
 import { range, sizeOf } from '../graph/shape.ts';
 import { apply, formulas } from './elementwise.ts';
 import { narrow, transpose } from './movement.ts';
 
 export const reducers = {
   sum: { formula: formulas.add, initial: 0 },
+  sumInts: { formula: formulas.addInts, initial: 0 },
+  product: { formula: formulas.multiply, initial: 1 },
   max: { formula: formulas.maximum, initial: -Infinity },
   min: { formula: formulas.minimum, initial: Infinity },
   /** A sum of products, each of which is added without being rounded. */
@@ -52,6 +63,35 @@ function countChains(rows: number, width: number): number {
 
 export function mean(x: Node, axes: readonly number[]): Node {
   return apply('divide', reduce(reducers.sum, x, axes), sizeOf(axes.map((axis) => x.shape[axis]!)));
+}
+
+/** As float32, the first index along an axis at which a maximum or a minimum lies, or else a NaN. */
+export function findExtreme(reducer: Reducer, x: Node, axis: number): Node {
+  const shape = x.shape.map((size, each) => (each === axis ? size : 1));
+  const indices = constant(Float32Array.from(range(x.shape[axis]!)), shape);
+  const candidates = apply('indexIfMaximum', x, reduce(reducer, x, [axis]), indices);
+  return reduce(reducers.min, candidates, [axis]);
+}
+
+/**
+ * Cumulative sums or products along an axis. Each element is combined with the one that is 1, 2, 4
+ * and so on before it (Hillis and Steele), so no element waits for another.
+ */
+export function scan(
+  { formula, initial }: Reducer,
+  x: Node,
+  axis: number,
+  isExclusive: boolean,
+): Node {
+  const size = x.shape[axis]!;
+  const first = filled(initial, x.shape.with(axis, 1));
+  if (isExclusive && size === 1) return first;
+  let totals = isExclusive ? concat([first, narrow(x, axis, 0, size - 1)], axis) : x;
+  for (let distance = 1; distance < size; distance *= 2) {
+    const pairs = [0, distance].map((start) => narrow(totals, axis, start, size - distance));
+    totals = concat([narrow(totals, axis, 0, distance), map(formula, pairs)], axis);
+  }
+  return totals;
 }
 
 /** Along the last axis. */

@@ -26,6 +26,7 @@ const registerOpcodes = {
   eor: 0x6e_20_1c_00,
   bsl: 0x6e_60_1c_00,
   addLanes: 0x4e_a0_84_00,
+  mulLanes: 0x4e_a0_9c_00,
   ld1r: 0x4d_40_c8_00,
   add: 0x8b_00_00_00,
   sub: 0xcb_00_00_00,

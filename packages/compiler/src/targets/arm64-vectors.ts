@@ -20,6 +20,7 @@ const direct = {
   and: 'and',
   xor: 'eor',
   addInts: 'addLanes',
+  multiplyInts: 'mulLanes',
   sqrt: 'fsqrt',
   floor: 'frintm',
   round: 'frintn',

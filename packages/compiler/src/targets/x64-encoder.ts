@@ -63,6 +63,7 @@ const vectorOpcodes = {
   vpand: [1, 1, 0xdb],
   vpxor: [1, 1, 0xef],
   vpaddd: [1, 1, 0xfe],
+  vpmulld: [2, 1, 0x40],
   /** The first operand is 6 for a shift to the left, and 2 for one to the right. */
   vpshift: [1, 1, 0x72],
   vcmpps: [1, 0, 0xc2],

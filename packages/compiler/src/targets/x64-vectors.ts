@@ -93,6 +93,7 @@ const binary = {
   and: 'vpand',
   xor: 'vpxor',
   addInts: 'vpaddd',
+  multiplyInts: 'vpmulld',
 } as const;
 
 /** The immediates of `vroundps` name the direction, and suppress its exception. */

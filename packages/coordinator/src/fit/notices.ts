@@ -30,7 +30,7 @@ export function rewordForScript(error: unknown): unknown {
   if (!(error instanceof LockstepError)) return error;
   const sentence =
     error.code === 'diverged'
-      ? 'The loss or its gradient is not finite. Lower the learning rate, or look for NaN in the data.'
+      ? 'The loss or its gradient is not finite. Lower the learning rate, or look for NaN in the data, or for an epsilon so small that it counts as zero.'
       : error.structured.print(scriptSyntax);
   return new LockstepError(error.code, sentence, { cause: error });
 }

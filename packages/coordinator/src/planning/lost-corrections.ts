@@ -51,6 +51,11 @@ function describeFaults({
       'a strided convolution of one channel to a single column may be wrong on tensorflow',
     pinsCudnnEngine: mayUse('cuda') && "the weights on cuda may depend on the GPU's free memory",
     ordersSumsOnGpu: mayUse('cuda') && 'the same seed may give other weights each time on cuda',
+    dividesTwice:
+      isOwnCode &&
+      mayUse('jit') &&
+      'the gradient of a division by less than 1e-19 is not finite on jit',
+    compilesMoreKernels: false,
     usesOneDnn: false,
     shortensGradients: false,
     composesLayerNorm: false,

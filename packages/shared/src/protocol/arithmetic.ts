@@ -107,6 +107,17 @@ const firstVersions = {
   batchesTimeSteps: 11,
   /** On TensorFlow, relu6 and its gradient are one operation each. */
   fusesRelu6: 11,
+
+  /**
+   * On jit, trigonometric functions, powers, products, cumulative sums and more are compiled. Before,
+   * wasm computed them.
+   */
+  compilesMoreKernels: 12,
+  /**
+   * On jit, a division by a square divides twice. Before, the gradient of a division by less than
+   * 1e-19 was not finite, since the square was flushed to zero.
+   */
+  dividesTwice: 12,
 } as const;
 
 export type ArithmeticSwitch = keyof typeof firstVersions;

@@ -90,6 +90,12 @@ export interface StagedPass {
   readonly close: () => void;
 }
 
+/** Kernels that a backend does not compile, from the slowest on, and their share of a phase's time. */
+export interface SlowKernels {
+  readonly names: readonly string[];
+  readonly share: number;
+}
+
 /** Computes one phase of a training step: loss, gradient and metrics. Called inside `tf.tidy`. */
 export interface PhaseFunction {
   (inputs: PhaseInputs): PhaseOutputs;
@@ -112,6 +118,8 @@ export interface PhaseFunction {
   sumShards?(shards: readonly PhaseInputs[], memoryFor: (length: number) => Float32Array): ShardSum;
   /** Why the phase has run eagerly, on a backend that does so with what it cannot record. */
   obstacle?(): string | undefined;
+  /** Undefined unless such kernels have taken a large share of the phase's time so far. */
+  slowKernels?(): SlowKernels | undefined;
   close?(): void;
 }
 

@@ -18,9 +18,12 @@ import type { Typed } from './kernels/rule.ts';
 import { type Engine, openProgram, type Program } from './program.ts';
 import { countShardsWorthJoining, openShardSum, type PhaseNodes } from './shard-sum.ts';
 import type { Translation } from './translate.ts';
+import { timeUncovered } from './uncovered.ts';
 
 /** Each form is compiled when it is first asked for. */
-export function openPhase(engine: Engine, translation: Translation): Session {
+export function openPhase(given: Engine, translation: Translation): Session {
+  const { onLaunch, slowKernels } = timeUncovered(translation.uncovered);
+  const engine = { ...given, onLaunch: given.onLaunch ?? onLaunch };
   // The loss and the metrics are treated like the gradient, which does them no harm.
   const parts = translation.outputs.map(({ node, dtype }) =>
     dtype === 'float32' && sizeOf(node) > 0 ? addendsOf(node) : [],
@@ -59,6 +62,7 @@ export function openPhase(engine: Engine, translation: Translation): Session {
         );
       return sums.get(count)!.run(shards, memoryFor);
     },
+    slowKernels,
     inStages: (_, { scalarCount }) => openBuckets(open, nodesOf(scalarCount)),
     close() {
       for (const each of [whole, sparse, ...sums.values()]) each?.close();

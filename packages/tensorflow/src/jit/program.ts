@@ -50,14 +50,9 @@ export function openProgram(
 ): Program {
   const { tf, heap, onLaunch, onLoad, ...options } = engine;
   const computed = outputs.filter(({ node }) => !node.shape.includes(0));
-  const graph = createGraph(
-    computed.map(({ node }) => node),
-    program,
-  );
-  const plan = compileOrRefuse(graph, {
-    ...options,
-    pausesAfter: isStaged ? [...computed.keys()] : [],
-  });
+  const nodes = computed.map(({ node }) => node);
+  const pausesAfter = isStaged ? [...computed.keys()] : [];
+  const plan = compileOrRefuse(createGraph(nodes, program), { ...options, pausesAfter });
   const executable = loadPlan(heap.calls, plan);
   onLoad?.(plan, executable.address);
 

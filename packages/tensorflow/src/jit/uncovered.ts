@@ -1,6 +1,8 @@
 /** Kernels that the compiler does not cover. `wasm` computes them, on copies of their operands. */
+import type { Launch } from '@lockstep/compiler';
 import { elementCount } from '@lockstep/shared';
 import type { KernelFunc, TensorInfo } from '@tensorflow/tfjs';
+import type { SlowKernels } from '../backend/backend.ts';
 import type { Use } from '../recording/recording.ts';
 import type { Heap } from './heap.ts';
 
@@ -64,4 +66,30 @@ export function computeUncovered(
   } finally {
     made.forEach(heap.release);
   }
+}
+
+/** A kernel on fewer elements is never named: one pause of the process would outweigh it. */
+const leastElements = 2 ** 14;
+const largeShare = 0.25;
+
+/** Times the launches of a function, to find out whether `wasm` takes a large share of them. */
+export function timeUncovered(uncovered: readonly Uncovered[]) {
+  const times = new Map<string, number>();
+  let totalMs = 0;
+  return {
+    onLaunch(launch: Launch, ms: number): void {
+      totalMs += ms;
+      if (!('id' in launch)) return;
+      const { name, inputs, result } = uncovered[launch.id]!;
+      if ([result, ...inputs].some(({ shape }) => elementCount(shape) >= leastElements))
+        times.set(name, (times.get(name) ?? 0) + ms);
+    },
+    slowKernels(): SlowKernels | undefined {
+      const slowest = [...times].toSorted(([, left], [, right]) => right - left);
+      const share = slowest.reduce((sum, [, ms]) => sum + ms, 0) / totalMs;
+      return share >= largeShare
+        ? { names: slowest.slice(0, 3).map(([name]) => name), share }
+        : undefined;
+    },
+  };
 }

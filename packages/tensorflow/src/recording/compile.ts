@@ -90,6 +90,7 @@ export function compileRecorded<Call>(
     return { ...stages, begin: (given) => stages.begin(listInputs(given)) };
   };
   phase.obstacle = obstacle;
+  phase.slowKernels = () => last?.slowKernels?.();
   phase.close = close;
   return phase;
 }

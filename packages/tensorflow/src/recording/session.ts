@@ -4,6 +4,7 @@ import type {
   GradientSegment,
   Pixels,
   ShardSum,
+  SlowKernels,
   StageOptions,
   Stages,
 } from '../backend/backend.ts';
@@ -24,6 +25,7 @@ export interface Session {
   run(inputs: readonly Tensor[]): Tensor[];
   /** As in `PhaseFunction`. Absent if the backend cannot. */
   readonly mostShards?: () => number;
+  readonly slowKernels?: () => SlowKernels | undefined;
   readonly sumShards?: (
     shards: readonly (readonly Tensor[])[],
     /** The number of inputs that are weights, which come first. */

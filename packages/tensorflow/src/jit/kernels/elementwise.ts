@@ -6,11 +6,12 @@ import {
   type ElementwiseName,
   filled,
   floatOf,
+  isApplied,
   type Node,
   reshape,
   uniformWord,
 } from '@lockstep/compiler';
-import { type Call, forFloats, type Rule, type Rules, type Typed } from './rule.ts';
+import { bool, type Call, forDtype, forFloats, type Rule, type Rules, type Typed } from './rule.ts';
 
 const unary = {
   Abs: 'abs',
@@ -95,7 +96,25 @@ export function activate(name: string, x: Node, slope: Node | number): Node | un
   return activations[name]?.();
 }
 
-const bool = (node: Node): Typed => ({ node, dtype: 'bool' });
+/** A half is a root, as in the gradient of `rsqrt`. */
+export function anyPower(base: Node, exponents: Node): Node {
+  const exponent = uniformValue(exponents) ?? Number.NaN;
+  const whole = power(base, filled(Math.abs(exponent) - 0.5, exponents.shape));
+  if (whole === undefined) return power(base, exponents) ?? apply('pow', base, exponents);
+  const product = multiply(whole, apply('sqrt', base));
+  return exponent < 0 ? apply('divide', 1, product) : product;
+}
+
+/** The gradients of a division and of a reciprocal divide by a square, which may be flushed to zero. */
+function divideTwice(a: Node, b: Node): Node | undefined {
+  const [operand] = b.operands as [Node];
+  if (isApplied('square', b)) return apply('divide', apply('divide', a, operand), operand);
+  return isApplied('negate', b) ? divideTwice(apply('negate', a), operand) : undefined;
+}
+
+export const twiceDividingRules: Rules = forFloats({
+  RealDiv: ({ inputs: { a, b } }) => divideTwice(a!, b!),
+});
 
 const ofFloats = forFloats({
   ...rulesFor(unary, ['x']),
@@ -194,3 +213,50 @@ export const elementwiseRules: Rules = {
   Cast: cast,
   OneHot: oneHot,
 };
+
+/** The rules of the switch `compilesMoreKernels`. */
+export const moreElementwiseRules: Rules = {
+  ...forFloats({
+    ...rulesFor(
+      {
+        Sin: 'sin',
+        Cos: 'cos',
+        Tan: 'tan',
+        Asin: 'asin',
+        Acos: 'acos',
+        Sinh: 'sinh',
+        Cosh: 'cosh',
+        Asinh: 'asinh',
+        Acosh: 'acosh',
+        Atanh: 'atanh',
+      },
+      ['x'],
+    ),
+    ...rulesFor({ Atan2: 'atan2', Mod: 'mod' }, ['a', 'b']),
+    Atan: ({ inputs: { x } }) => apply('atan2', x!, 1),
+    Pow: ({ inputs: { a, b } }) => anyPower(a!, b!),
+    FloorDiv: ({ inputs: { a, b } }) => apply('floor', apply('divide', a!, b!)),
+  }),
+  LogicalXor: ({ inputs: { a, b } }) => bool(apply('notEqual', a!, b!)),
+};
+
+const integer = (node: Node): Typed => ({ node, dtype: 'int32' });
+const ifLess = (...operands: (Node | number)[]): Node => apply('whereLessInts', ...operands);
+/** Zero has the same bits in every dtype. */
+const negated = (x: Node): Node => apply('subtractInts', 0, x);
+
+/** Of the same switch. Integers wrap around. */
+export const integerRules: Rules = forDtype('int32', {
+  Add: ({ inputs: { a, b } }) => integer(apply('addInts', a!, b!)),
+  Sub: ({ inputs: { a, b } }) => integer(apply('subtractInts', a!, b!)),
+  Multiply: ({ inputs: { a, b } }) => integer(apply('multiplyInts', a!, b!)),
+  BitwiseAnd: ({ inputs: { a, b } }) => integer(apply('andInts', a!, b!)),
+  Neg: ({ inputs: { x } }) => integer(negated(x!)),
+  Abs: ({ inputs: { x } }) => integer(ifLess(x!, 0, negated(x!), x!)),
+  Minimum: ({ inputs: { a, b } }) => integer(ifLess(a!, b!, a!, b!)),
+  Maximum: ({ inputs: { a, b } }) => integer(ifLess(a!, b!, b!, a!)),
+  Less: ({ inputs: { a, b } }) => bool(ifLess(a!, b!, 1, 0)),
+  LessEqual: ({ inputs: { a, b } }) => bool(ifLess(b!, a!, 0, 1)),
+  Greater: ({ inputs: { a, b } }) => bool(ifLess(b!, a!, 1, 0)),
+  GreaterEqual: ({ inputs: { a, b } }) => bool(ifLess(a!, b!, 0, 1)),
+});

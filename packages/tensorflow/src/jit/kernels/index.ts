@@ -1,11 +1,17 @@
 import { ShapeError } from '@lockstep/compiler';
-import type { Tf } from '@lockstep/shared';
+import { arithmeticHas, type ArithmeticSwitch, type Tf } from '@lockstep/shared';
+import { arithmeticOf } from '../../repairs/current-arithmetic.ts';
 import type { KernelCall } from '../uncovered.ts';
-import { elementwiseRules } from './elementwise.ts';
+import {
+  elementwiseRules,
+  integerRules,
+  moreElementwiseRules,
+  twiceDividingRules,
+} from './elementwise.ts';
 import { imageRules } from './images.ts';
 import { movementRules } from './movement.ts';
-import { reductionRules } from './reductions.ts';
-import type { Rules, Typed } from './rule.ts';
+import { moreReductionRules, reductionRules } from './reductions.ts';
+import type { Call, Rule, Rules, Typed } from './rule.ts';
 
 /** Writes a call of a kernel as nodes. Undefined if the compiler does not cover it. */
 export type TranslateKernel = (
@@ -14,13 +20,25 @@ export type TranslateKernel = (
   inputs: readonly Typed[],
 ) => Typed[] | undefined;
 
+/** Tables of rules, each with the switch of the arithmetic that it needs. The first that covers a call is taken. */
+export const listRules = (tf: Tf): (readonly [Rules, ArithmeticSwitch?])[] => [
+  [twiceDividingRules, 'dividesTwice'],
+  [{ ...elementwiseRules, ...movementRules(tf), ...reductionRules, ...imageRules(tf) }],
+  ...[moreElementwiseRules, integerRules, ...moreReductionRules].map(
+    (rules) => [rules, 'compilesMoreKernels'] as const,
+  ),
+];
+
 export function createKernelTranslator(tf: Tf): TranslateKernel {
-  const rules: Rules = {
-    ...elementwiseRules,
-    ...movementRules(tf),
-    ...reductionRules,
-    ...imageRules(tf),
-  };
+  const tables = listRules(tf);
+  function applyRules(name: string, call: Call<never>): ReturnType<Rule> {
+    for (const [rules, needed] of tables) {
+      const isOn = needed === undefined || arithmeticHas(arithmeticOf(tf), needed);
+      const result = isOn ? rules[name]?.(call) : undefined;
+      if (result !== undefined) return result;
+    }
+    return undefined;
+  }
   return (name, { names, attributes }, given) => {
     // No node is empty, and only a concatenation can do without its empty inputs.
     const entries = given.flatMap((each, index) =>
@@ -31,7 +49,7 @@ export function createKernelTranslator(tf: Tf): TranslateKernel {
     const inputs = Object.fromEntries(entries.map(([key, { node }]) => [key, node]));
     const dtypes = Object.fromEntries(entries.map(([key, { dtype }]) => [key, dtype]));
     try {
-      const result = rules[name]?.({ inputs, dtypes, attributes: attributes as never });
+      const result = applyRules(name, { inputs, dtypes, attributes: attributes as never });
       return (
         result &&
         [result].flat().map((each) => ('node' in each ? each : { node: each, dtype: 'float32' }))

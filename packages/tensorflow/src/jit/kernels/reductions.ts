@@ -1,16 +1,22 @@
 /** Kernels of TF.js that reduce along axes, and its products of matrices. */
 import {
   apply,
+  filled,
+  findExtreme,
   matMul,
   mean,
   type Node,
   reduce,
   reducers,
   reshape,
+  reverse,
+  scan,
   softmax,
+  sumPool,
 } from '@lockstep/compiler';
-import { activate } from './elementwise.ts';
-import { axesOf, type Call, forFloats, type Rule, type Rules } from './rule.ts';
+import { elementCount } from '@lockstep/shared';
+import { activate, anyPower } from './elementwise.ts';
+import { axesOf, type Call, forDtype, forFloats, type Rule, type Rules } from './rule.ts';
 
 interface Reduction {
   readonly axis?: number | number[] | null;
@@ -19,19 +25,17 @@ interface Reduction {
   readonly keepDims: boolean;
 }
 
+/** The result has the dtype of the input. */
 function reducing(compute: (x: Node, axes: number[]) => Node): Rule<Reduction> {
   return ({
     inputs: { x },
+    dtypes,
     attributes: { reductionIndices, axis = reductionIndices, keepDims },
   }) => {
     const axes = axesOf(x!, axis);
     const result = compute(x!, axes);
-    return keepDims
-      ? result
-      : reshape(
-          result,
-          x!.shape.filter((_, each) => !axes.includes(each)),
-        );
+    const shape = keepDims ? result.shape : x!.shape.filter((_, each) => !axes.includes(each));
+    return { node: reshape(result, shape), dtype: dtypes['x']! };
   };
 }
 
@@ -70,3 +74,71 @@ export const reductionRules: Rules = forFloats({
   BatchMatMul: multiply,
   _FusedMatMul: multiply,
 });
+
+type Reducer = keyof typeof reducers;
+
+const finding =
+  (reducer: Reducer): Rule<{ axis: number }> =>
+  ({ inputs: { x }, attributes }) => {
+    const [axis] = axesOf(x!, attributes.axis) as [number];
+    // The indices pass through float32.
+    if (x!.shape[axis]! > 2 ** 24) return undefined;
+    const indices = apply('toInt', findExtreme(reducers[reducer], x!, axis));
+    return { node: reshape(indices, x!.shape.toSpliced(axis, 1)), dtype: 'int32' };
+  };
+
+const scanning =
+  (reducer: Reducer): Rule<{ axis: number; exclusive: boolean; reverse: boolean }> =>
+  ({ inputs: { x }, dtypes, attributes }) => {
+    if (x!.shape.length === 0) return undefined;
+    const axes = axesOf(x!, attributes.axis);
+    const inOrder = (node: Node): Node => (attributes.reverse ? reverse(node, axes) : node);
+    const totals = scan(reducers[reducer], inOrder(x!), axes[0]!, attributes.exclusive);
+    return { node: inOrder(totals), dtype: dtypes['x']! };
+  };
+
+type Normalization = Record<'depthRadius' | 'bias' | 'alpha' | 'beta', number>;
+
+/** For each element, the sum of those whose channels are within a radius of its own. */
+function sumNeighbours(x: Node, depthRadius: number): Node {
+  const size = x.shape.at(-1)!;
+  const before = Math.min(depthRadius, size - 1);
+  const slide = { size, positions: size, taps: 2 * before + 1, stride: 1, dilation: 1, before };
+  return reshape(sumPool(reshape(x, [elementCount(x.shape) / size, size, 1]), [slide]), x.shape);
+}
+
+/** Local response normalization multiplies x by `scale`, a power of `norm`. */
+function responseOf(x: Node, { depthRadius, bias, alpha, beta }: Normalization) {
+  const norm = apply('fma', sumNeighbours(apply('square', x), depthRadius), alpha, bias);
+  return { norm, scale: anyPower(norm, filled(-beta)) };
+}
+
+function responseGradient({ inputs: { x, y, dy }, attributes }: Call<Normalization>): Node {
+  const { norm, scale } = responseOf(x!, attributes);
+  const shares = apply('divide', apply('multiply', dy!, y!), norm);
+  const factor = apply('multiply', x!, -2 * attributes.alpha * attributes.beta);
+  const sums = sumNeighbours(shares, attributes.depthRadius);
+  return apply('fma', factor, sums, apply('multiply', dy!, scale));
+}
+
+/** The rules of the switch `compilesMoreKernels`. */
+export const moreReductionRules: readonly Rules[] = [
+  forFloats({
+    Prod: reducing((x, axes) => reduce(reducers.product, x, axes)),
+    ArgMax: finding('max'),
+    ArgMin: finding('min'),
+    Cumsum: scanning('sum'),
+    Cumprod: scanning('product'),
+    LRN: ({ inputs: { x }, attributes }: Call<Normalization>) =>
+      apply('multiply', x!, responseOf(x!, attributes).scale),
+    LRNGrad: responseGradient,
+  }),
+  forDtype('int32', {
+    Sum: reducing((x, axes) => reduce(reducers.sumInts, x, axes)),
+    Cumsum: scanning('sumInts'),
+  }),
+  forDtype('bool', {
+    All: reducing((x, axes) => reduce(reducers.min, x, axes)),
+    Any: reducing((x, axes) => reduce(reducers.max, x, axes)),
+  }),
+];

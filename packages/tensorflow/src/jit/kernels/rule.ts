@@ -23,14 +23,16 @@ export type Rule<Attributes = never> = (
 
 export type Rules = Readonly<Record<string, Rule>>;
 
-/** Restricts rules to calls whose inputs are all float32. */
-export function forFloats(rules: Rules): Rules {
+/** Restricts rules to calls whose inputs all have this dtype. */
+export function forDtype(wanted: string, rules: Rules): Rules {
   const restrict =
     (rule: Rule): Rule =>
     (call) =>
-      Object.values(call.dtypes).every((dtype) => dtype === 'float32') ? rule(call) : undefined;
+      Object.values(call.dtypes).every((dtype) => dtype === wanted) ? rule(call) : undefined;
   return Object.fromEntries(Object.entries(rules).map(([name, rule]) => [name, restrict(rule)]));
 }
+
+export const forFloats = (rules: Rules): Rules => forDtype('float32', rules);
 
 /** Axes as TF.js takes them: one or several, perhaps counted from the end, or none for all. */
 export function axesOf(
@@ -39,3 +41,5 @@ export function axesOf(
 ): number[] {
   return [axes ?? [...shape.keys()]].flat().map((axis) => (axis < 0 ? axis + shape.length : axis));
 }
+
+export const bool = (node: Node): Typed => ({ node, dtype: 'bool' });

@@ -4,6 +4,7 @@
 import { emptyFlat, free, LockstepError, msg, type Phase, updatedNetworks } from '@lockstep/shared';
 import type {
   Backend,
+  PhaseFunction,
   PhaseInputs,
   PhaseOutputs,
   SegmentedOutputs,
@@ -168,7 +169,9 @@ function createPhaseCache(
       mostShards: (): number => compiled.mostShards?.() ?? 1,
       sumShards: (...given: Parameters<NonNullable<typeof compiled.sumShards>>) =>
         compiled.sumShards!(...given),
-      remark: () => describeEagerRun(backend, where, compiled.obstacle?.()),
+      remark: () =>
+        describeEagerRun(backend, where, compiled.obstacle?.()) ??
+        describeSlowKernels(where, compiled),
       close: compiled.close,
     };
   };
@@ -215,6 +218,12 @@ function describeEagerRun(
 ): string | undefined {
   if (obstacle === undefined || backend.compilingChangesBits !== true) return undefined;
   return `${where} runs uncompiled, which is several times as slow: ${obstacle.replace(/\.?$/, '.')}`;
+}
+
+function describeSlowKernels(where: string, phase: PhaseFunction): string | undefined {
+  const { names, share } = phase.slowKernels?.() ?? {};
+  if (names === undefined) return undefined;
+  return `${where} spends about ${10 * Math.round(10 * share!)} % of its time in ${names.join(', ')}, which the backend jit does not compile. Other operations may be faster, or the backend tensorflow (docs/reference/limits.md).`;
 }
 
 /** Only a backend with `readInto` has more than one segment. */
