@@ -92,7 +92,9 @@ function withoutMeanSample(values: Numbers, size: number): Float32Array {
   const sums = new Float64Array(size);
   for (let at = 0; at < values.length; at += 1) sums[at % size]! += values[at]!;
   const count = values.length / size;
-  return Float32Array.from(values).map((value, at) => value - sums[at % size]! / count);
+  const centred = new Float32Array(values);
+  for (let at = 0; at < values.length; at += 1) centred[at]! -= sums[at % size]! / count;
+  return centred;
 }
 
 /** Of the values that are `lag` apart within a sample. */

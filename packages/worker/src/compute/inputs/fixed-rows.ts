@@ -60,7 +60,7 @@ export function fixedSamples({ spec, index, dtype }: DataInput, count: number): 
   const stream = dataStream + index;
   const length = count * elementCount(spec.shape);
   const next = sequence(seed, stream, 0, 0);
-  if (dtype === 'uint8') return Uint8Array.from({ length }, () => next() & 0xff);
+  if (dtype === 'uint8') return new Uint8Array(length).map(() => next() & 0xff);
   const classes = ('classes' in spec ? spec.classes : undefined) ?? 2;
   const numbers =
     dtype === 'int32'
