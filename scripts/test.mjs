@@ -26,13 +26,14 @@ import { testVariables } from './swiftshader/environment.mjs';
 import { findOutcomes } from './test-runner/outcomes.mjs';
 import { describeProcess, summarize } from './test-runner/report.mjs';
 import { runProcess } from './test-runner/run-process.mjs';
+import { committedTimes, readTimes, recordTimes } from './test-runner/times.mjs';
 
 // As under `npm test`: the commands in advice depend on it
 // (packages/shared/src/program/command-for.ts).
 process.env.npm_execpath ??= 'npm';
 
 const sources = register({ namespace: 'gate' });
-const { findGroup, findSuite, isQuick, slowFiles, testRoots } = await sources.import(
+const { findGroup, findSuite, isQuick, testRoots } = await sources.import(
   '../test/suites.ts',
   import.meta.url,
 );
@@ -65,7 +66,9 @@ const own = mkdtempSync(join(cache, 'tests-'));
 const longestGroup = 6;
 /** A longer process of unit tests would still run when all others have ended. */
 const longestUnitGroup = 70;
-/** A file that is not among the slow ones is assumed to take this long. Unit tests are quick. */
+/** Slow files start first, and their tests get longer before they count as hung. */
+const knownSeconds = readTimes(join(root, committedTimes));
+/** A file without a known time is assumed to take this long. Unit tests are quick. */
 const usualSeconds = (file) => (file.startsWith('packages/') ? 1 : 20);
 /** Most start a coordinator and a worker or two, and wait a good part of their time. */
 const filesAtATime = Math.max(4, Math.floor(availableParallelism() / 2));
@@ -73,12 +76,16 @@ const filesAtATime = Math.max(4, Math.floor(availableParallelism() / 2));
 const processTimeoutMs = isLong ? undefined : 1_800_000;
 /**
  * Most code of a test runs only briefly. So the heap starts at the size to which it would soon grow,
- * and Node 20 waits longer before it optimizes a function, as later releases do by themselves.
+ * and the engine waits longer before it optimizes a function. Its flags for that differ by release.
+ * test/support/harness.ts passes those of Node 24 on to the programs that tests start.
  */
 const engineFlags = [
   '--min-semi-space-size=16',
   '--initial-old-space-size=256',
   ...(process.versions.node.startsWith('20.') ? ['--interrupt-budget=1000000'] : []),
+  ...(process.versions.node.startsWith('24.')
+    ? ['--invocation-count-for-maglev=2000', '--invocation-count-for-turbofan=30000']
+    : []),
 ];
 // The quick suites use no network, and Node 20 would parse all certificates at each start.
 if (files.every(isQuick)) delete process.env.NODE_EXTRA_CA_CERTS;
@@ -120,6 +127,8 @@ try {
   const processes = await runAll(groupFiles(files));
   console.log(summarize(processes, { command, seconds: process.uptime() }));
   const outcomes = processes.flatMap((each) => each.outcomes);
+  if (!hasNamedFiles && !isLong && values['test-name-pattern'].length === 0)
+    recordTimes(root, outcomes);
   if (outcomes.some(({ failures }) => failures.length > 0)) process.exitCode = 1;
   else if (outcomes.every(({ passed, skipReasons }) => passed + skipReasons.length === 0)) {
     console.error('No test has run. Check the files and --test-name-pattern.');
@@ -203,7 +212,7 @@ function groupFiles(files) {
     );
   });
   const secondsOf = (members) =>
-    members.reduce((sum, file) => sum + (slowFiles[file] ?? usualSeconds(file)), 0);
+    members.reduce((sum, file) => sum + (knownSeconds[file] ?? usualSeconds(file)), 0);
   return parts.toSorted((a, b) => secondsOf(b) - secondsOf(a));
 }
 
@@ -223,7 +232,7 @@ function entryPoint(name, members) {
   if (!isLong) {
     lines.unshift(`import { allowSeconds } from ${quoted('test/support/watchdog.ts')};`);
     lines.push(
-      `allowSeconds(${4 * Math.max(...members.map((member) => slowFiles[member] ?? 0))});`,
+      `allowSeconds(${4 * Math.max(...members.map((member) => knownSeconds[member] ?? 0))});`,
     );
   }
   lines.unshift(`import ${quoted('test/support/seed.ts')};`);

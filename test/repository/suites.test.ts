@@ -10,7 +10,6 @@ import {
   quickSuites,
   sharingSuites,
   sideFeatures,
-  slowFiles,
   testRoots,
 } from '../suites.ts';
 import { projectFiles } from '../support/clean-copy.ts';
@@ -36,7 +35,7 @@ describe('test suites', () => {
       [],
     );
     assert.deepEqual(
-      [...Object.keys(slowFiles), ...quickFiles, ...sideFeatures].filter(
+      [...quickFiles, ...sideFeatures].filter(
         (path) => !files.some((file) => file.startsWith(path)),
       ),
       [],

@@ -594,6 +594,15 @@ describe('a slow link in a mesh', () => {
     assert.deepEqual(quarantined(state), ['b1']);
   });
 
+  test('pauses of a link do not add up if quick rounds lie between them', () => {
+    const state = lent(['a1', 'b1', 'c1']);
+    for (const seconds of [3, 0, 3, 0, 3, 0, 3])
+      round(state, (from) => (from === 'b1' ? seconds : 0));
+    assert.deepEqual(quarantined(state), []);
+    round(state, (from) => (from === 'b1' ? 3 : 0));
+    assert.deepEqual(quarantined(state), ['b1']);
+  });
+
   test('neither one pause, nor links that are all slow, cost a member', () => {
     const state = lent(['a1', 'b1', 'c1']);
     round(state, (from) => (from === 'b1' ? 6 : 0));
