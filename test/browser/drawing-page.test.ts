@@ -36,6 +36,7 @@ import {
 } from '../support/image-pairs.ts';
 import { isLong, longOnly } from '../support/form.ts';
 import { fewDigits } from '../support/few-digits.ts';
+import { wasm } from '../support/numerics.ts';
 
 const training = '--steps 4 --batch-size 16 --grid-every 0'.split(' ');
 const fixture = (name: string): string => join(root, 'test/fixtures', name);
@@ -51,7 +52,7 @@ interface Exported {
 
 async function trainAndExport(t: TestContext, args: readonly string[]): Promise<Exported> {
   const data = args.includes('--data') ? [] : fewDigits;
-  const run = await trainBare(t, { args: [...training, ...data, ...args] });
+  const run = await trainBare(t, { backendOf: wasm, args: [...training, ...data, ...args] });
   await run.completed();
   const directory = join(await temporaryDirectory(t), 'export');
   await exportModel(['--run-dir', run.directory, '--to', directory, '--log-level', 'error']);

@@ -12,6 +12,7 @@ import { noChromium, openPage, serve, startBrowser } from '../support/browser.ts
 import { longOnly } from '../support/form.ts';
 import { root, temporaryDirectory } from '../support/harness.ts';
 import { trainBare } from '../support/here.ts';
+import { wasm } from '../support/numerics.ts';
 import { gpt2s, writeRecipeData } from '../support/recipe-data.ts';
 
 const brief = '--steps 1 --batch-size 2 --shards 1 --grid-every 0'.split(' ');
@@ -27,7 +28,7 @@ describe('the loading lines of an export', { skip: noChromium }, () => {
 
   /** Returns the lines, after each has given a network with the exported weights. */
   async function assertLoads(t: TestContext, args: readonly string[]): Promise<string> {
-    const { directory } = await trainBare(t, { args: [...args, ...brief] });
+    const { directory } = await trainBare(t, { backendOf: wasm, args: [...args, ...brief] });
     const to = join(await temporaryDirectory(t), 'export');
     await exportModel(['--run-dir', directory, '--to', to, '--log-level', 'error']);
     await copyFile(

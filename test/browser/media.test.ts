@@ -15,6 +15,7 @@ import { eventually, start } from '../support/harness.ts';
 import { trainHere } from '../support/here.ts';
 import { writeRecipeData } from '../support/recipe-data.ts';
 import { noChromium, openPage, serve, startBrowser, violations } from '../support/browser.ts';
+import { wasm } from '../support/numerics.ts';
 
 const allMedia = media.map((medium) => ({
   ...medium,
@@ -59,7 +60,7 @@ describe('media in a browser', { skip: noChromium, concurrency: false, timeout: 
         ...(await writeRecipeData(t)).argsFor(defaultRecipe),
         ...'--steps 2 --batch-size 2 --shards 1'.split(' '),
       ];
-      const run = await trainHere(t, { args });
+      const run = await trainHere(t, { backendOf: wasm, args });
       const watching = start(t, 'coordinator', ['watch', '--run-dir', run.directory]);
       const live = await openPage(
         t,

@@ -17,7 +17,7 @@ import { noChromium, openPage, startBrowser } from '../support/browser.ts';
 import { hasImage, isDrawn, length, timeLimit, shows, stepOf, until } from './live-page.ts';
 
 /** Workers rest between shards, which leaves the cores to the browser. */
-const slowly = { [pauseVariable]: '30' };
+const slowly = { [pauseVariable]: '45' };
 
 test(
   'the live page shows a run, keeps updating and survives a coordinator restart',

@@ -98,7 +98,7 @@ describe('live page', { skip: noChromium, concurrency: false, timeout: 300_000 }
   test('keeps the last images after the coordinator exits, even in a hidden tab', async (t) => {
     const run = await startRun(t, {
       args: [...length, ...spawnOne, '--steps', '60'],
-      environment: { [pauseVariable]: '20' },
+      environment: { [pauseVariable]: '30' },
     });
     const { page } = await openPage(t, browser, await run.metricsUrl());
     await until(page, 'images', () => hasImage(page));
@@ -126,12 +126,12 @@ describe('live page', { skip: noChromium, concurrency: false, timeout: 300_000 }
       start(
         t,
         'worker',
-        ['--connect', to, '--name', name, '--backend', 'wasm', '--recipe', tinyRecipe],
+        ['--connect', to, '--name', name, '--backend', 'jit', '--recipe', tinyRecipe],
         environment,
       );
     const defaultNames = ['a', 'b', 'c'];
     for (const name of defaultNames) join(name, endpoint);
-    join('computes-long', endpoint, { [pauseVariable]: '1000' });
+    join('computes-long', endpoint, { [pauseVariable]: '1500' });
     join('far-away', slow.endpoint);
     const { page } = await openPage(t, browser, await run.metricsUrl());
     const note = (name: string): Promise<string | null> =>

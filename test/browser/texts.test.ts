@@ -10,6 +10,7 @@ import type { Browser } from 'playwright-core';
 import { eventually, root, start } from '../support/harness.ts';
 import { trainHere } from '../support/here.ts';
 import { noChromium, openPage, serve, startBrowser, violations } from '../support/browser.ts';
+import { wasm } from '../support/numerics.ts';
 
 const training = '--steps 20 --grid-every 10'.split(' ');
 const recipe = [
@@ -26,7 +27,7 @@ describe('texts in a browser', { skip: noChromium, concurrency: false, timeout: 
   after(() => browser?.close());
 
   test('the live page shows the newest generated texts, and earlier ones by slider', async (t) => {
-    const run = await trainHere(t, { args: [...training, ...recipe] });
+    const run = await trainHere(t, { backendOf: wasm, args: [...training, ...recipe] });
     await run.completed();
     const texts = await Promise.all(
       ['10', '20'].map((step) =>
@@ -58,7 +59,7 @@ describe('texts in a browser', { skip: noChromium, concurrency: false, timeout: 
   });
 
   test('the demo page generates the same text as coordinator sample, and can be stopped', async (t) => {
-    const run = await trainHere(t, { args: [...training, ...recipe] });
+    const run = await trainHere(t, { backendOf: wasm, args: [...training, ...recipe] });
     await run.completed();
     const directory = join(run.directory, 'export');
     const exporting = start(t, 'coordinator', [

@@ -86,7 +86,7 @@ describe('several hosts', { concurrency: false, skip: needsHosts }, () => {
   let reference: Promise<Outcome>;
   const undisturbed = (t: TestContext): Promise<Outcome> =>
     (reference ??= startRun(t, {
-      args: [...short, '--workers', '1', '--spawn', '--backend', 'wasm'],
+      args: [...short, '--workers', '1', '--spawn', '--backend', 'jit'],
     }).then(outcomeOf));
 
   // The test of buckets has a team and a kill too, and wide-area.test.ts four hosts.

@@ -146,11 +146,11 @@ async function startPrograms(
         '--name',
         name,
         '--backend',
-        'wasm',
+        'jit',
         ...recipe,
       ] as [string, ...string[]],
       {
-        [pauseVariable]: '20',
+        [pauseVariable]: '30',
       },
     );
   return {

@@ -121,7 +121,7 @@ describe('a second machine', { concurrency: false, skip: needsHosts }, () => {
     for (const file of [join(keys, 'worker.key'), tinyRecipe])
       await copyFile(file, join(folder, basename(file)));
     second.losePacketsAbove(1400);
-    const command = [process.execPath, bins.worker, ...printed!.split(' '), '--backend', 'wasm'];
+    const command = [process.execPath, bins.worker, ...printed!.split(' '), '--backend', 'jit'];
     const worker = launch(t, [...second.enter, 'env', `--chdir=${folder}`, ...command]);
     await logged(worker, /WARN Cannot connect yet\. Small packets reach .* MTU/);
     assert.doesNotMatch(worker.output(), /Joined/);

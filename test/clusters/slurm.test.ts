@@ -38,9 +38,9 @@ const options = [
   '--steps',
   '100',
 ];
-const settings = [...options, '--backend', 'wasm', '--checkpoint-every', '20'];
+const settings = [...options, '--backend', 'jit', '--checkpoint-every', '20'];
 
-/** Submits lockstep.sbatch with losses that take `pauseMs` longer, and waits for its first step. */
+/** Submits lockstep.sbatch with shards that take `pauseMs` longer, and waits for its first step. */
 async function submitted(t: TestContext, run: Slurm['run'], pauseMs: number, ...more: string[]) {
   const files = await runFiles(t);
   const logPath = join(files.directory, '../job.log');
@@ -50,7 +50,7 @@ async function submitted(t: TestContext, run: Slurm['run'], pauseMs: number, ...
     `--output=${logPath}`,
     `--export=ALL,${pauseVariable}=${pauseMs}`,
   ];
-  const own = ['--backend', 'wasm', '--keys', await keys(t), '--run-dir', files.directory, ...more];
+  const own = ['--backend', 'jit', '--keys', await keys(t), '--run-dir', files.directory, ...more];
   const job = await run('sbatch', ...flags, 'deploy/slurm/lockstep.sbatch', ...options, ...own);
   const log = followed(t, logPath);
   await eventually(
@@ -238,7 +238,7 @@ describe('Slurm', { skip: skipWithoutSlurm, concurrency: false }, () => {
       { skip: !isWarned && longOnly },
       async (t) => {
         const { run } = await startSlurm(t);
-        const { job, log, files } = await submitted(t, run, 5, '--steps', '100000');
+        const { job, log, files } = await submitted(t, run, 10, '--steps', '100000');
         if (isWarned) {
           // The script hears both signals once it goes on, so the job cannot end between them.
           await run('scancel', '--batch', '--signal=STOP', job);
@@ -257,7 +257,7 @@ describe('Slurm', { skip: skipWithoutSlurm, concurrency: false }, () => {
   ] as const)
     test(`requeues a job after ${cause} and ends with the same weights`, { skip }, async (t) => {
       const { run } = await startSlurm(t);
-      const { job, log, files } = await submitted(t, run, cause === 'a warning' ? 10 : 300);
+      const { job, log, files } = await submitted(t, run, cause === 'a warning' ? 15 : 450);
       if (cause === 'a warning') await run('scancel', '--batch', '--signal=USR2', job);
       else await run('scontrol', 'update', `JobId=${job}`, 'TimeLimit=1');
       assert.equal(await stateAfterwards(run, job, log), 'PENDING');
@@ -333,7 +333,7 @@ let reference: Promise<Summary['weightsSha256']> | undefined;
 
 /** Hashes of the weights of the same run without Slurm, computed once, by one worker. */
 function undisturbed(t: TestContext): Promise<Summary['weightsSha256']> {
-  reference ??= startRun(t, { args: [...options, '--spawn', '--backend', 'wasm'] })
+  reference ??= startRun(t, { args: [...options, '--spawn', '--backend', 'jit'] })
     .then((run) => run.completed())
     .then(({ weightsSha256 }) => weightsSha256);
   return reference;

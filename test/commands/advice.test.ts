@@ -477,7 +477,10 @@ describe('command line advice', () => {
       const events = join(directory, 'events.jsonl');
       await writeFile(
         events,
-        (await readFile(events, 'utf8')).replace('wasm (SIMD)', 'NVIDIA A10 (GPU 0)'),
+        (await readFile(events, 'utf8')).replace(
+          /"device":"[^"]*"/,
+          '"device":"NVIDIA A10 (GPU 0)"',
+        ),
       );
       await listGpus(t, 3, 'A10');
       const modelFor = async (line: string) =>

@@ -51,7 +51,7 @@ test('commands default to the newest checkpointed run, and suggest names for a m
     '1',
     '--spawn',
     '--backend',
-    'wasm',
+    'jit',
     ...alone,
   ];
   const [trained, begun] = await ended('--resume', '--run-dir', 'run/digits', ...training);

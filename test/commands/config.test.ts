@@ -27,7 +27,6 @@ const short = [...quick, '--steps', '3'];
 
 describe('--config', { concurrency: 2 }, () => {
   test('uses the backend that auto chose for the first run', async (t) => {
-    // Without a native addon, auto is wasm; with one it is tensorflow.
     const original = await startRun(t, {
       args: [...short, '--spawn'],
       environment: { LOCKSTEP_NATIVE_DIR: await temporaryDirectory(t) },
@@ -59,14 +58,14 @@ describe('--config', { concurrency: 2 }, () => {
       { backend: 'tensorflow', fingerprint: '0'.repeat(64) },
       [],
       [
-        /WARN The weights will differ in their last bits from those of the run that wrote \S+: it used --backend tensorflow, and this one uses wasm\.$/,
+        /WARN The weights will differ in their last bits from those of the run that wrote \S+: it used --backend tensorflow, and this one uses jit\.$/,
       ],
     ],
     [
       'another device',
-      { backend: 'wasm', fingerprint: '0'.repeat(64) },
+      { backend: 'jit', fingerprint: '0'.repeat(64) },
       [],
-      [/both use --backend wasm, on another device, library or version of Lockstep\.$/],
+      [/both use --backend jit, on another device, library or version of Lockstep\.$/],
     ],
     [
       'nothing if another seed was asked for',

@@ -20,7 +20,7 @@ interface Scored {
 
 async function scoresOf(t: TestContext, runDir: string, ...flags: string[]): Promise<Scored[]> {
   const to = await temporaryDirectory(t);
-  await evaluate([runDir, '--to', to, '--backend', 'wasm', '--log-level', 'error', ...flags]);
+  await evaluate([runDir, '--to', to, '--backend', 'jit', '--log-level', 'error', ...flags]);
   const text = await readFile(join(to, 'evaluation.json'), 'utf8');
   return (JSON.parse(text) as { evaluations: Scored[] }).evaluations;
 }

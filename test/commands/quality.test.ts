@@ -169,7 +169,7 @@ describe('image quality scores in a run', () => {
     assert.ok(fid > 0);
 
     const to = join(scratch, 'report');
-    const evaluating = ['--features', 'none', '--count', '64', '--backend', 'wasm', '--to', to];
+    const evaluating = ['--features', 'none', '--count', '64', '--backend', 'jit', '--to', to];
     const { code, output } = await refusal(t, 'coordinator', [
       'evaluate',
       '--run-dir',

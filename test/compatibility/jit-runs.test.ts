@@ -12,7 +12,6 @@ import { describe, test } from 'node:test';
 import { PNG } from 'pngjs';
 import { filesOf, root, temporaryDirectory } from '../support/harness.ts';
 import { trainHere } from '../support/here.ts';
-import { jit } from '../support/numerics.ts';
 import { eventsNamed } from '../support/scenarios.ts';
 
 const stored = join(root, 'test/fixtures/stored-runs');
@@ -40,7 +39,7 @@ describe('a run of 0.15.0 on jit', () => {
       await rm(join(directory, 'grids'), { recursive: true });
       const inputs = ['--recipe', `${fixture}.mjs`, '--data', join(stored, 'data')];
       const args = ['--resume', '--step', '2', ...inputs];
-      const run = await trainHere(t, { directory, args, backendOf: jit });
+      const run = await trainHere(t, { directory, args });
       assert.equal((await eventsNamed(run, 'went-back')).length, 1);
       assert.match(run.output(), /Evaluation test after step 3/);
       assert.deepEqual(await resultsIn(directory), await resultsIn(fixture));

@@ -27,7 +27,7 @@ import {
 import { cacheIn, trainHere } from '../support/here.ts';
 import { tinyTranslation, writeImagePairs } from '../support/image-pairs.ts';
 import { startObjectStore } from '../support/object-store.ts';
-import { eventsNamed, quick, steps, undisturbed } from '../support/scenarios.ts';
+import { eventsNamed, quick, steps } from '../support/scenarios.ts';
 import { nativeStore, requireBuild } from '../support/tensorflow.ts';
 import { tinyStylegan } from '../support/tiny-stylegan.ts';
 import { buildRelease, lastRelease, releases } from './releases.ts';
@@ -115,8 +115,12 @@ async function assertWorkerJoins(t: TestContext, bin: string): Promise<void> {
   const run = await startRun(t, { args, timeoutMs });
   const flags = ['--connect', await run.endpoint(), '--backend', 'wasm', '--recipe', tinyRecipe];
   const old = launch(t, [process.execPath, join(bin, '../../../worker/bin/worker.js'), ...flags]);
-  await startWorker(t, run);
-  assert.deepEqual((await run.completed()).weightsSha256, (await undisturbed(t)).weightsSha256);
+  await startWorker(t, run, ['--backend', 'wasm']);
+  const { weightsSha256 } = await run.completed();
+  const alone = await trainHere(t, {
+    args: [...quick, ...words(`--backend wasm --steps ${steps}`)],
+  });
+  assert.deepEqual(weightsSha256, (await alone.completed()).weightsSha256);
   assert.equal((await within(old, 'its end', old.exited)).code, 0);
   assert.doesNotMatch(old.output(), /Ignored/);
 }

@@ -102,7 +102,7 @@ async function openContext(
       hashWeights: async () => ({ weightsSha256: { network: 'a-hash' } }),
       generate: async (request) => ({
         values: randomValues(prepared.recipe, request),
-        backend: 'wasm',
+        backend: 'jit',
       }),
     },
     seed: 0,
@@ -230,7 +230,7 @@ describe('kinds of output', () => {
     const [events] = await readdir(join(run.directory, 'tensorboard'));
     assert.ok((await read('tensorboard', events!)).includes(preview.split('\n')[0]!));
 
-    const common = ['--run-dir', run.directory, '--backend', 'wasm', '--log-level', 'error'];
+    const common = ['--run-dir', run.directory, '--backend', 'jit', '--log-level', 'error'];
     assert.equal(await sample([...common, '--offset', '100']), 0);
     assert.equal(
       await read('samples/step-000002-seed-0/0.series'),

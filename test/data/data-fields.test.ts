@@ -24,7 +24,7 @@ const spawn = (workers: number, ...args: string[]): string[] => [
   String(workers),
   '--spawn',
   '--backend',
-  'wasm',
+  'jit',
   ...args,
 ];
 

@@ -161,7 +161,7 @@ describe('data of other formats', { concurrency: false }, () => {
       '1',
     ];
     const run = await startRun(t, {
-      args: [...data, '--workers', '1', '--spawn', '--backend', 'wasm'],
+      args: [...data, '--workers', '1', '--spawn', '--backend', 'jit'],
     });
     assert.equal((await within(run, 'its end', run.exited)).code, errorTable.diverged.exitCode);
     assert.match(

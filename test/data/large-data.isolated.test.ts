@@ -37,7 +37,7 @@ test(
         String(workers),
         '--spawn',
         '--backend',
-        'wasm',
+        'jit',
         '--steps',
         String(steps),
       ];

@@ -13,7 +13,7 @@ const spawn = [
   '1',
   '--spawn',
   '--backend',
-  'wasm',
+  'jit',
   '--steps',
   '1',
   '--grid-every',

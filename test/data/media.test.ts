@@ -37,7 +37,7 @@ describe('training on media', () => {
       const spawned = [
         '--spawn',
         '--backend',
-        'wasm',
+        'jit',
         '--workers',
         isLong ? '2' : '1',
         '--checkpoint-every',

@@ -36,7 +36,7 @@ async function trained(
 }
 
 async function command(t: TestContext, args: readonly string[]): Promise<void> {
-  const program = start(t, 'coordinator', [...args, '--backend', 'wasm']);
+  const program = start(t, 'coordinator', [...args, '--backend', 'jit']);
   assert.equal((await within(program, 'its end', program.exited)).code, 0);
 }
 

@@ -118,7 +118,7 @@ describe('training on tables', () => {
         '--to',
         to,
         '--backend',
-        'wasm',
+        'jit',
       ]);
       assert.equal((await predicting.exited).code, 0, predicting.output());
       assert.match(
@@ -177,7 +177,7 @@ describe('training on tables', () => {
       '3',
     ];
     const run = await startRun(t, { args });
-    start(t, 'worker', ['--connect', await run.endpoint(), '--backend', 'wasm', '--data', data]);
+    start(t, 'worker', ['--connect', await run.endpoint(), '--backend', 'jit', '--data', data]);
     const baseline = await trainBare(t, { args });
     assert.deepEqual(
       (await run.completed()).weightsSha256,
@@ -225,7 +225,7 @@ describe('training on tables', () => {
       '--data',
       join(scratch, 'new'),
       '--backend',
-      'wasm',
+      'jit',
     ]);
     assert.equal((await predicting.exited).code, 0, predicting.output());
     assert.match(

@@ -166,7 +166,7 @@ async function makePlace(
         '--name',
         name,
         '--backend',
-        'wasm',
+        'jit',
         '--recipe',
         tinyRecipe,
         ...key,

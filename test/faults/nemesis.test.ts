@@ -57,7 +57,7 @@ async function survive(t: TestContext, carrier: CarrierMix): Promise<void> {
     place: disk ?? (await temporaryDirectory(t)),
     args: ['--checkpoint-every', '10', '--worker-timeout', '10'],
     // Steps are few enough that the same number of them is soon done undisturbed.
-    environment: { [pauseVariable]: seconds > 60 ? '20' : '5' },
+    environment: { [pauseVariable]: seconds > 60 ? '30' : '10' },
   });
   const traces = await tracesOf(cluster.run, cluster.temporary);
   for (const each of cluster.places) each.start();

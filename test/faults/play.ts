@@ -36,7 +36,7 @@ export async function undisturbed(t: TestContext, length: number): Promise<Outco
     '1',
     '--spawn',
     '--backend',
-    'wasm',
+    'jit',
     '--recipe',
     tinyRecipe,
     '--steps',

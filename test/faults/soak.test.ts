@@ -45,7 +45,7 @@ test(
       carrier: 'mixed',
       place: scratch,
       args: ['--checkpoint-every', '50', '--worker-timeout', '10'],
-      environment: { [pauseVariable]: '5' },
+      environment: { [pauseVariable]: '10' },
       ofCoordinator: {
         NODE_OPTIONS: `--import ${join(root, 'test/faults/memory-probe.mjs')}`,
         TEST_MEMORY_LOG: memoryLog,

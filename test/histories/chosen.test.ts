@@ -6,6 +6,7 @@ import { after, describe, test, type TestContext } from 'node:test';
 import { type Finished, refusal, startRun, temporaryDirectory } from '../support/harness.ts';
 import { cacheIn, trainHere } from '../support/here.ts';
 import { assertFilesAreListed } from '../support/listed-files.ts';
+import { wasm } from '../support/numerics.ts';
 import { startObjectStore } from '../support/object-store.ts';
 import { spawnOne } from '../support/scenarios.ts';
 import { mountSmallDisk } from '../support/small-disk.ts';
@@ -23,6 +24,7 @@ async function setUp(t: TestContext, features?: RecipeFeatures) {
   cacheIn(t, join(folder, 'cache'));
   const train = (directory: string, args: string[], onStep?: (steps: number) => void) =>
     trainHere(t, {
+      backendOf: wasm,
       directory,
       args,
       inherits: true,
@@ -145,6 +147,7 @@ describe('chosen histories', { concurrency: false }, () => {
     const { run, next, tiny } = await setUp(t);
     const intervalOf = async (directory: string, args: string[]) => {
       await trainHere(t, {
+        backendOf: wasm,
         directory,
         args,
         inherits: true,
@@ -164,13 +167,17 @@ describe('chosen histories', { concurrency: false }, () => {
   test('a run that ends where it went back to gets its preview, and keeps foreign files', async (t) => {
     const { run: directory, tiny } = await setUp(t);
     await trainHere(t, {
+      backendOf: wasm,
       directory,
       args: [...tiny, '--steps=4', '--checkpoint-every=2', '--tensorboard', '--trace'],
     });
     fs.mkdirSync(join(directory, 'model/generator/converted'));
     fs.writeFileSync(join(directory, 'model/generator/converted/mine.onnx'), '');
     await (
-      await startRun(t, { directory, args: ['--resume', '--step=2', '--steps=2', ...spawnOne] })
+      await startRun(t, {
+        directory,
+        args: ['--resume', '--step=2', '--steps=2', ...spawnOne, '--backend', 'wasm'],
+      })
     ).completed();
     assert.deepEqual(
       Object.keys(only(filesIn(directory), /^(grids|tensorboard)|mine/)).toSorted(),

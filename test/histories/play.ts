@@ -13,6 +13,7 @@ import { readTrainedRun } from '../../packages/coordinator/src/commands/trained/
 import { temporaryDirectory } from '../support/harness.ts';
 import { trainHere } from '../support/here.ts';
 import { assertFilesAreListed } from '../support/listed-files.ts';
+import { wasm } from '../support/numerics.ts';
 import type { ObjectStore } from '../support/object-store.ts';
 import type { Command, History } from './draw.ts';
 import { filesIn, linkFolder, namesIn, objectsIn, only, readJson, savedSteps } from './stored.ts';
@@ -189,7 +190,14 @@ async function type(
       : undefined;
   syncBuiltinESMExports();
   try {
-    await trainHere(t, { args, directory, inherits: true, skipsFingerprint: true, stopsAfter });
+    await trainHere(t, {
+      backendOf: wasm,
+      args,
+      directory,
+      inherits: true,
+      skipsFingerprint: true,
+      stopsAfter,
+    });
     putBack?.();
     return undefined;
   } catch (error) {

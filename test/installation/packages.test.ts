@@ -155,7 +155,7 @@ describe('an installed package', { timeout: 10 * 60_000 }, () => {
     const installed = JSON.parse(
       await readFile(join(project, 'run/summary.json'), 'utf8'),
     ) as Summary;
-    const cloned = await trainBare(t, { args: [...length, ...allDigits] });
+    const cloned = await trainBare(t, { args: [...length, ...allDigits, '--backend', 'wasm'] });
     assert.deepEqual(installed.weightsSha256, (await cloned.completed()).weightsSha256);
     weights = installed.weightsSha256;
     assert.ok(existsSync(join(project, 'run/model/generator/model.json')));

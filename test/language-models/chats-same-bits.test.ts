@@ -3,12 +3,13 @@
  * and a resume.
  */
 import assert from 'node:assert/strict';
-import { readdir, writeFile } from 'node:fs/promises';
+import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { tinyChats, writeTinyLlama } from '../../packages/models/src/families/llama/testing.ts';
-import { eventually, startRun, temporaryDirectory, within } from '../support/harness.ts';
+import { startRun, temporaryDirectory } from '../support/harness.ts';
 import { cacheIn, trainBare, trainHere } from '../support/here.ts';
+import { awaitCrash, crashing } from '../support/scenarios.ts';
 
 test('chat fine-tuning is bit-identical after a crash and a resume with more workers', async (t) => {
   const folder = await temporaryDirectory(t);
@@ -34,16 +35,10 @@ test('chat fine-tuning is bit-identical after a crash and a resume with more wor
 
   const killed = await startRun(t, {
     directory,
-    args: [...small, '--spawn', '--backend', 'wasm', '--workers', '2', '--checkpoint-every', '2'],
+    args: [...small, '--spawn', '--backend', 'jit', '--workers', '2', '--checkpoint-every', '2'],
+    environment: crashing,
   });
-  const checkpoints = (): Promise<string[]> =>
-    readdir(join(directory, 'checkpoints')).catch(() => []);
-  await eventually(killed, 'a checkpoint', async () =>
-    (await checkpoints()).some((name) => /^step-0*[1-9]\d*$/.test(name)),
-  );
-  killed.child.kill('SIGKILL');
-  await within(killed, 'its end', killed.exited);
-  assert.ok((await killed.losses()).length < steps, 'it was killed in the middle');
+  await awaitCrash(killed);
 
   const resumed = await trainHere(t, {
     directory,

@@ -10,6 +10,7 @@ import { exportModel } from '../../packages/coordinator/src/commands/exporting/e
 import { writeTinyLlama } from '../../packages/models/src/families/llama/testing.ts';
 import { temporaryDirectory } from '../support/harness.ts';
 import { cacheIn, trainHere } from '../support/here.ts';
+import { wasm } from '../support/numerics.ts';
 
 const exported = (directory: string, to: string, ...args: string[]): Promise<number> =>
   exportModel(['--run-dir', directory, '--to', to, '--log-level', 'error', ...args]);
@@ -38,7 +39,7 @@ describe('language model export formats', () => {
       '--grid-every',
       '0',
     ];
-    const { directory } = await trainHere(t, { args });
+    const { directory } = await trainHere(t, { backendOf: wasm, args });
     const namesAfter = async (name: string, ...flags: string[]): Promise<string[]> => {
       await exported(directory, join(folder, name), ...flags);
       return (await readdir(join(folder, name))).toSorted();
@@ -76,6 +77,7 @@ describe('language model export formats', () => {
 
   test('are refused for models that are not language models', async (t) => {
     const { directory } = await trainHere(t, {
+      backendOf: wasm,
       args: ['--recipe', 'dense-gan', '--steps', '1', '--grid-every', '0'],
     });
     const to = join(await temporaryDirectory(t), 'export');

@@ -14,6 +14,7 @@ import { tinyChats } from '../../packages/models/src/families/llama/testing.ts';
 import { root, temporaryDirectory } from '../support/harness.ts';
 import { trainHere } from '../support/here.ts';
 import { longOnly } from '../support/form.ts';
+import { wasm } from '../support/numerics.ts';
 import { families, type Family, writeFamily } from './export-families.ts';
 
 const python = process.env['LOCKSTEP_PYTHON'] ?? 'python3';
@@ -75,6 +76,7 @@ async function trainAndExport(t: TestContext, folder: string, family: Family): P
     '0.02',
   ];
   const { directory } = await trainHere(t, {
+    backendOf: wasm,
     args: ['--recipe', 'llama', '--init-from', base, '--data', data, ...settings, ...length],
   });
   for (const name of [

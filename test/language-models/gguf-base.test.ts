@@ -9,6 +9,7 @@ import { families, writeFamily } from './export-families.ts';
 import { longOnly } from '../support/form.ts';
 import { temporaryDirectory } from '../support/harness.ts';
 import { cacheIn, trainBare } from '../support/here.ts';
+import { wasm } from '../support/numerics.ts';
 
 async function setUp(t: TestContext) {
   const folder = await temporaryDirectory(t);
@@ -34,7 +35,7 @@ async function setUp(t: TestContext) {
       ...rate,
       ...flags,
     ];
-    const run = await trainBare(t, { args });
+    const run = await trainBare(t, { backendOf: wasm, args });
     return {
       run,
       loss: ((await run.evaluations()).at(-1) as unknown as { metrics: { loss: number } }).metrics
@@ -126,6 +127,7 @@ describe('GGUF base models', () => {
       await rename(blob, `${blob}.gguf`);
       await rm(join(folder, 'lockstep/tokenizers'), { recursive: true });
       await trainBare(t, {
+        backendOf: wasm,
         directory: run.directory,
         inherits: true,
         args: ['--resume', '--steps', '3', '--init-from', `base=${blob}.gguf`],

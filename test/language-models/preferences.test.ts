@@ -80,7 +80,7 @@ describe('preference training', () => {
       '--run-dir',
       first.directory,
       '--backend',
-      'wasm',
+      'jit',
       '--prompt',
       'coal',
       '--top-p',

@@ -11,6 +11,7 @@ import { startMockHub, useMockHub } from '../../packages/models/src/hub/testing.
 import { writeGpt2 } from '../numerics/random-gpt2.ts';
 import { eventually, needsSignals, start, temporaryDirectory, within } from '../support/harness.ts';
 import { trainHere } from '../support/here.ts';
+import { wasm } from '../support/numerics.ts';
 
 const vocabulary = ['h', 'i', 'Ġ', 'Ċ', 'hi', 'Ġhi', '<|endoftext|>'];
 /** A tokenizer.json like that of GPT-2, with a tiny vocabulary. */
@@ -53,7 +54,10 @@ describe('pretrained weights', () => {
     const hashes = [];
     for (const workers of ['1', '2']) {
       const args = ['--recipe', recipe, '--data', text, '--init-from', model, '--workers', workers];
-      const run = await trainHere(t, { args: [...args, '--steps', '4', '--grid-every', '0'] });
+      const run = await trainHere(t, {
+        backendOf: wasm,
+        args: [...args, '--steps', '4', '--grid-every', '0'],
+      });
       hashes.push((await run.completed()).weightsSha256);
       assert.match(
         run.output(),
@@ -94,10 +98,10 @@ describe('pretrained weights', () => {
       '--grid-every',
       '0',
     ];
-    const { directory } = await trainHere(t, { args: [...args, '--steps', '1'] });
+    const { directory } = await trainHere(t, { backendOf: wasm, args: [...args, '--steps', '1'] });
     hub.publish('someone/tiny', { ...files, 'model.safetensors': 'other weights' });
     hub.asAnotherProcess();
-    await trainHere(t, { args: [...args, '--steps', '2'], directory });
+    await trainHere(t, { backendOf: wasm, args: [...args, '--steps', '2'], directory });
     const config = JSON.parse(await readFile(join(directory, 'config.json'), 'utf8')) as {
       initFrom: string;
       steps: number;

@@ -14,6 +14,7 @@ import { root, temporaryDirectory } from '../support/harness.ts';
 import { trainHere } from '../support/here.ts';
 import { learnedFrom, templates, tokenizerWith } from '../fixtures/chats.ts';
 import { longOnly } from '../support/form.ts';
+import { wasm } from '../support/numerics.ts';
 import { type Ask, isOnPath, serveLlamaCpp, serveOllama } from './servers.ts';
 
 const skip =
@@ -76,6 +77,7 @@ async function exported(
     '0',
   ];
   const { directory } = await trainHere(t, {
+    backendOf: wasm,
     args: ['--recipe', 'llama', '--init-from', base, '--data', data, '--steps', `${steps}`, ...how],
   });
   await exportModel([

@@ -3,8 +3,16 @@ import assert from 'node:assert/strict';
 import { describe, test, type TestContext } from 'node:test';
 import { errorTable } from '@lockstep/shared';
 import { longOnly } from '../support/form.ts';
-import { type Program, type Run, start, startRun, within } from '../support/harness.ts';
-import { eventsNamed, quick, recipeFile, steps, undisturbed } from '../support/scenarios.ts';
+import {
+  type Finished,
+  type Program,
+  type Run,
+  start,
+  startRun,
+  within,
+} from '../support/harness.ts';
+import { trainBare } from '../support/here.ts';
+import { eventsNamed, quick, recipeFile, steps } from '../support/scenarios.ts';
 
 const length = ['--steps', String(steps)];
 
@@ -60,13 +68,18 @@ async function audited(
 
 const honest = {};
 
+/** These runs are on wasm, where a loss that reads values has the bits of one that does not. */
+const undisturbed = (t: TestContext): Promise<Finished> =>
+  trainBare(t, { args: [...quick, ...length, '--backend', 'wasm'] });
+
+const weightsOf = async (run: Finished): Promise<object> => (await run.completed()).weightsSha256;
+
 describe('gradient audits', { concurrency: 2 }, () => {
   test('catch a single wrong gradient bit, ban the worker and keep correct weights', async (t) => {
     const { run, workers } = await audited(t, 1, [{ TEST_WRONG_BIT: 'once' }, honest, honest]);
-    const { weightsSha256 } = await run.completed();
-    const { losses, ...expected } = await undisturbed(t);
-    assert.deepEqual(weightsSha256, expected.weightsSha256);
-    assert.deepEqual(await run.losses(), losses);
+    const expected = await undisturbed(t);
+    assert.deepEqual(await weightsOf(run), await weightsOf(expected));
+    assert.deepEqual(await run.losses(), await expected.losses());
     const [differs, ...more] = await eventsNamed(run, 'audit-differs');
     assert.deepEqual(more, []);
     assert.ok((differs!['workers'] as string[]).includes('a'));
@@ -87,7 +100,7 @@ describe('gradient audits', { concurrency: 2 }, () => {
     { skip: longOnly },
     async (t) => {
       const { run } = await audited(t, 1, [{ TEST_WRONG_BIT: 'once' }, honest]);
-      assert.deepEqual((await run.completed()).weightsSha256, (await undisturbed(t)).weightsSha256);
+      assert.deepEqual(await weightsOf(run), await weightsOf(await undisturbed(t)));
       assert.deepEqual(
         (await eventsNamed(run, 'worker-wrong')).map(({ worker, quarantined }) => [
           worker,
@@ -111,7 +124,7 @@ describe('gradient audits', { concurrency: 2 }, () => {
   // test/network/wire.test.ts audits honest workers too.
   test('do not change the result if all workers are correct', { skip: longOnly }, async (t) => {
     const { run } = await audited(t, 0.5, [honest, honest]);
-    assert.deepEqual((await run.completed()).weightsSha256, (await undisturbed(t)).weightsSha256);
+    assert.deepEqual(await weightsOf(run), await weightsOf(await undisturbed(t)));
     assert.deepEqual(await eventsNamed(run, 'audit-differs'), []);
   });
 });

@@ -272,7 +272,7 @@ describe('unwritable output', { concurrency: 2, skip: needsProc }, () => {
       '--connect',
       'ipc:///nowhere/lockstep.sock',
       '--backend',
-      'wasm',
+      'jit',
       '--reconnect-timeout',
       '1',
     ];

@@ -49,7 +49,7 @@ const cases: Readonly<
           '2',
           '--spawn',
           '--backend',
-          'wasm',
+          'jit',
           '--recipe',
           await twinsRecipe(t),
         ],
@@ -63,7 +63,7 @@ const cases: Readonly<
         '--connect',
         'ipc:///nowhere/lockstep.sock',
         '--backend',
-        'wasm',
+        'jit',
         '--reconnect-timeout',
         '1',
       ]),
@@ -74,7 +74,7 @@ const cases: Readonly<
     'a coordinator of another protocol': async (t) => {
       const endpoint = await coordinatorOfVersion(t, 99);
       return {
-        program: start(t, 'worker', ['--connect', endpoint, '--backend', 'wasm']),
+        program: start(t, 'worker', ['--connect', endpoint, '--backend', 'jit']),
         says: /^worker: The coordinator speaks protocol version 99, this worker \d+: install the same Lockstep version on both\.$/m,
       };
     },
@@ -83,7 +83,7 @@ const cases: Readonly<
     'no recipe for a run whose recipe is not built in': async (t) => {
       const run = await startRun(t, { args: quick });
       return {
-        program: start(t, 'worker', ['--connect', await run.endpoint(), '--backend', 'wasm']),
+        program: start(t, 'worker', ['--connect', await run.endpoint(), '--backend', 'jit']),
         says: /^worker: The run uses the recipe 'tiny-gan', which is not built in: start the worker with --recipe FILE\.$/m,
       };
     },
@@ -104,7 +104,7 @@ const cases: Readonly<
   stopped: {
     'a coordinator that is preempted': async (t) => {
       const run = await startRun(t, {
-        args: [...quick, '--workers', '1', '--spawn', '--backend', 'wasm', ...endless],
+        args: [...quick, '--workers', '1', '--spawn', '--backend', 'jit', ...endless],
       });
       await stepsDone(run, 3);
       run.child.kill('SIGUSR2');

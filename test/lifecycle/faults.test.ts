@@ -98,7 +98,7 @@ describe('faults', { concurrency: 2, skip: needsProc }, () => {
       '1',
       '--spawn',
       '--backend',
-      'wasm',
+      'jit',
       '--worker-timeout',
       '2',
       '--steps',
@@ -187,7 +187,7 @@ describe('faults', { concurrency: 2, skip: needsProc }, () => {
         '--connect',
         bind,
         '--backend',
-        'wasm',
+        'jit',
         '--recipe',
         tinyRecipe,
       ]),
@@ -311,7 +311,7 @@ describe('faults', { concurrency: 2, skip: needsProc }, () => {
       `import { writeFileSync } from 'node:fs'; writeFileSync(${JSON.stringify(marker)}, '');`,
     );
     const endpoint = await rogueCoordinator(t, module);
-    const worker = start(t, 'worker', ['--connect', endpoint, '--backend', 'wasm']);
+    const worker = start(t, 'worker', ['--connect', endpoint, '--backend', 'jit']);
     assert.equal(
       (await within(worker, 'its end', worker.exited)).code,
       errorTable['recipe-mismatch'].exitCode,
@@ -333,7 +333,7 @@ describe('faults', { concurrency: 2, skip: needsProc }, () => {
       '1',
       '--spawn',
       '--backend',
-      'wasm',
+      'jit',
       '--checkpoint-every',
       '1',
       '--grid-every',
@@ -367,7 +367,7 @@ describe('faults', { concurrency: 2, skip: needsProc }, () => {
       '1',
       '--spawn',
       '--backend',
-      'wasm',
+      'jit',
       '--checkpoint-every',
       '5',
       '--keep',
@@ -377,7 +377,7 @@ describe('faults', { concurrency: 2, skip: needsProc }, () => {
       ...quick,
     ];
     // Its steps take their time, so that checkpoints are still due when the disk is full.
-    const run = await startRun(t, { directory, args, environment: { [pauseVariable]: '5' } });
+    const run = await startRun(t, { directory, args, environment: { [pauseVariable]: '10' } });
     await eventually(
       run,
       'a checkpoint',
@@ -415,7 +415,7 @@ describe('faults', { concurrency: 2, skip: needsProc }, () => {
       '1',
       '--spawn',
       '--backend',
-      'wasm',
+      'jit',
       '--checkpoint-every',
       '0',
       '--steps',

@@ -153,7 +153,7 @@ describe('machines with GPUs', () => {
   test('a coordinator on a GPU machine uses CPU defaults if its worker is on a CPU', async (t) => {
     const args = ['--recipe', 'gan', ...fewDigits, '--steps', '1', '--grid-every', '0'];
     const run = await startRun(t, { args, environment: await machine(t, gpus(1)) });
-    start(t, 'worker', ['--backend', 'wasm', '--connect', await run.endpoint()]);
+    start(t, 'worker', ['--backend', 'jit', '--connect', await run.endpoint()]);
     const elsewhere = await trainBare(t, { args: [...args, '--workers', '1'] });
     assert.deepEqual(
       (await run.completed()).weightsSha256,

@@ -21,7 +21,7 @@ const args = [
   ...'--shards 4 --batch-size 16 --grid-every 0 --checkpoint-every 0 --topology star'.split(' '),
   ...waitForLate,
 ];
-const spawn = (workers: number) => ['--workers', String(workers), '--spawn', '--backend', 'wasm'];
+const spawn = (workers: number) => ['--workers', String(workers), '--spawn', '--backend', 'jit'];
 
 async function sentOverZeroMq(run: Run): Promise<number> {
   const text = await (await fetch(`${await run.metricsUrl()}/metrics`)).text();

@@ -30,7 +30,8 @@ import {
   workerPid,
 } from '../support/processes.ts';
 import {
-  eventsNamed,
+  awaitCrash,
+  crashing,
   hold,
   lookingForCoordinator,
   quick,
@@ -49,7 +50,7 @@ describe('process lifecycle', { concurrency: 2, skip: needsProc }, () => {
       '--connect',
       bind,
       '--backend',
-      'wasm',
+      'jit',
       '--recipe',
       tinyRecipe,
     ]);
@@ -69,7 +70,7 @@ describe('process lifecycle', { concurrency: 2, skip: needsProc }, () => {
         args: [
           '--spawn',
           '--backend',
-          'wasm',
+          'jit',
           ...quick,
           '--workers',
           String(cores),
@@ -104,20 +105,14 @@ describe('process lifecycle', { concurrency: 2, skip: needsProc }, () => {
       bind,
       directory,
       args: [...quick, '--workers', '3', '--checkpoint-every', '5', '--steps', String(steps)],
+      environment: crashing,
     });
     const [a, b, impatient] = await Promise.all([
       startWorker(t, first, ['--name', 'a']),
       startWorker(t, first, ['--name', 'b']),
       startWorker(t, first, ['--name', 'impatient', '--reconnect-timeout', '1']),
     ]);
-    await eventually(
-      first,
-      'a checkpoint',
-      async () => (await eventsNamed(first, 'checkpoint')).length > 0,
-    );
-    first.child.kill('SIGKILL');
-    await within(first, 'its end', first.exited);
-    assert.ok((await first.losses()).length < steps, 'killed before the end');
+    await awaitCrash(first);
     assert.equal((await within(impatient, 'giving up', impatient.exited)).code, 14);
     assert.match(
       impatient.output(),

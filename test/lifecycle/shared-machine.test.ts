@@ -21,7 +21,7 @@ import {
 import { needsHosts, startHosts } from '../support/hosts.ts';
 
 const short = ['--steps', '3', '--grid-every', '0'];
-const spawning = ['--spawn', '--backend', 'wasm', '--workers', '1'];
+const spawning = ['--spawn', '--backend', 'jit', '--workers', '1'];
 const printed = async (program: Program, pattern: RegExp): Promise<string[]> =>
   (await eventually(program, String(pattern), () => pattern.exec(program.output()))).slice(1);
 
@@ -46,7 +46,7 @@ describe('the default ports', { skip: needsHosts }, () => {
     const [ports, command] = await printed(refused, /use (--bind .*) and start .* '(.*)'\.$/m);
     assert.equal(ports, '--bind tcp://127.0.0.1:5557 --metrics-port 9465');
     const flags = command!.slice(command!.indexOf('--connect')).split(' ');
-    launch(t, [...enter, process.execPath, bins.worker, '--backend', 'wasm', ...flags]);
+    launch(t, [...enter, process.execPath, bins.worker, '--backend', 'jit', ...flags]);
     await ended(run('third', ...ports.split(' ')), 0);
   });
 });
@@ -100,7 +100,7 @@ test("the guide's sweep with train() outlives a rate that diverges", async (t) =
     recipe: join(root, 'test/fixtures/fragile.mjs'),
     data: fewDigits[1],
     steps: 3,
-    backend: 'wasm',
+    backend: 'jit',
     workers: 1,
     bind: 'tcp://127.0.0.1:0',
     metricsPort: 0,

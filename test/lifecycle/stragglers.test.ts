@@ -42,12 +42,11 @@ test('a slow worker and a slow link are reported within ten steps, with their ca
     start(
       t,
       'worker',
-      ['--connect', to, '--name', name, '--backend', 'wasm', '--recipe', tinyRecipe],
+      ['--connect', to, '--name', name, '--backend', 'jit', '--recipe', tinyRecipe],
       environment,
     );
   join('a', endpoint);
-  // A loss of the discriminator calls it twice, one of the generator once.
-  join('computes-long', endpoint, { [pauseVariable]: String(delayMs) });
+  join('computes-long', endpoint, { [pauseVariable]: String(2 * delayMs) });
   join('b', endpoint);
   join('far-away', slow.endpoint);
 

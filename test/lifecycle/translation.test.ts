@@ -27,7 +27,7 @@ describe('image-to-image recipes', { skip: needsSignals }, () => {
           ...tinyTranslation,
           ...length,
         ];
-        const spawned = ['--spawn', '--backend', 'wasm', '--workers'];
+        const spawned = ['--spawn', '--backend', 'jit', '--workers'];
         const directory = join(folder, 'run');
         const first = await startRun(t, { directory, args: [...args, ...spawned, '3'] });
         await stepsDone(first, 10);

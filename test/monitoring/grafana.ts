@@ -33,7 +33,7 @@ test('Grafana shows every panel', async (t) => {
   await early.goto(grafana);
   const stage = early.locator('[data-testid="data-testid Panel header Stage"]');
   await stage.getByText('No data').waitFor({ timeout: timeoutMs });
-  const run = start(t, 'coordinator', [...settings, '--spawn', '--backend', 'wasm', ...files]);
+  const run = start(t, 'coordinator', [...settings, '--spawn', '--backend', 'jit', ...files]);
   await eventually(run, 'an evaluation', async () => run.output().includes('Evaluation test'));
   await t.test('a dashboard opened before the run starts shows the run', () =>
     stage.getByText('training', { exact: true }).waitFor({ timeout: timeoutMs }),

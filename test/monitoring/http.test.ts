@@ -80,8 +80,8 @@ describe("coordinator's HTTP endpoints", { concurrency: false }, () => {
       ([word, , quoted]) => quoted ?? word,
     );
     const [program, ...args] = words as ['worker', ...string[]];
-    start(t, program, [...args, '--name', 'a', '--backend', 'wasm', '--metrics-port', '0']);
-    start(t, program, [...args, '--name', 'b', '--backend', 'wasm']);
+    start(t, program, [...args, '--name', 'a', '--backend', 'jit', '--metrics-port', '0']);
+    start(t, program, [...args, '--name', 'b', '--backend', 'jit']);
     await stepsDone(run, 4);
     assert.deepEqual(
       await get(`${url}/readyz`).then(({ code, text }) => [code, text.split(':')[0]]),
@@ -225,7 +225,7 @@ function checkMetrics(text: string): void {
   assert.match(text, /^lockstep_build_info\{version="[^"]+",protocol="\d+"\} 1$/m);
   assert.match(
     text,
-    /^lockstep_run_info\{run_id="tiny-gan-[0-9a-f]{8}",recipe="tiny-gan",seed="1",backend="wasm"\} 1$/m,
+    /^lockstep_run_info\{run_id="tiny-gan-[0-9a-f]{8}",recipe="tiny-gan",seed="1",backend="jit"\} 1$/m,
   );
   assert.ok(value('lockstep_step_duration_seconds_count') >= 4);
   for (const part of ['data', 'serialise', 'send', 'compute', 'wait', 'reduce', 'apply'])

@@ -48,7 +48,7 @@ describe("a user's own Prometheus", () => {
         jobs.map((job) => startOwnPrometheus(t, job.replace('127.0.0.1:9464', host))),
       );
       for (const server of servers) await has(server, 'lockstep_run_stage');
-      start(t, 'worker', [...recipe, '--backend', 'wasm', '--connect', await run.endpoint()]);
+      start(t, 'worker', [...recipe, '--backend', 'jit', '--connect', await run.endpoint()]);
       await run.completed();
       const { expr } = training.panels.find(({ title }) => title === 'Loss: $phase')!.targets![0]!;
       const labels = [];

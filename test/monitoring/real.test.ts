@@ -226,13 +226,13 @@ test(
       '--connect',
       await run.endpoint(),
       '--backend',
-      'wasm',
+      'jit',
       '--metrics-port',
       '0',
     ];
     // The workers pause, to leave the cores to other tests.
     const workers = [0, 1, 2, 3].map((index) =>
-      start(t, 'worker', [...joining, '--name', `local-${index}`], { [pauseVariable]: '50' }),
+      start(t, 'worker', [...joining, '--name', `local-${index}`], { [pauseVariable]: '75' }),
     );
     await stepsDone(run, 1);
     const pods = await podsOf(run, token);
@@ -398,7 +398,7 @@ test(
       '--recipe',
       tinyRecipe,
       '--backend',
-      'wasm',
+      'jit',
       '--connect',
       /Listening at (\S+)\./.exec(resumed.output())![1]!,
     ]);

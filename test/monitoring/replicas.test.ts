@@ -33,7 +33,7 @@ for (const [topology, way] of Object.entries(ways))
       const run = await startRun(t, { args, timeoutMs });
       const endpoint = await run.endpoint();
       for (const name of ['a', 'b', 'c', 'd'])
-        start(t, 'worker', ['--backend', 'wasm', '--name', name, '--connect', endpoint]);
+        start(t, 'worker', ['--backend', 'jit', '--name', name, '--connect', endpoint]);
       const prometheus = await startPrometheus(t, new URL('/sd', await run.metricsUrl()).href);
       const shows = (query: string, series: number) =>
         eventually(

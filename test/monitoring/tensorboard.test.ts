@@ -12,7 +12,7 @@ import {
 import { tensorBoard } from './tensorboard.ts';
 
 const args =
-  '--spawn --backend wasm --shards 2 --batch-size 16 --checkpoint-every 0 --grid-every 25 --tensorboard'.split(
+  '--spawn --backend jit --shards 2 --batch-size 16 --checkpoint-every 0 --grid-every 25 --tensorboard'.split(
     ' ',
   );
 

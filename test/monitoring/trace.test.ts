@@ -17,7 +17,7 @@ interface TraceEvent {
 }
 
 const shape =
-  '--workers 2 --spawn --backend wasm --shards 4 --batch-size 16 --checkpoint-every 4 --grid-every 5 --trace'.split(
+  '--workers 2 --spawn --backend jit --shards 4 --batch-size 16 --checkpoint-every 4 --grid-every 5 --trace'.split(
     ' ',
   );
 /**

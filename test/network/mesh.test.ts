@@ -58,14 +58,14 @@ async function worker(
     '--connect',
     await run.endpoint(),
     '--backend',
-    'wasm',
+    'jit',
     '--recipe',
     tinyRecipe,
     '--name',
     name,
     ...args,
   ];
-  return start(t, 'worker', flags, { [pauseVariable]: '3' });
+  return start(t, 'worker', flags, { [pauseVariable]: '8' });
 }
 
 async function withWorkers(

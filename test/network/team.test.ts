@@ -51,11 +51,19 @@ async function childrenOf(pid: number): Promise<number[]> {
 const team = (t: TestContext, run: Run, processes: number, name = 'team'): Promise<Program> =>
   startWorker(t, run, ['--name', name, '--processes', String(processes)]);
 
-describe('a multi-process worker', { concurrency: false, skip: needsProc }, () => {
-  let reference: Promise<Outcome>;
-  const undisturbed = (t: TestContext): Promise<Outcome> =>
-    (reference ??= trainBare(t, { args: short }).then(outcomeOf));
+/**
+ * Checks that an endless run goes on, and has had the losses of an undisturbed one. A finite run
+ * could end before the test has disturbed it.
+ */
+async function assertGoesOn(t: TestContext, run: Run): Promise<void> {
+  const count = (await run.losses()).length + 3;
+  await stepsDone(run, count);
+  run.child.kill('SIGKILL');
+  const undisturbed = await trainBare(t, { args: [...short, '--steps', String(count)] });
+  assert.deepEqual((await run.losses()).slice(0, count), await undisturbed.losses());
+}
 
+describe('a multi-process worker', { concurrency: false, skip: needsProc }, () => {
   // In messages and in a mesh: test/clusters/hosts.test.ts.
   test(
     'gives the same weights and losses beside a single-process worker',
@@ -63,7 +71,7 @@ describe('a multi-process worker', { concurrency: false, skip: needsProc }, () =
     async (t) => {
       const run = await startRun(t, { args: [...short, '--workers', '2'] });
       await Promise.all([team(t, run, isLong ? 3 : 2), startWorker(t, run, ['--name', 'alone'])]);
-      assert.deepEqual(await outcomeOf(run), await undisturbed(t));
+      assert.deepEqual(await outcomeOf(run), await outcomeOf(await trainBare(t, { args: short })));
       const { shardsCommitted } = (await eventsNamed(run, 'coordinator-ended'))[0] as unknown as {
         shardsCommitted: Record<string, number>;
       };
@@ -72,19 +80,19 @@ describe('a multi-process worker', { concurrency: false, skip: needsProc }, () =
   );
 
   test('replaces killed processes and keeps training', async (t) => {
-    const run = await startRun(t, { args: [...short, '--workers', '1'] });
+    const run = await startRun(t, { args: [...short, ...endless, '--workers', '1'] });
     const worker = await team(t, run, 3);
     await stepsDone(run, 5);
     const [first, second] = await childrenOf(worker.child.pid!);
     process.kill(first!, 'SIGKILL');
-    await stepsDone(run, 10);
+    await stepsDone(run, (await run.losses()).length + 5);
     process.kill(second!, 'SIGKILL');
     await eventually(
       worker,
       'three processes again',
       async () => (await childrenOf(worker.child.pid!)).length === 3,
     );
-    assert.deepEqual(await outcomeOf(run), await undisturbed(t));
+    await assertGoesOn(t, run);
     assert.equal(
       worker
         .output()
@@ -109,7 +117,7 @@ describe('a multi-process worker', { concurrency: false, skip: needsProc }, () =
   });
 
   test('leaves no process behind when killed, not even a suspended one', async (t) => {
-    const run = await startRun(t, { args: [...short, '--workers', '2'] });
+    const run = await startRun(t, { args: [...short, ...endless, '--workers', '2'] });
     await startWorker(t, run);
     const worker = await team(t, run, 2);
     await stepsDone(run, 5);
@@ -121,7 +129,7 @@ describe('a multi-process worker', { concurrency: false, skip: needsProc }, () =
       await until('the end of its processes', async () =>
         [undefined, 'Z'].includes(await processState(pid)),
       );
-    assert.deepEqual(await outcomeOf(run), await undisturbed(t));
+    await assertGoesOn(t, run);
   });
 
   test('sends as many bytes as a single-process worker', async (t) => {

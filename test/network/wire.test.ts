@@ -25,7 +25,7 @@ const spawned = (workers: number): string[] => [
   String(workers),
   '--spawn',
   '--backend',
-  'wasm',
+  'jit',
 ];
 const bf16 = ['--wire', 'bf16'];
 const bf16Both = ['--wire', 'bf16-both'];

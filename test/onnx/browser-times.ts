@@ -11,6 +11,7 @@ import type { Browser, Page } from 'playwright-core';
 import { serve, startBrowser } from '../support/browser.ts';
 import { bins } from '../support/harness.ts';
 import { trainHere } from '../support/here.ts';
+import { wasm } from '../support/numerics.ts';
 import { writeRecipeData } from '../support/recipe-data.ts';
 import { outputOf, runtimeModules } from './runtimes.ts';
 
@@ -80,6 +81,7 @@ async function timesOf(
 async function measure(t: TestContext, flags: string): Promise<void> {
   const { folder, argsOf } = await writeRecipeData(t);
   const { directory } = await trainHere(t, {
+    backendOf: wasm,
     args: argsOf(`${flags} --data photos --steps 2 --batch-size 2 --shards 1 --grid-every 0`),
   });
   const browser = await startBrowser();

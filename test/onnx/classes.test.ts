@@ -35,6 +35,7 @@ print(images.ravel().tolist())`,
     });
     const flags = '--recipe conv-gan --steps 1 --batch-size 4 --grid-every 0 --set width=2';
     const { directory } = await trainHere(t, {
+      backendOf: wasm,
       args: ['--data', join(folder, 'data'), ...flags.split(' ')],
     });
     const write = async (name: string, command: string): Promise<string> => {

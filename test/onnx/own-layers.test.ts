@@ -58,8 +58,8 @@ export function encode(encoder: Apply, real: Tensor): Tensor {
       await writeFiles(folder, { 'images.npy': npy('|u1', [40, 8, 8], pixels) });
       const flags = '--steps 2 --batch-size 4 --shards 2 --grid-every 0'.split(' ');
       const args = ['--recipe', example, '--data', join(folder, 'images.npy'), ...flags];
-      const one = await trainHere(t, { args: [...args, '--workers', '1'] });
-      const two = await trainHere(t, { args: [...args, '--workers', '2'] });
+      const one = await trainHere(t, { backendOf: wasm, args: [...args, '--workers', '1'] });
+      const two = await trainHere(t, { backendOf: wasm, args: [...args, '--workers', '2'] });
       assert.deepEqual(
         (await two.completed()).weightsSha256,
         (await one.completed()).weightsSha256,
@@ -130,6 +130,7 @@ describe('networks with custom layers', () => {
     const file = join(folder, 'recipe.mjs');
     await writeFile(file, recipe);
     const run = await trainHere(t, {
+      backendOf: wasm,
       args: [
         '--recipe',
         file,

@@ -13,6 +13,7 @@ import { isLong, longOnly } from '../support/form.ts';
 import { noChromium, openPage, serve, startBrowser } from '../support/browser.ts';
 import { bins, temporaryDirectory } from '../support/harness.ts';
 import { cacheIn, trainHere } from '../support/here.ts';
+import { wasm } from '../support/numerics.ts';
 import { noRuntime, outputOf, python, runtimeModules } from './runtimes.ts';
 
 const coordinator = (...args: string[]): Promise<string> =>
@@ -34,6 +35,7 @@ async function exportOf(
   cacheIn(t, folder);
   await writeFiles(folder, files);
   const { directory } = await trainHere(t, {
+    backendOf: wasm,
     args: ['--data', join(folder, data), '--grid-every', '0', ...flags.split(' ')],
   });
   const to = join(folder, 'export');

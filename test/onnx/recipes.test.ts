@@ -17,6 +17,7 @@ import { root, startRun, temporaryDirectory } from '../support/harness.ts';
 import { trainHere } from '../support/here.ts';
 import { forGpt2, gpt2s, png, writeRecipeData } from '../support/recipe-data.ts';
 import { longOnly } from '../support/form.ts';
+import { wasm } from '../support/numerics.ts';
 import { requireBuild } from '../support/tensorflow.ts';
 import { check, type Checked, noRuntime } from './runtimes.ts';
 
@@ -78,6 +79,7 @@ for (const name of recipeNames.filter((each) => !isLlama(each) && !gpt2s.include
   test(name, { skip: noRuntime || (!inShort.includes(name) && longOnly) }, async (t) => {
     const { argsFor } = await writeRecipeData(t);
     const { directory } = await trainHere(t, {
+      backendOf: wasm,
       args: ['--recipe', name, ...argsFor(name), ...brief, ...(moreFlags[name] ?? [])],
     });
     const { operators, metadata } = await assertAgrees(t, await exported(t, directory));
@@ -140,6 +142,7 @@ async function ownRun(t: TestContext, generated: string): Promise<string> {
   await writeFiles(folder, { 'own.mjs': recipe });
   return (
     await trainHere(t, {
+      backendOf: wasm,
       args: ['--recipe', join(folder, 'own.mjs'), ...argsOf('--data homes.csv'), ...brief],
     })
   ).directory;
@@ -153,6 +156,7 @@ describe('ONNX export of recipes', () => {
       async (t) => {
         const { argsFor } = await writeRecipeData(t);
         const { directory } = await trainHere(t, {
+          backendOf: wasm,
           args: ['--recipe', name, ...argsFor(name), ...brief],
         });
         await assert.rejects(exported(t, directory), {
@@ -176,6 +180,7 @@ describe('ONNX export of recipes', () => {
       async (t) => {
         const { argsOf } = await writeRecipeData(t);
         const { directory } = await trainHere(t, {
+          backendOf: wasm,
           args: ['--recipe', example(name), ...flagsOf(argsOf), ...brief],
         });
         await assertAgrees(t, await exported(t, directory));
@@ -194,6 +199,7 @@ describe('ONNX export of recipes', () => {
         const { folder, argsOf } = await writeRecipeData(t);
         await writeFiles(folder, captioned);
         const { directory } = await trainHere(t, {
+          backendOf: wasm,
           args: [
             ...argsOf(`--recipe pictures --picture-size 16 ${flags}`),
             ...brief,
@@ -229,6 +235,7 @@ describe('ONNX export of recipes', () => {
     async (t) => {
       const recipe = join(root, 'test/fixtures/free-lengths.mjs');
       const { directory: runDir } = await trainHere(t, {
+        backendOf: wasm,
         args: ['--recipe', recipe, '--data', example('waves-data.mjs'), ...brief],
         skipsFingerprint: true,
       });

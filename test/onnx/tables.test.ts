@@ -23,6 +23,7 @@ import { encodeCsv } from '../../packages/outputs/src/table/csv.ts';
 import { isLong } from '../support/form.ts';
 import { bins, root, temporaryDirectory } from '../support/harness.ts';
 import { cacheIn, trainHere } from '../support/here.ts';
+import { wasm } from '../support/numerics.ts';
 import { randomTable } from '../fixtures/random-tables.ts';
 import { noRuntime, outputOf, python } from './runtimes.ts';
 
@@ -213,7 +214,7 @@ describe('tables in ONNX exports', () => {
         const folder = await folderFor(t);
         const data = await writeTable(folder, seed);
         const args = ['--recipe', 'numbers', '--data', data, '--steps', '10'];
-        const ofRun = ['--run-dir', (await trainHere(t, { args })).directory];
+        const ofRun = ['--run-dir', (await trainHere(t, { backendOf: wasm, args })).directory];
         await coordinator('export', ...ofRun, '--format', 'onnx', '--to', join(folder, 'onnx'));
         const [found, wanted] = [
           await outputOf(python, join(folder, 'onnx/predict.py'), data),
@@ -231,7 +232,12 @@ describe('tables in ONNX exports', () => {
       const folder = await folderFor(t);
       const data = await writeTable(folder, seed);
       const args = ['--recipe', 'table', '--data', data, '--steps', '3', '--grid-every', '0'];
-      const ofRun = ['--run-dir', (await trainHere(t, { args })).directory, '--backend', 'wasm'];
+      const ofRun = [
+        '--run-dir',
+        (await trainHere(t, { backendOf: wasm, args })).directory,
+        '--backend',
+        'wasm',
+      ];
       await coordinator('sample', ...ofRun, '--count', '200', '--to', join(folder, 'samples'));
       const csv = await readFile(join(folder, 'samples/samples.csv'));
       const { real, back } = await readBack(data, csv);

@@ -10,6 +10,7 @@ import { describe, test, type TestContext } from 'node:test';
 import type { Privacy } from '@lockstep/shared';
 import { root, temporaryDirectory } from '../support/harness.ts';
 import { cacheIn, trainHere } from '../support/here.ts';
+import { wasm } from '../support/numerics.ts';
 
 const planted = 1000;
 const epsilon = 2;
@@ -36,6 +37,7 @@ async function attack(
   await writeFile(secret, '5a'.repeat(32), { mode: 0o600 });
   const secrecy = flags.length === 0 ? [] : ['--privacy-secret', secret];
   const run = await trainHere(t, {
+    backendOf: wasm,
     args: [
       '--recipe',
       join(root, 'test/fixtures/canaries.mjs'),

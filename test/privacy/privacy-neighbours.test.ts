@@ -19,6 +19,7 @@ import { tinyChats, writeTinyLlama } from '../../packages/models/src/families/ll
 import { isLong } from '../support/form.ts';
 import { temporaryDirectory } from '../support/harness.ts';
 import { cacheIn, trainBare } from '../support/here.ts';
+import { wasm } from '../support/numerics.ts';
 
 const secret = { bytes: new Uint8Array(32).fill(7), save: async () => {} };
 
@@ -329,7 +330,10 @@ describe('neighbouring data sets in private runs', () => {
       writeFile(others, tinyChats(21)),
     ]);
     const short = ['--steps', '1', '--grid-every', '0', '--recipe', 'llama', '--batch-size', '1'];
-    const first = await trainBare(t, { args: ['--init-from', model, '--data', chats, ...short] });
+    const first = await trainBare(t, {
+      backendOf: wasm,
+      args: ['--init-from', model, '--data', chats, ...short],
+    });
     const privately = (from: string, data: string): Promise<PreparedRun> =>
       prepared(['--init-from', from, '--data', data, '--epsilon', '8', ...short]);
     await assert.rejects(privately(first.directory, moved), {
@@ -337,6 +341,7 @@ describe('neighbouring data sets in private runs', () => {
     });
     await privately(first.directory, others);
     const second = await trainBare(t, {
+      backendOf: wasm,
       args: ['--init-from', first.directory, '--data', others, ...short],
     });
     await assert.rejects(privately(second.directory, chats), {
@@ -364,6 +369,7 @@ describe('neighbouring data sets in private runs', () => {
     const data = join(folder, 'all.csv');
     const short = ['--recipe', 'numbers', '--steps', '1'];
     const { directory } = await trainBare(t, {
+      backendOf: wasm,
       args: ['--data', data, '--hold-out', '0.1', ...short],
     });
     const privately = (from: string, ...args: string[]): Promise<PreparedRun> =>

@@ -38,7 +38,7 @@ describe('differentially private runs', () => {
     const args = [...gan, '--steps', String(steps), '--batch-size', '3'];
     const killed = await startRun(t, {
       directory,
-      args: [...args, '--spawn', '--backend', 'wasm', '--workers', '2', '--checkpoint-every', '2'],
+      args: [...args, '--spawn', '--backend', 'jit', '--workers', '2', '--checkpoint-every', '2'],
     });
     const metrics = `${await killed.metricsUrl()}/metrics`;
     await eventually(killed, 'the budget in the metrics', async () =>
@@ -198,7 +198,7 @@ describe('differentially private runs', () => {
       '--run-dir',
       run.directory,
       '--backend',
-      'wasm',
+      'jit',
       '--to',
       join(folder, 'out'),
     ]);

@@ -96,7 +96,7 @@ describe('default recipe', () => {
       (await readFile(join(root, 'docs/reference/earlier-releases.md'), 'utf8')).includes(flags),
     );
     const run = await trainHere(t, {
-      args: [...flags.split(' '), '--steps', '4', '--batch-size', '8', '--shards', '2'],
+      args: `${flags} --backend wasm --steps 4 --batch-size 8 --shards 2`.split(' '),
       inherits: true,
     });
     // As 0.9.0 wrote them, without --set.

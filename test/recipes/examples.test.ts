@@ -1,5 +1,5 @@
 /**
- * The examples on data that they make themselves: a few steps, on wasm, with the same bits for one
+ * The examples on data that they make themselves: a few steps, on jit, with the same bits for one
  * and for two workers.
  */
 import assert from 'node:assert/strict';

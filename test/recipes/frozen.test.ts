@@ -44,7 +44,7 @@ describe('frozen weights', () => {
         '1',
         '--spawn',
         '--backend',
-        'wasm',
+        'jit',
         '--carrier',
         'inline',
         '--topology',
@@ -93,16 +93,7 @@ describe('frozen weights', () => {
       start(
         t,
         'worker',
-        [
-          '--connect',
-          await run.endpoint(),
-          '--backend',
-          'wasm',
-          '--name',
-          name,
-          ...onBase,
-          ...more,
-        ],
+        ['--connect', await run.endpoint(), '--backend', 'jit', '--name', name, ...onBase, ...more],
         {
           XDG_CACHE_HOME: join(folder, name),
         },
@@ -207,7 +198,7 @@ describe('frozen weights', () => {
     const train = async (directory: string, ...args: string[]) => {
       const run = await startRun(t, {
         directory,
-        args: [...args, '--workers', '1', '--spawn', '--backend', 'wasm'],
+        args: [...args, '--workers', '1', '--spawn', '--backend', 'jit'],
         environment: hub.environment,
       });
       return hashesOf(run);

@@ -23,7 +23,7 @@ import { eventsNamed, recipeFile, stepsDone } from '../support/scenarios.ts';
 import { longOnly } from '../support/form.ts';
 
 const recipe = join(root, 'test/fixtures/layers.mjs');
-const spawned = ['--workers', '1', '--spawn', '--backend', 'wasm'];
+const spawned = ['--workers', '1', '--spawn', '--backend', 'jit'];
 const common = ['--recipe', recipe, '--seed', '7', '--grid-every', '0'];
 const steps = ['--steps', '24'];
 

@@ -22,7 +22,7 @@ async function recipeWith(
   await writeFile(path, changed);
   const number = changed.slice(0, changed.indexOf('nowhere')).split('\n').length;
   return {
-    args: ['--recipe', path, '--steps', '3', '--spawn', '--backend', 'wasm'],
+    args: ['--recipe', path, '--steps', '3', '--spawn', '--backend', 'jit'],
     location: new RegExp(`patterns\\.ts:${number}: `),
   };
 }

@@ -3,13 +3,14 @@
  * writes of its styles.
  */
 import assert from 'node:assert/strict';
-import { readdir, readFile } from 'node:fs/promises';
+import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { describe, test } from 'node:test';
 import { framesPerLeg } from '@lockstep/shared';
 import { PNG } from 'pngjs';
-import { eventually, refusal, startRun, temporaryDirectory, within } from '../support/harness.ts';
+import { refusal, startRun, temporaryDirectory } from '../support/harness.ts';
 import { trainHere } from '../support/here.ts';
+import { awaitCrash, crashing } from '../support/scenarios.ts';
 import { tinyStylegan } from '../support/tiny-stylegan.ts';
 
 describe('StyleGAN runs', () => {
@@ -25,16 +26,10 @@ describe('StyleGAN runs', () => {
     const directory = join(await temporaryDirectory(t), 'run');
     const killed = await startRun(t, {
       directory,
-      args: [...args, '--spawn', '--backend', 'wasm', '--workers', '2', '--checkpoint-every', '2'],
+      args: [...args, '--spawn', '--backend', 'jit', '--workers', '2', '--checkpoint-every', '2'],
+      environment: crashing,
     });
-    const checkpoints = (): Promise<string[]> =>
-      readdir(join(directory, 'checkpoints')).catch(() => []);
-    await eventually(killed, 'a checkpoint', async () =>
-      (await checkpoints()).some((name) => /^step-0*[1-9]\d*$/.test(name)),
-    );
-    killed.child.kill('SIGKILL');
-    await within(killed, 'its end', killed.exited);
-    assert.ok((await killed.losses()).length < warmStart, 'it was killed in the warm start');
+    await awaitCrash(killed);
 
     const resumed = await trainHere(t, {
       directory,
@@ -50,7 +45,7 @@ describe('StyleGAN runs', () => {
     assert.doesNotMatch(alone.output(), /WARN(?!.*too few training images)/);
 
     const sample = (...more: string[]) =>
-      refusal(t, 'coordinator', ['sample', '--run-dir', directory, '--backend', 'wasm', ...more]);
+      refusal(t, 'coordinator', ['sample', '--run-dir', directory, '--backend', 'jit', ...more]);
     const made = async (folder: string, name: string): Promise<Buffer> =>
       readFile(join(directory, 'samples', `step-000026-seed-0-${folder}`, name));
     await t.test('sample --path writes an animation of all frames', async () => {

@@ -27,7 +27,7 @@ import { randomPixels, wasm } from '../support/numerics.ts';
 // Each call of a command listens for signals.
 process.setMaxListeners(20);
 
-const quiet = ['--backend', 'wasm', '--log-level', 'error'];
+const quiet = ['--backend', 'jit', '--log-level', 'error'];
 
 describe('pix2pix', () => {
   test('trains on halves, and translates files at their own size', async (t) => {
@@ -185,7 +185,7 @@ describe('pix2pix', () => {
         process.stdout.write.bind(process.stdout),
       );
       await assert.rejects(
-        evaluate([directory, '--to', join(folder, 'blocked'), '--backend', 'wasm']),
+        evaluate([directory, '--to', join(folder, 'blocked'), '--backend', 'jit']),
         /scores cannot be saved in \S+blocked .* with --to/,
       );
       assert.match(mock.calls.map((call) => String(call.arguments[0])).join(), /PSNR/);

@@ -15,16 +15,22 @@ import {
   type Summary,
   temporaryDirectory,
 } from '../support/harness.ts';
-import { trainBare } from '../support/here.ts';
-import { eventsNamed, type Outcome, stepsDone } from '../support/scenarios.ts';
+import { trainBare, trainHere } from '../support/here.ts';
+import {
+  awaitCrash,
+  crashing,
+  eventsNamed,
+  type Outcome,
+  stepsDone,
+} from '../support/scenarios.ts';
 
 const steps = 40;
 const short = ['--grid-every', '0', '--checkpoint-every', '0'];
 const training = [...short, '--batch-size', '16', '--steps', String(steps)];
-const spawned = ['--spawn', '--backend', 'wasm'];
+const spawned = ['--spawn', '--backend', 'jit'];
 const threeInMessages = [...spawned, '--workers', '3', '--carrier', 'inline'];
 /** Workers with this environment rest between shards, so that a test can interrupt their run. */
-const paced = { [pauseVariable]: '10' };
+const paced = { [pauseVariable]: '15' };
 const bits = ({
   weightsSha256,
 }: Pick<Summary, 'weightsSha256'>): Readonly<Record<string, string>> => weightsSha256;
@@ -88,6 +94,22 @@ describe('bit-identical training', { concurrency: false }, () => {
     const other = await train('2');
     for (const [network, hash] of Object.entries(await train('1')))
       assert.notEqual(other[network], hash);
+  });
+
+  test('a run whose coordinator is killed resumes to the same weights', async (t) => {
+    const args = [...training, ...spawned, '--workers', '1', '--checkpoint-every', '5'];
+    const killed = await startRun(t, { args, environment: crashing });
+    await awaitCrash(killed);
+    const resumed = await trainHere(t, {
+      directory: killed.directory,
+      args: ['--resume', '--checkpoint-every', '0'],
+    });
+    assert.deepEqual(await outcomeOf(resumed), await undisturbed(t));
+    const starts = await eventsNamed(resumed, 'coordinator-started');
+    assert.deepEqual(
+      starts.map(({ step }) => step),
+      [0, 5],
+    );
   });
 
   test(

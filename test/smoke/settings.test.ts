@@ -18,7 +18,7 @@ const trials: Readonly<Record<SettingName, Trial>> = {
   batchSize: { value: 6 },
   shardCount: { value: 3 },
   seed: { value: 2 },
-  execution: { value: 'eager', hasNoEffect: 'wasm runs the same kernels either way' },
+  execution: { value: 'eager' },
   onNonfinite: { value: 'skip', hasNoEffect: 'all gradients are finite' },
   wire: { value: 'bf16' },
   // Version 9 would hide the effect of arithmeticWithout, where both are given.

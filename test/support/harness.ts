@@ -17,15 +17,15 @@ import { fewDigits } from './few-digits.ts';
 export const root = dirname(dirname(dirname(fileURLToPath(import.meta.url))));
 export const tinyRecipe = join(root, 'test/fixtures/tiny-gan.mjs');
 /**
- * Environment variable with a number of milliseconds by which each loss of the tiny recipe takes
- * longer.
+ * Environment variable with a number of milliseconds by which each shard of the tiny recipe
+ * takes longer, in each of its two phases.
  */
-export const pauseVariable = 'TEST_LOSS_PAUSE_MS';
+export const pauseVariable = 'TEST_SHARD_PAUSE_MS';
 /**
- * Environment variable that makes a process hang in this call of the tiny recipe's losses: its
- * code, not its connection.
+ * Environment variable that makes a process hang once it has come to so many shards of the tiny
+ * recipe: its code, not its connection.
  */
-export const hangVariable = 'TEST_HANG_AT_CALL';
+export const hangVariable = 'TEST_HANG_AT_SHARD';
 /**
  * Flags of a run that only has to go on while something else happens. It pauses, to leave the cores
  * to others.
@@ -44,6 +44,8 @@ export const needsSignals = process.platform === 'win32' && 'needs signals';
 /** Longest time for any wait: generous, since the machine may be busy. */
 const defaultTimeoutMs = 90_000;
 const pollMs = 20;
+/** The flags of scripts/test.mjs with which Node wastes less time on optimizing a short program. */
+const optimizingLater = process.execArgv.filter((flag) => flag.startsWith('--invocation-count-'));
 
 export interface Exit {
   readonly code: number | null;
@@ -130,7 +132,7 @@ export function launch(
   cwd: string = root,
 ): Program {
   const command = [basename(file), ...args].join(' ');
-  const child = spawn(file, args, {
+  const child = spawn(file, file === process.execPath ? [...optimizingLater, ...args] : args, {
     cwd,
     env: { ...process.env, ...environment },
     stdio: ['ignore', 'pipe', 'pipe'],
@@ -232,7 +234,7 @@ export async function startRun(t: TestContext, options: RunArguments): Promise<R
 }
 
 function paceOf(command: string): NodeJS.ProcessEnv {
-  return command.includes(endless.join(' ')) ? { [pauseVariable]: '5' } : {};
+  return command.includes(endless.join(' ')) ? { [pauseVariable]: '10' } : {};
 }
 
 /**
@@ -258,7 +260,7 @@ export function filesOf(runDirectory: string): RunFiles {
   };
 }
 
-/** Starts a worker for a run with the tiny recipe. `enter` as for `startRun`. */
+/** Starts a worker on `jit` for a run with the tiny recipe. `enter` as for `startRun`. */
 export async function startWorker(
   t: TestContext,
   run: Run,
@@ -267,7 +269,7 @@ export async function startWorker(
 ): Promise<Program> {
   const recipe = args.includes('--recipe') ? [] : ['--recipe', tinyRecipe];
   const connect = args.includes('--connect') ? [] : ['--connect', await run.endpoint()];
-  const all = withoutOverridden([...connect, '--backend', 'wasm', ...recipe, ...args]);
+  const all = withoutOverridden([...connect, '--backend', 'jit', ...recipe, ...args]);
   return launch(
     t,
     [...enter, process.execPath, bins.worker, ...all] as [string, ...string[]],

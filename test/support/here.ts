@@ -5,6 +5,7 @@
  * one (`harness.ts`).
  */
 import { randomBytes } from 'node:crypto';
+import { readFile } from 'node:fs/promises';
 import { hostname } from 'node:os';
 import { join } from 'node:path';
 import type { TestContext } from 'node:test';
@@ -24,7 +25,7 @@ import { createMesh } from '../../packages/worker/src/mesh/mesh.ts';
 import { openListener } from '../../packages/worker/src/mesh/listener.ts';
 import { runWorker } from '../../packages/worker/src/runtime.ts';
 import { createSharing } from '../../packages/worker/src/wire/sharing.ts';
-import { wasm } from './numerics.ts';
+import { jit, wasm } from './numerics.ts';
 import { silentLog } from '../simulation/coordinator.ts';
 import {
   filesOf,
@@ -41,7 +42,7 @@ interface HereArguments extends Pick<RunArguments, 'args' | 'directory'> {
    * one.
    */
   readonly inherits?: boolean;
-  /** What each worker computes with. Default: wasm. */
+  /** What each worker computes with. Default: `jit`, or `wasm` for a run that asks for it or began on it. */
   readonly backendOf?: () => Promise<Backend>;
   /** Replaces the replicas' votes on buckets, which depend on their speed. */
   readonly ballot?: Ballot;
@@ -60,7 +61,7 @@ interface HereArguments extends Pick<RunArguments, 'args' | 'directory'> {
 
 /**
  * Trains a whole run in this process and resolves once it has completed. The arguments are those of
- * `startRun` with `--spawn --backend wasm`, so that a test can go from one to the other.
+ * `startRun` with `--spawn`, so that a test can go from one to the other.
  */
 export async function trainHere(
   t: TestContext,
@@ -76,6 +77,9 @@ export async function trainHere(
     (argument, index) =>
       argument !== '--spawn' && argument !== '--backend' && args[index - 1] !== '--backend',
   );
+  const backend =
+    args.findLast((_, index) => args[index - 1] === '--backend') ??
+    (await formerBackend(runDirectory));
   const locationFlags = ['--run-dir', runDirectory, '--bind', endpoint, '--metrics-port', '0'];
   const commandLine = await parseCommandLine([
     ...(inherits ? own : withDefaults(own)),
@@ -101,7 +105,7 @@ export async function trainHere(
     names.map((name) =>
       work(
         name,
-        workerOptions,
+        { ...(backend === 'wasm' && { backendOf: wasm }), ...workerOptions },
         endpoint,
         /[./]/.test(resolved.recipe ?? '') ? resolved.recipe : undefined,
         over,
@@ -136,6 +140,13 @@ export async function trainHere(
   return { ...files, directory: runDirectory, output: () => output, completed: files.summary };
 }
 
+/** The backend on which the run in a directory began, if there is one. */
+async function formerBackend(directory: string): Promise<string | undefined> {
+  const text = await readFile(join(directory, 'config.json'), 'utf8').catch(() => '');
+  // Tests damage this file. `about.backend` comes after the option, and is missing in old runs.
+  return [...text.matchAll(/"backend": *"(\w+)"/g)].at(-1)?.[1];
+}
+
 /**
  * Trains as `trainHere` does, but without the workers' checks and with blank previews. Each takes
  * longer than the steps of a tiny run.
@@ -158,12 +169,12 @@ export function cacheIn(t: TestContext, directory: string): void {
 }
 
 /**
- * Runs a worker in this process, as `worker --backend wasm` does. The backend is loaded once for
+ * Runs a worker in this process, as `worker` does. The backend is loaded once for
  * all: to start it again ends what others have on it.
  */
 async function work(
   name: string,
-  { backendOf = wasm, ballot, warn, skipsFingerprint, skipsPreviews }: Omit<HereArguments, 'args'>,
+  { backendOf = jit, ballot, warn, skipsFingerprint, skipsPreviews }: Omit<HereArguments, 'args'>,
   endpoint: string,
   recipeFile: string | undefined,
   stopRequested: Promise<Stop>,

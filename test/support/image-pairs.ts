@@ -53,7 +53,7 @@ export async function writeImagePairs(t: TestContext): Promise<string> {
   return folder;
 }
 
-/** Runs `coordinator predict` on wasm, and returns the folder with its results. */
+/** Runs `coordinator predict` on jit, and returns the folder with its results. */
 export async function predictImages(
   t: TestContext,
   runDirectory: string,
@@ -69,11 +69,11 @@ export async function predictImages(
     ...(flags.includes('--to') ? [] : ['--to', to]),
     ...flags,
   ];
-  assert.equal(await predict([...args, '--backend', 'wasm', '--log-level', 'error']), 0);
+  assert.equal(await predict([...args, '--backend', 'jit', '--log-level', 'error']), 0);
   return to;
 }
 
-/** Runs `coordinator evaluate` on wasm, and returns its count and the scores from A to B. */
+/** Runs `coordinator evaluate` on jit, and returns its count and the scores from A to B. */
 export async function evaluateImages(
   t: TestContext,
   runDirectory: string,
@@ -81,7 +81,7 @@ export async function evaluateImages(
 ): Promise<{ count: number } & Record<'output' | 'input', { mae: number; psnr: number }>> {
   const to = await temporaryDirectory(t);
   const args = ['--run-dir', runDirectory, '--to', to, ...flags];
-  assert.equal(await evaluate([...args, '--backend', 'wasm', '--log-level', 'error']), 0);
+  assert.equal(await evaluate([...args, '--backend', 'jit', '--log-level', 'error']), 0);
   const { count, scores } = JSON.parse(await readFile(join(to, 'evaluation.json'), 'utf8'));
   return { count, ...scores.predict };
 }

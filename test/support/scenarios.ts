@@ -19,6 +19,7 @@ import {
   type Summary,
   temporaryDirectory,
   tinyRecipe,
+  within,
 } from './harness.ts';
 import { freeze } from './processes.ts';
 import { fewDigits } from './few-digits.ts';
@@ -29,8 +30,8 @@ import { fewDigits } from './few-digits.ts';
  */
 export const steps = 60;
 export const quick = [...fewDigits, '--shards', '2', '--batch-size', '16', '--grid-every', '0'];
-export const spawnOne = ['--workers', '1', '--spawn', '--backend', 'wasm'];
-export const spawnTwo = ['--workers', '2', '--spawn', '--backend', 'wasm'];
+export const spawnOne = ['--workers', '1', '--spawn', '--backend', 'jit'];
+export const spawnTwo = ['--workers', '2', '--spawn', '--backend', 'jit'];
 
 /**
  * Flags with which the run waits for a late worker: nobody else can compute its shards where bits
@@ -56,7 +57,7 @@ export function undisturbed(t: TestContext): Promise<Outcome> {
     const known = await readFile(file, 'utf8').catch(() => undefined);
     if (known !== undefined) return JSON.parse(known) as Outcome;
     const run = await startRun(t, {
-      args: [...quick, '--workers', '1', '--spawn', '--backend', 'wasm', '--steps', String(steps)],
+      args: [...quick, ...spawnOne, '--steps', String(steps)],
     });
     const { weightsSha256 } = await run.completed();
     const outcome = { weightsSha256, losses: await run.losses() };
@@ -119,6 +120,18 @@ export async function bytesPerStep(run: Run): Promise<number> {
 
 export async function stepsDone(run: Run, count: number): Promise<void> {
   await eventually(run, `${count} steps`, async () => (await run.losses()).length >= count);
+}
+
+/** The environment of a coordinator that is killed as soon as it has a checkpoint of a step. */
+export const crashing: NodeJS.ProcessEnv = {
+  NODE_OPTIONS: `--import=${new URL('../fixtures/crash.mjs', import.meta.url).href}`,
+};
+
+/** Waits for the end of a coordinator with the environment `crashing`, which must leave its run unfinished. */
+export async function awaitCrash(run: Run): Promise<void> {
+  const { code } = await within(run, 'its end', run.exited);
+  assert.notEqual(code, 0, run.output());
+  assert.deepEqual(await eventsNamed(run, 'coordinator-ended'), [], run.output());
 }
 
 export async function eventsNamed(run: RunFiles, event: string): Promise<Line[]> {

@@ -108,7 +108,7 @@ describe('hostile frames and real processes', { concurrency: false }, () => {
         '--connect',
         transport,
         '--backend',
-        'wasm',
+        'jit',
         '--recipe',
         tinyRecipe,
         '--reconnect-timeout',

@@ -37,7 +37,7 @@ test("draws the manual's images of all dashboards", async (t) => {
     '32',
   ];
   const run = await startRun(t, {
-    args: [...settings, '--workers', '4', '--spawn', '--backend', 'wasm'],
+    args: [...settings, '--workers', '4', '--spawn', '--backend', 'jit'],
     timeoutMs: 600_000,
   });
   const prometheus = await startPrometheus(t, `${await run.metricsUrl()}/sd`);
