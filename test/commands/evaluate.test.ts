@@ -51,10 +51,15 @@ async function trainOnTowns(t: TestContext, ...flags: string[]) {
 }
 
 describe('evaluate, for the evaluations of a recipe', () => {
-  test('reads another table with the categories of the run', async (t) => {
+  test("reads another table with the run's categories, also if its own is gone", async (t) => {
     const { folder, run } = await trainOnTowns(t, '--hold-out', '0.2');
-    const [scored] = await scoresOf(t, run.directory, '--data', join(folder, 'later.csv'));
-    assert.deepEqual([scored!.samples, scored!.metrics], [4, { index: 1.75 }]);
+    const [own, later] = [join(folder, 'towns.csv'), join(folder, 'later.csv')];
+    const replace = () => writeFiles(folder, { 'towns.csv': 'town,area\nOslo,1.5\nRome,2.5\n' });
+    for (const change of [async () => {}, replace, () => rm(own)]) {
+      await change();
+      const [scored] = await scoresOf(t, run.directory, '--data', later);
+      assert.deepEqual([scored!.samples, scored!.metrics], [4, { index: 1.75 }]);
+    }
   });
 
   test("repeats the run's own scores, also if its data has moved", async (t) => {

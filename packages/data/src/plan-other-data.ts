@@ -4,21 +4,22 @@ import { createListings } from './common/listings.ts';
 import { asRefusal, refuseData } from './common/refuse-data.ts';
 import { tableRulesOf } from './legacy/known-data.ts';
 import { planOf } from './loading/find-files.ts';
-import type { DataPlan, SplitFiles } from './loading/found.ts';
+import type { DataPlan } from './loading/found.ts';
 import { findGuessed, inferFilesAt, withTestFiles } from './loading/infer-spec.ts';
 import { openDataset } from './loading/open-dataset.ts';
 import { readerKindOf, readers } from './loading/readers.ts';
-import type { DatasetSpec } from './loading/spec.ts';
 import { planData, type PlanRequest } from './plan-data.ts';
 
 /**
  * Returns a plan whose `split` is the test split of the data at `path`, or else all its samples.
- * `classOrder`: the run's classes, of which a folder may lack some. Throws `data-invalid`.
+ * `classOrder`: the run's classes, of which a folder may lack some. `isOwnUnchanged`: whether the
+ * run's own data is still in its place, as it was. Throws `data-invalid`.
  */
 export async function planOtherData(
   own: PlanRequest,
   path: string,
   classOrder: ClassOrder,
+  isOwnUnchanged: () => Promise<boolean> = async () => true,
 ): Promise<PlanRequest & DataPlan> {
   const listings = createListings();
   const stored = own.stored?.spec ?? (await planData(own, listings)).spec;
@@ -33,7 +34,15 @@ export async function planOtherData(
   const spec = { ...stored, holdOut: undefined };
   if (found.kind === 'splits' && found.train.format === 'table') {
     const test = files.kind === 'file' || 'refusal' in found.test ? found.train : found.test;
-    return asTestTable(own, spec, test);
+    const training = (await isOwnUnchanged()) ? await planData(own).catch(asRefusal) : undefined;
+    // Without the training table, categories come from the recipe.
+    const train =
+      training instanceof Error || training?.found.kind !== 'splits'
+        ? { ...test, paths: [] }
+        : training.found.train;
+    // The table becomes the run's test split, which gets the types and categories of training.
+    const plan = { ...own, spec, found: { ...found, train, test }, split: 'test' as const };
+    return { ...plan, ...(await withTestFiles(plan, own, tableRulesOf(own.stored))) };
   }
   const ordered = { ...spec, files, ...(found.kind === 'samples' && { classOrder }) };
   const plan = { ...request, ...planOf(ordered, found, request, listings), split: 'test' as const };
@@ -41,19 +50,4 @@ export async function planOtherData(
   if (!(test instanceof Error)) test.close();
   const lacksTest = test instanceof Error && (found.kind === 'splits' || found.test === undefined);
   return lacksTest ? { ...plan, split: 'train' } : plan;
-}
-
-/** A table becomes the run's test split, which gets the types and categories of the training table. */
-async function asTestTable(
-  own: PlanRequest,
-  spec: DatasetSpec,
-  test: SplitFiles,
-): Promise<PlanRequest & DataPlan> {
-  const training = await planData(own).catch(asRefusal);
-  if (training instanceof Error || training.found.kind !== 'splits')
-    return refuseData(
-      `${test.paths[0]} is read with the categories of the run's table, which is no longer at ${own.path}. Put that table back.`,
-    );
-  const plan = { ...training, spec, found: { ...training.found, test }, split: 'test' as const };
-  return { ...plan, ...(await withTestFiles(plan, own, tableRulesOf(own.stored))) };
 }

@@ -32,12 +32,13 @@ export async function inferTestTable(
   const table = await sniffTable(paths, request.table?.sheet, rules);
   await firstRowOf(table);
   const file = { ...table.format, sha256: await sha256OfFiles(paths) };
+  const training = ['the training table', ...train.slice(0, 1)].join(' ');
   if (spec.kind === 'pixel-table') {
     const form = await inferOtherForm(table);
     if (form !== undefined) return { ...spec, test: { ...file, ...form } };
     const furtherColumns = inferFurtherColumns(table);
     if (!(await holdsPixels(table, furtherColumns, rules, 'pictures')))
-      refuseData(`${table.path} does not hold pixels, but the training table ${train[0]} does.`);
+      refuseData(`${table.path} does not hold pixels, but ${training} does.`);
     const byName = spec.pixelColumns && {
       pixelColumns: inferPixelColumns(withoutColumns(table, furtherColumns), spec.isLabelLast),
     };
@@ -51,7 +52,7 @@ export async function inferTestTable(
   const marked = await withMarksOf(table, schema.columns, indexes, separator);
   if (marked.every(({ role }, at) => role === 'ignored' || indexes[at] === -1))
     refuseData(
-      `${table.path} has none of the columns of the training table ${train[0]}. Its columns are ${shortList(table.names)}.`,
+      `${table.path} has none of the columns of ${training}. Its columns are ${shortList(table.names)}.`,
     );
   const marks = table.names.map((_, index) => ({
     decimal: marked[indexes.indexOf(index)]?.decimal ?? ('.' as const),

@@ -17,7 +17,7 @@ import { splitUnit } from '../rows/table-numbers.ts';
 import type { Row } from '../rows/table-rows.ts';
 import type { ColumnSchema, TableSchema } from '../specs/table-schema.ts';
 import { categoryIn, numberIn } from './table-columns.ts';
-import { fieldNames, findColumns, namesBy, namesOf } from './table-schema.ts';
+import { fieldNames, findColumns, findSourceColumn, namesBy } from './table-schema.ts';
 
 export interface ModelColumn {
   readonly spec: NumberSpec;
@@ -40,15 +40,8 @@ export function modelColumns(
   table: TableSchema | undefined,
   renames = '',
 ): ModelColumn[] {
-  const formerNames = new Map(
-    renames.split(',').map((pair) => pair.split('=') as [string, string]),
-  );
-  const columns = table?.columns ?? [];
   return inputs.map(({ name: field, spec }) => {
-    const name = formerNames.get(field) ?? field;
-    const stored =
-      columns[fieldNames(columns).indexOf(name)] ??
-      columns[findColumns([name], namesOf(columns))[0]!];
+    const { name, column: stored } = findSourceColumn(field, table?.columns ?? [], renames);
     const refuse = (problem: string): never => {
       throw new LockstepError(
         'usage',

@@ -25,6 +25,7 @@ import {
 } from './describe-table.ts';
 import { decisionOnPackedPixels, unpackPixels } from './packed-pixels.ts';
 import { type AllowedLabels, isColourSquare, locateColumns, readPixels } from './pixel-table.ts';
+import { findCategories, findPixelLabels } from './recipe-categories.ts';
 import { groupKeysOf, readColumns, type TableColumns } from './table-columns.ts';
 import { fieldNames } from './table-schema.ts';
 import {
@@ -35,14 +36,17 @@ import {
   type TimedRows,
 } from './time-order.ts';
 
-type TableOptions = Pick<ReadOptions, 'split' | 'holdOut' | 'isIndependent' | 'recipe'>;
+type TableOptions = Pick<ReadOptions, 'split' | 'holdOut' | 'isIndependent' | 'recipe' | 'fields'>;
 
 /** `timed`: the rows of a time series, which a later table continues. */
 type TrainingTable = Dataset & { readonly timed?: TimedRows | undefined };
 
 const latestTraining = cacheLatest<TrainingTable>();
 
-/** Opens a split of a table. The test split needs `spec.test`. Throws `data-invalid`. */
+/**
+ * Opens a split of a table. The test split needs `spec.test`. Without `files.train`, it gets the
+ * categories that the recipe names. Throws `data-invalid`.
+ */
 export async function openTable(
   spec: TableSpec,
   files: TableFiles,
@@ -62,14 +66,21 @@ async function openTest(
   files: TableFiles,
   options: TableOptions,
 ): Promise<Dataset> {
+  const isAlone = files.train.length === 0;
+  if (isAlone && hasOwnTestRows(spec))
+    refuseData("The run's table, which has its test split too, has moved or changed. Put it back.");
   const table = await (hasOwnTestRows(spec)
     ? readTable(files.train, spec)
     : readTable(files.test!, spec.test!));
-  const training = await openTraining(spec, files.train, options);
-  if (spec.kind === 'table') return testDataset(table, spec, training);
-  const classes = training.fields.find(({ name }) => name === 'label')?.names;
+  const training = isAlone ? undefined : await openTraining(spec, files.train, options);
+  const known = training && new Map(training.fields.map(({ name, names }) => [name, names]));
+  if (spec.kind === 'table') {
+    const categories = known ?? findCategories(spec.schema.columns, options);
+    return testDataset(table, spec, categories, training?.timed);
+  }
+  const labels = known === undefined ? findPixelLabels(options) : (known.get('label') ?? 'bytes');
   const reading = hasOwnTestRows(spec) ? spec : { ...spec, packed: undefined, ...spec.test };
-  return pixelDataset(table, reading, classes ?? 'bytes', 'test');
+  return pixelDataset(table, reading, labels, 'test');
 }
 
 /** Whether the test split is in the same table as the training split. */
@@ -200,11 +211,15 @@ function variantsOfColumns(
   ];
 }
 
-/** Reads the test split. Its categories keep the numbers that they have in `training`. */
+/**
+ * Reads the test split. Its categories keep the numbers that they have in training: `known`, by
+ * field. `earlier`: the training rows of a time series.
+ */
 async function testDataset(
   table: Table,
   spec: ColumnTableSpec,
-  training: TrainingTable,
+  known: ReadonlyMap<string, readonly string[] | undefined>,
+  earlier: TimedRows | undefined,
 ): Promise<Dataset> {
   const { columns: found, totalsLine } = spec.test!;
   const columns = spec.schema.columns.map((column, at) => ({
@@ -215,7 +230,7 @@ async function testDataset(
   const names = fieldNames(columns);
   const wanted = columns.flatMap((column, at) => {
     const { index } = found[at]!;
-    const categories = training.fields.find(({ name }) => name === names[at])?.names;
+    const categories = known.get(names[at]!);
     return column.role === 'ignored' || index === -1 ? [] : [{ schema: column, index, categories }];
   });
   const keyed = timeColumnsOf(spec).map((at) => found[at]!.index);
@@ -230,10 +245,14 @@ async function testDataset(
   });
   if (read.count === 0) refuseUnanswered(table, schema, 'has no values in the column');
   const timed = spec.timeOrder && timedRowsOf(spec.timeOrder, read);
-  const dataset = fieldsOf(table, schema, read, [], timed && findLastValues(timed, training.timed));
-  if (totalsLine === undefined) return dataset;
-  const { summary } = decisionOnTotals(table, totalsLine, false);
-  return { ...dataset, notes: [...dataset.notes!, summary] };
+  const dataset = fieldsOf(table, schema, read, [], timed && findLastValues(timed, earlier));
+  const notes = [...dataset.notes!];
+  if (totalsLine !== undefined) notes.push(decisionOnTotals(table, totalsLine, false).summary);
+  if (timed !== undefined && earlier === undefined)
+    notes.push(
+      `The run's table has moved or changed, so the first row of each series in ${table.path} has no last value for the baseline.`,
+    );
+  return { ...dataset, notes };
 }
 
 /**

@@ -77,3 +77,22 @@ export function namesBy(
     names.length < columns.length ? columns.filter(({ role }) => role !== 'target') : columns;
   return hasNames || own.length !== names.length ? names : namesOf(own);
 }
+
+/**
+ * Finds the column that a field of a recipe is read from, and the field's name before `renames`, the
+ * run's `--fields`.
+ */
+export function findSourceColumn(
+  field: string,
+  columns: readonly ColumnSchema[],
+  renames = '',
+): { readonly name: string; readonly column: ColumnSchema | undefined } {
+  const formerNames = new Map(
+    renames.split(',').map((pair) => pair.split('=') as [string, string]),
+  );
+  const name = formerNames.get(field) ?? field;
+  const column =
+    columns[fieldNames(columns).indexOf(name)] ??
+    columns[findColumns([name], namesOf(columns))[0]!];
+  return { name, column };
+}

@@ -24,12 +24,16 @@ export async function findOtherData(request: TrainedRunRequest): Promise<string 
   const withoutData = { ...request, data: undefined, ignoresData: true };
   const { recipe } = (await readTrainedRun(withoutData, silentLogger)).prepared;
   if (!recipe.evaluations?.length) return undefined;
+  return (await hasRunsData(request)) ? undefined : request.data;
+}
+
+/** Whether the data is that of the run, unchanged. The run itself must have been read before. */
+async function hasRunsData(request: TrainedRunRequest): Promise<boolean> {
   try {
     await readTrainedRun({ ...request, readsData: true }, silentLogger);
-    return undefined;
+    return true;
   } catch (error) {
-    // The run itself has just been read, so what is refused is the data.
-    if (error instanceof LockstepError) return request.data;
+    if (error instanceof LockstepError) return false;
     throw error;
   }
 }
@@ -106,7 +110,10 @@ async function opensTestSplit(request: PlanRequest): Promise<boolean> {
 }
 
 /** Evaluations of the training split read other data only if the recipe has no others. */
-async function findOtherSplits({ prepared }: TrainedRun, path: string): Promise<Splits> {
+async function findOtherSplits(
+  { prepared, path: runDir, checkpoint }: TrainedRun,
+  path: string,
+): Promise<Splits> {
   const { recipe, plan, dataset } = prepared;
   const fields = [
     ...dataset.fields.map((field) => [field.name, field] as const),
@@ -115,7 +122,9 @@ async function findOtherSplits({ prepared }: TrainedRun, path: string): Promise<
   const classOrder = fields.flatMap(([name, field]) =>
     'names' in field && field.names !== undefined ? [[name, field.names] as const] : [],
   );
-  const request = await planOtherData(plan.request, path, Object.fromEntries(classOrder));
+  const request = await planOtherData(plan.request, path, Object.fromEntries(classOrder), () =>
+    hasRunsData({ runDir, step: checkpoint.cursor.step, recipe: plan.recipeFile }),
+  );
   const all = [...recipe.evaluations!.entries()];
   const ofTests = all.filter(([, { split }]) => split !== 'train');
   return (ofTests.length > 0 ? ofTests : all).map(([index]) => [index, request]);
