@@ -589,6 +589,7 @@ export {
   maximumParameters,
   roundedPart,
 } from './numbers/tensor/manifest.ts';
+export { comparableName } from './numbers/tensor/comparable-name.ts';
 export { maximumWeights } from './numbers/tensor/maximum-weights.ts';
 export { hashOfAnswer } from './protocol/hash-of-answer.ts';
 export {

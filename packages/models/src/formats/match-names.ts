@@ -5,7 +5,7 @@
  * (`sequential/dense/kernel`) or numbers in the place of their names (`dense/0`). Layers that TF.js
  * has named (`dense_Dense1`) are matched by their order. Pure.
  */
-import type { Manifest, Parameter } from '@lockstep/shared';
+import { comparableName, type Manifest, type Parameter } from '@lockstep/shared';
 import type { NamedWeight } from './named-weight.ts';
 
 /** The given weight for each weight of a network, by its name in the network's manifest. */
@@ -24,13 +24,13 @@ export function matchNames(weights: readonly NamedWeight[], manifest: Manifest):
    */
   const known = new Map([
     ...byLayer(wanted).flatMap((layer) =>
-      layer.map(({ name }, index) => [`${layerOf(name)}/${index}`, name] as const),
+      layer.map(({ name }, index) => [comparableName(`${layerOf(name)}/${index}`), name] as const),
     ),
-    ...wanted.map(({ name }) => [name, name] as const),
+    ...wanted.map(({ name }) => [comparableName(name), name] as const),
   ]);
   const found = others.map((weight) => ({
     weight,
-    name: namesFor(weight.name).flatMap((each) => known.get(each) ?? [])[0],
+    name: namesFor(weight.name).flatMap((each) => known.get(comparableName(each)) ?? [])[0],
   }));
   for (const { name, weight } of found)
     // If two weights fit, neither is taken.

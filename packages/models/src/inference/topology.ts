@@ -70,10 +70,11 @@ export async function nameWeights(
 }
 
 function hasAutomaticName(layer: Layer): boolean {
-  return (
-    innerLayers(layer) === undefined &&
-    layer.weights.length > 0 &&
-    isAutomaticName(layer.name, layer.getClassName())
+  if (innerLayers(layer) !== undefined || layer.weights.length === 0) return false;
+  // The weights of a bidirectional layer also have the name of the layer that it wraps.
+  const isBidirectional = layer.getClassName() === 'Bidirectional';
+  return (isBidirectional ? layersOf({ layers: [layer] }) : [layer]).some((each) =>
+    isAutomaticName(each.name, each.getClassName()),
   );
 }
 

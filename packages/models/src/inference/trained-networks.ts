@@ -2,7 +2,14 @@
  * Trained networks outside of workers: for exports, predictions and the exported page. The recipe
  * builds them, as it did for training, since a model.json cannot hold a layer's code.
  */
-import type { Apply, LayersModel, Recipe, Tensor, Tf } from '@lockstep/shared';
+import {
+  type Apply,
+  comparableName,
+  type LayersModel,
+  type Recipe,
+  type Tensor,
+  type Tf,
+} from '@lockstep/shared';
 import { correctRepeatedInputs } from './repeated-inputs.ts';
 import { withNoise, withSeededRandom } from './seeded-random.ts';
 import { nameWeights } from './topology.ts';
@@ -21,14 +28,23 @@ export async function buildTrained(
       withoutInitializers(tf, () => build(withSeededRandom(tf)));
     const model = await buildEmpty();
     await nameWeights(model, buildEmpty);
-    const mismatch = findMismatch(model, weights);
+    const built = new Map(
+      model.weights.map(({ originalName: name }) => [comparableName(name), name]),
+    );
+    const stored = Object.fromEntries(
+      Object.entries(weights).map(([name, tensor]) => [
+        built.get(comparableName(name)) ?? name,
+        tensor,
+      ]),
+    );
+    const mismatch = findMismatch(model, stored);
     if (mismatch !== undefined) {
       model.dispose();
       throw new Error(mismatch);
     }
     // `write` would apply constraints, which averaged weights need not meet.
     for (const weight of model.weights)
-      (weight.read() as ReturnType<Tf['variable']>).assign(weights[weight.originalName]!);
+      (weight.read() as ReturnType<Tf['variable']>).assign(stored[weight.originalName]!);
     return model;
   } finally {
     tf.dispose(weights);

@@ -3,7 +3,7 @@ import { createRequire } from 'node:module';
 import { describe, test } from 'node:test';
 import type { LayersModel, Recipe, Tensor, Tf } from '@lockstep/shared';
 import type { SymbolicTensor } from '@tensorflow/tfjs';
-import { buildTrained, builtInRecipe } from '@lockstep/models';
+import { buildTrained, matchNames, builtInRecipe } from '@lockstep/models';
 import { LockstepError } from '@lockstep/shared';
 import { buildNetworks, manifestsOf } from './networks.ts';
 import { inferencePass } from './pass.ts';
@@ -212,6 +212,29 @@ describe('building networks', () => {
     const wanted = net!.withWeights(Object.values(weights), inferencePass)(input).dataSync();
     for (const model of [loaded, await buildTrained(tf, build, weights)])
       assert.deepEqual((model.predict(input) as Tensor).dataSync(), wanted);
+  });
+
+  test('a named bidirectional layer has the same names in every build, and takes those of 0.15.0', async () => {
+    const build = (): LayersModel => {
+      const layer = layers.lstm({ units: 1 });
+      return tf.sequential({
+        layers: [layers.bidirectional({ name: 'both', inputShape: [3, 1], layer })],
+      });
+    };
+    build().dispose();
+    const { manifest } = (await buildNetworks(tf, withNetwork(build)))['net']!;
+    assert.equal(manifest.parameters[0]!.name, 'both/forward_lstm_LSTM1/kernel');
+    const former = manifest.parameters.map((each) => ({
+      ...each,
+      name: each.name.replace('LSTM1', 'LSTM12'),
+    }));
+    const weights = Object.fromEntries(
+      former.map(({ name, shape }) => [name, tf.ones([...shape])]),
+    );
+    const rebuilt = await buildTrained(tf, build, weights);
+    assert.deepEqual([...rebuilt.getWeights()[0]!.dataSync()], [1, 1, 1, 1]);
+    const given = former.map(({ name, shape }) => ({ name, shape, values: new Float32Array() }));
+    assert.deepEqual([...matchNames(given, manifest).values()], given);
   });
 
   test('a layer may take one tensor twice, which a later layer reads too', async () => {

@@ -2,20 +2,20 @@
  * Serializes manifests so that they can be compared as strings. The key has what affects the
  * numbers, and leaves out the layers' topology.
  */
-import type { Manifests } from '@lockstep/shared';
+import { comparableName, type Manifests } from '@lockstep/shared';
 
 export function manifestKeyOf(manifests: Manifests): string {
   const networks = Object.entries(manifests).map(([network, { parameters, state }]) => [
     network,
     parameters.map(({ name, shape, offset, initializer, constraint = {} }) => [
-      name,
+      comparableName(name),
       shape,
       offset,
       sorted(initializer),
       sorted(constraint),
     ]),
     state?.parameters.map(({ name, shape, offset, initializer, momentum }) => [
-      name,
+      comparableName(name),
       shape,
       offset,
       sorted(initializer),
