@@ -80,6 +80,7 @@ describe('command line', () => {
       ['--name=--odd', { name: '--odd' }],
       ['--name=', { name: '' }],
       ['--name="a"', { name: 'a' }],
+      ['--name="a","b"', { name: '"a","b"' }],
       ['--name "a"', { name: '"a"' }],
       ['--name 007', { name: '007' }],
       ['--name true', { name: 'true' }],
@@ -105,6 +106,14 @@ describe('command line', () => {
       ['a', 'Unknown argument: a. See program --help all.'],
       ['--batch-size 2 4', 'Unknown argument: 4. See program --help all.'],
       ['--name', 'Not enough arguments following: name. See program --help all.'],
+      [
+        '--name -x',
+        'Not enough arguments following: name. A value that begins with a hyphen needs an equals sign: --name=-x. See program --help all.',
+      ],
+      [
+        '--name.a=1',
+        'Unknown argument: --name.a=1. A space follows the flag, as in --name a=1. See program --help all.',
+      ],
       ['--name --is-on', 'Not enough arguments following: name. See program --help all.'],
     ] as const)
       await assert.rejects(

@@ -12,6 +12,7 @@ import {
   truthOf,
   type ValuesOf,
 } from './option-table.ts';
+import { shellWord } from './shell-word.ts';
 import { flagOf } from './user-message.ts';
 import { unreadOptions } from './unread-options.ts';
 import { version } from './version.ts';
@@ -49,6 +50,7 @@ export async function parseCommandLine<Table extends OptionTable>(
   const unread = argv.includes('--') ? argv.slice(argv.indexOf('--') + 1) : [];
   if (unread.length > 0)
     refuse(`'${unread[0]}' follows a --, after which arguments are ignored: remove the --.`);
+  for (const word of argv) refuseDotted(word, table, refuse);
   const words = argv.map((word) => withPlainSwitch(withoutQuotes(word), table, refuse));
   const { positional } = usage;
   const parser = await createParser(words);
@@ -82,10 +84,21 @@ export async function parseCommandLine<Table extends OptionTable>(
 
 /**
  * Removes the quotes of --name="value", which remain where no shell reads the line, as in the
- * `args` of a container.
+ * `args` of a container. Those of --prompt='"Hi," she said, "go"' are part of the value.
  */
 function withoutQuotes(word: string): string {
-  return word.replace(/^(--[\w-]+=)(["'])(.*)\2$/s, '$1$3');
+  return word.replace(/^(--[\w-]+=)(["'])((?:(?!\2).)*)\2$/s, '$1$3');
+}
+
+/** Refuses --set.width=64, which yargs would read as an object. */
+function refuseDotted(word: string, table: OptionTable, refuse: (sentence: string) => never): void {
+  const [, flag, rest] = /^(--[\w-]+)\.(.+)$/s.exec(word) ?? [];
+  const found = Object.entries(table).find(
+    ([name]) => flagOf(name) === flag || `--${name}` === flag,
+  );
+  if (found === undefined) return;
+  const value = found[1].check.type === 'list' && !rest!.includes('=') ? `${rest}=VALUE` : rest;
+  refuse(`Unknown argument: ${word}. A space follows the flag, as in ${flag} ${value}.`);
 }
 
 /**
@@ -118,7 +131,9 @@ async function answerHelp(
   table: OptionTable,
   usage: ProgramUsage,
 ): Promise<void> {
-  const parser = (await createParser(argv)).parserConfiguration({
+  // As an alias in yargs, -h would also be found in a mistyped flag such as -hosts.
+  const words = argv.map((word) => (word === '-h' ? '--help' : word));
+  const parser = (await createParser(words)).parserConfiguration({
     'unknown-options-as-args': true,
   });
   const asked = parser.string('help').boolean('version').parseSync();
@@ -145,6 +160,12 @@ function explain(message: string, argv: readonly string[], table: OptionTable): 
     ? argv.find((word) => /^[-–—][a-z][\w-]/i.test(word))
     : undefined;
   if (dashed !== undefined) return `Unknown argument: ${dashed}. Options begin with two hyphens.`;
+  const lacking = /^Not enough arguments following: (.+)$/.exec(sentence)?.[1];
+  const value = argv.find(
+    (word, index) => argv[index - 1] === `--${lacking}` && /^-(?!-\w)./s.test(word),
+  );
+  if (value !== undefined)
+    return `${sentence}. A value that begins with a hyphen needs an equals sign: --${lacking}=${shellWord(value)}.`;
   const flags = Object.keys(table)
     .filter((name) => table[name]!.isHidden !== true)
     .map((name) => flagOf(name).slice(2));

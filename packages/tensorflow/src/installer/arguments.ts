@@ -47,11 +47,8 @@ function describeUsage(): ProgramUsage {
 
 /** Reads what to install. Throws a Failure with exit code 2 for a wrong command line. */
 export async function readArguments(argv: readonly string[]): Promise<Request> {
-  // Only this program has -h. As an alias in yargs, it would also be found in a mistyped flag such
-  // as -hosts.
-  const words = argv.map((word) => (word === '-h' ? '--help' : word));
   try {
-    const { cuda, libtensorflow, force } = await readOptions(words, table, describeUsage());
+    const { cuda, libtensorflow, force } = await readOptions(argv, table, describeUsage());
     return { kind: cuda ? 'cuda' : 'tensorflow', libtensorflow, force };
   } catch (cause) {
     throw cause instanceof LockstepError

@@ -66,9 +66,11 @@ export function requireForScript(): unknown {
   try {
     requirePackage('tensorflow', name, findInstallation('tensorflow'));
   } catch (cause) {
-    throw new LockstepError('backend-unavailable', sentenceOn('tensorflow', name, cause), {
-      cause,
-    });
+    const cure = system.hasNativeBackends
+      ? `Run '${nativeCommand('tensorflow')}', or remove that import`
+      : `TensorFlow has no library for ${system.name} on ${process.arch}, so remove that import`;
+    const sentence = `'lockstep/node' needs TensorFlow, but ${name} ${whyNotLoaded(name, cause)}. ${cure}: fit and train work without it.`;
+    throw new LockstepError('backend-unavailable', sentence, { cause });
   }
   const tf = require(findPackage('tensorflow') ?? name) as Tf;
   tuneTileGradient(tf);

@@ -33,7 +33,7 @@ export async function slurm(
   const role = roles.find((each) => each === argv[0]);
   const options = role === undefined ? argv : argv.slice(1);
   // Prints the help and ends, also outside of a job.
-  if (options.includes('--help')) await parseCommandLine(options);
+  if (options.includes('--help') || options.includes('-h')) await parseCommandLine(options);
   const task = taskOf(process.env, role);
   const { typed: flags, ...source } = await parseCommandLine(options);
   const typed = { ...(await parseCommandLine(coordinatorDefaults(task))).typed, ...flags };
