@@ -17,8 +17,10 @@ import { copyProject, linkPackages } from '../support/clean-copy.ts';
 import { root, type Summary } from '../support/harness.ts';
 import { lockedVersions } from './locked-versions.ts';
 
-const pnpm = ['--yes', '--package=pnpm@10.34.10', '--', 'pnpm'];
+const pnpm = ['--yes', '--package=pnpm@12.31.0', '--', 'pnpm'];
 const yarn = ['--yes', '--package=@yarnpkg/cli-dist@4.18.1', '--', 'yarn'];
+/** The oldest TypeScript that the manual names. An alias escapes the pinned versions. */
+const oldestTypeScript = 'oldest-typescript@npm:typescript@5.9.3';
 const timeout = 840_000;
 const train =
   `--workers ${isLong ? 2 : 1} --spawn --backend wasm --steps 4 --grid-every 0 --bind tcp://127.0.0.1:0 --metrics-port 0 --run-dir run`.split(
@@ -44,6 +46,12 @@ async function run(cwd: string, command: string, args: readonly string[]): Promi
   return stdout.trim();
 }
 
+/** The first block of code in this language on a page of the manual. */
+async function readBlock(page: string, language: string): Promise<string> {
+  const text = await readFile(join(root, page), 'utf8');
+  return text.split(`\`\`\`${language}\n`)[1]!.split('```')[0]!;
+}
+
 /** Makes an empty project with a recipe whose functions are in a file of their own. */
 async function makeProject(name: string): Promise<string> {
   const project = join(scratch, name);
@@ -56,8 +64,13 @@ async function makeProject(name: string): Promise<string> {
       private: true,
       type: 'module',
       overrides,
-      pnpm: { overrides },
     }),
+  );
+  // pnpm ends with an error unless the manual's settings name every package with an install script.
+  const settings = await readBlock('docs/start/install.md', 'yaml');
+  await writeFile(
+    join(project, 'pnpm-workspace.yaml'),
+    `${settings}overrides: ${JSON.stringify(overrides)}\n`,
   );
   const text = (await readFile(join(root, 'test/fixtures/typed-gan.ts'), 'utf8')).replace(
     '@lockstep/coordinator',
@@ -103,8 +116,8 @@ describe('Lockstep as one package', { concurrency: false, timeout: 15 * 60_000, 
       'add',
       '--prefer-offline',
       '--no-optional',
-      '--ignore-scripts',
       `./${tarball}`,
+      oldestTypeScript,
     ]);
     for (const name of ['coordinator', 'worker', 'lockstep-native'])
       await access(join(project, 'node_modules/.bin', name));
@@ -148,6 +161,23 @@ describe('Lockstep as one package', { concurrency: false, timeout: 15 * 60_000, 
     await access(join(project, page!));
   });
 
+  test("the manual's first recipe and Lockstep's declarations have no error in TypeScript 5.9", async () => {
+    const project = join(scratch, 'pnpm');
+    await writeFile(join(project, 'classes.ts'), await readBlock('docs/guides/own-model.md', 'ts'));
+    // TensorFlow.js's declarations have errors of their own, and take most of the time to check.
+    const program = `
+      import ts from 'oldest-typescript';
+      const options = { strict: true, target: ts.ScriptTarget.ES2022, module: ts.ModuleKind.NodeNext };
+      const program = ts.createProgram(['classes.ts'], options);
+      const files = program.getSourceFiles().filter(({ fileName }) => /@lockstep\\/|(^|\\/)classes\\.ts$/.test(fileName));
+      const errors = files.flatMap((file) => program.getSemanticDiagnostics(file));
+      console.log(files.length > 1, ts.formatDiagnostics(errors, ts.createCompilerHost(options)));`;
+    assert.equal(
+      await run(project, process.execPath, ['--input-type=module', '--eval', program]),
+      'true',
+    );
+  });
+
   test(
     'a model.fit script trains beside its own copy of TensorFlow.js',
     { skip: longOnly },
@@ -158,7 +188,6 @@ describe('Lockstep as one package', { concurrency: false, timeout: 15 * 60_000, 
         'add',
         '--prefer-offline',
         '--no-optional',
-        '--ignore-scripts',
         '@tensorflow/tfjs@4.22.0',
       ]);
       const script = await readFile(join(root, 'test/fixtures/fit-script.cjs'), 'utf8');

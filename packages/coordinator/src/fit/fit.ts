@@ -59,7 +59,7 @@ export function fit<Model extends AnyModel>(
   model: Model,
   x: Argument<Model, 'fit', 0>,
   y: Argument<Model, 'fit', 1>,
-  args?: Argument<Model, 'fit', 2> & LockstepArgs,
+  args?: (Argument<Model, 'fit', 2> & LockstepArgs) | FitArgs,
 ): ReturnType<Model['fit']>;
 /**
  * Trains a compiled model as `model.fit(x, y, args)` does, on a worker for each GPU or core.
@@ -109,10 +109,10 @@ export function fit(model: AnyModel, x: unknown, y: unknown, args: FitArgs = {})
  * const batch = { xs: tf.ones([8, 3]), ys: tf.ones([8, 1]) };
  * await fitDataset(model, tf.data.array([batch]), { epochs: 1 });
  */
-export function fitDataset<Model extends AnyModel>(
+export function fitDataset<Model extends AnyModel, T = never>(
   model: Model,
   dataset: Dataset,
-  args: Argument<Model, 'fitDataset', 1> & LockstepArgs,
+  args: (Argument<Model, 'fitDataset', 1> & LockstepArgs) | FitDatasetArgs<T>,
 ): ReturnType<Model['fitDataset']>;
 /**
  * Trains a compiled model as `model.fitDataset(dataset, args)` does, on many workers.

@@ -15,6 +15,13 @@ export type LayersModel = TensorFlow.LayersModel;
 /** The outputs of a model. Under `noUncheckedIndexedAccess`, those of a mere list could be missing. */
 type Outputs = Iterable<Tensor> & Readonly<Record<0 | 1 | 2 | 3 | 4 | 5 | 6 | 7, Tensor>>;
 
+/**
+ * Where a call is an argument of an operation, TypeScript 5 infers no type for its result, and takes
+ * the constraint. This turns that into a tensor of whichever rank the operation needs.
+ */
+// oxlint-disable-next-line typescript/no-explicit-any -- no other rank fits every operation.
+type OrTensor<Output> = Tensor | readonly Tensor[] extends Output ? TensorFlow.Tensor<any> : Output;
+
 /** A network of the recipe, which losses call with its inputs. */
 export interface Apply {
   /**
@@ -26,7 +33,7 @@ export interface Apply {
   // oxlint-disable-next-line typescript/no-unnecessary-type-parameters -- the caller states it.
   <Output extends Tensor | readonly Tensor[] = Tensor & Outputs>(
     ...inputs: readonly Tensor[]
-  ): Output;
+  ): OrTensor<Output>;
   /** The network's weights by name, such as `hidden1/kernel`, for losses that depend on them. */
   readonly weights: Readonly<Record<string, Tensor>>;
   /** Those with `trainable: false`. */
@@ -537,14 +544,14 @@ export function textGenerator({ generate }: Pick<Recipe, 'generate'>): TextSpec 
 export type Settings = Readonly<Record<string, number | string | boolean>>;
 
 /** The fields of the data by name, as a recipe function can copy them into the recipe's `data`. */
-export interface GivenData {
+// An interface cannot have an optional field beside an index signature that excludes undefined.
+export type GivenData = Readonly<Record<string, DataSpec>> & {
   /** The images of the data: [height, width, channels], with the range [0, 1]. */
   readonly image: RealSpec;
   /** The labels of the data. Without any, there is one class. */
   readonly label: ClassSpec;
   readonly caption?: CaptionSpec;
-  readonly [field: string]: DataSpec;
-}
+};
 
 /**
  * A column of a table, as its histogram describes it. In a private run that has noise, and leaves

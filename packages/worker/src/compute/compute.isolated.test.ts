@@ -375,7 +375,8 @@ describe('worker compute', () => {
           value: (x as Tensor).clone(),
           gradFunc: (dy) => ((asked += 1), dy.clone()),
         }));
-        const generator = ((z: Tensor) => context.networks['generator']!(watched(z))) as Apply;
+        const generator = ((z: Tensor): Tensor =>
+          context.networks['generator']!(watched(z))) as Apply;
         return (loss as unknown as (context: Context) => unknown)({
           ...context,
           networks: { ...context.networks, generator },
