@@ -14,6 +14,7 @@ export type {
   Accelerator,
   Backend,
   Cut,
+  DryRun,
   PhaseFunction,
   PhaseInputs,
   PhaseOutputs,
@@ -35,6 +36,7 @@ export { loadTensorFlow, type TensorFlowOptions } from './load/load-tensorflow.t
 export { requireForScript } from './native/native-library.ts';
 export { explainRefusal } from './cuda/refused-on-gpu.ts';
 export { useArithmetic } from './load/use-arithmetic.ts';
+export { staysInJavaScript, withCompiledKernels } from './jit/eager-kernels.ts';
 export { whyNoJit } from './jit/runtime/processor.ts';
 export { repairKernels } from './wasm/kernels/index.ts';
 export { dequantize, frozenTensor, keepsPacked, staysPacked, widen } from './native/frozen.ts';

@@ -4,7 +4,10 @@
  */
 import { correctRepeatedInputs, lossAndMetrics } from '@lockstep/models/core';
 import type { LayersModel, Tensor, Tf } from '@lockstep/shared';
+import { staysInJavaScript, withCompiledKernels } from '@lockstep/tensorflow';
+import { affordableSamples, countActivations, isLarge } from './check-budget.ts';
 import { checkRealTargets, type Sharding } from './differences.ts';
+import { warnOnce } from './notices.ts';
 import type { Results } from './pool/turn.ts';
 import { headLength, type Rows, tensorsOf, withoutClassWeights } from './rows.ts';
 import { refuse } from './script-tf.ts';
@@ -15,7 +18,8 @@ const lossTolerance = 0.01;
 
 /**
  * Refuses a model whose loss for the first samples is another on the workers, in shards, than in
- * TF.js, as one batch. `batch`: a call's first one. `evaluate` asks the workers.
+ * TF.js, as one batch. `batch`: a call's first one. `evaluate` asks the workers. Returns the
+ * processor time that the script's own loss has taken.
  */
 export async function compareLosses(
   tf: Tf,
@@ -23,26 +27,52 @@ export async function compareLosses(
   batch: Rows,
   sharding: Sharding,
   evaluate: (rows: Rows) => Promise<Results>,
-): Promise<void> {
+): Promise<{ readonly scriptMs: number }> {
   const fields = withoutClassWeights(batch.fields);
+  if (isLarge(model, fields) && staysInJavaScript(tf)) {
+    warnOnce(
+      "The model is too large for the script's backend, cpu, so the workers' loss is not compared with the script's. For that check, import @tensorflow/tfjs-backend-wasm and call tf.setBackend('wasm').",
+    );
+    return { scriptMs: 0 };
+  }
   const first = (count: number): Rows => ({
     fields,
     ids: Uint32Array.from({ length: Math.min(count, batch.ids.length) }, (_, id) => id),
   });
   // The mean over shards is the script's loss only if that is a mean over samples.
   const isMean = unwatched(() => checkRealTargets(tf, model, first(headLength), sharding));
-  const rows = first(sharding.isMean ? (isMean ? headLength : 1) : Infinity);
-  const compute = (): number => unwatched(() => tf.tidy(() => scriptLoss(tf, model, rows)));
-  const losses = [evaluate(rows), Promise.resolve().then(compute)] as const;
+  const { length } = batch.ids;
+  const affordable = affordableSamples(countActivations(model, fields), 1, headLength);
+  const rows = first(sharding.isMean ? largestDivisor(length, isMean ? affordable : 1) : length);
+  // Repeated to a whole batch, they have the same mean, and a shape that workers have compiled.
+  const repeated = { fields, ids: batch.ids.map((_, index) => index % rows.ids.length) };
+  let scriptMs = 0;
+  function compute(): number {
+    const before = process.cpuUsage();
+    const run = (): number => tf.tidy(() => scriptLoss(tf, model, rows));
+    const loss = unwatched(() => withCompiledKernels(tf, run));
+    scriptMs += process.cpuUsage(before).user / 1000;
+    return loss;
+  }
+  const losses = [evaluate(repeated), Promise.resolve().then(compute)] as const;
   // If the script's side throws, the workers still finish before another model's turn.
   await Promise.allSettled(losses);
-  const [[theirs], ours] = await Promise.all(losses);
-  const isClose = Math.abs(theirs! - ours) <= lossTolerance * Math.abs(ours) + 1e-5;
+  const [[ofRepeated], ours] = await Promise.all(losses);
+  const agrees = (loss: number): boolean =>
+    !Number.isFinite(ours) || Math.abs(loss - ours) <= lossTolerance * Math.abs(ours) + 1e-5;
+  if (agrees(ofRepeated!)) return { scriptMs };
+  // The loss may depend on the number of samples in a way that no probe has shown.
+  const [theirs] = await evaluate(rows);
   // A model that draws noise outside of training differs from itself, and cannot be compared.
-  if (!isClose && Number.isFinite(ours) && compute() === ours)
+  if (!agrees(theirs!) && compute() === ours)
     refuse(
       `Workers compute the loss ${theirs} for the first samples, but the script's model computes ${ours}, so the workers' copy of the model differs. Does a layer or a loss depend on something that is neither in getConfig() nor in a variable?`,
     );
+  return { scriptMs };
+}
+
+function largestDivisor(whole: number, most: number): number {
+  return whole % most === 0 ? most : largestDivisor(whole, most - 1);
 }
 
 function scriptLoss(tf: Tf, model: LayersModel, rows: Rows): number {

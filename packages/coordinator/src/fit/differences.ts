@@ -1,10 +1,14 @@
 /** Where training in shards would differ from `model.fit`: it is avoided if possible, else said. */
 import { allLayers, findBackwardLayers } from '@lockstep/models/core';
 import { type LayersModel, type Tf, defaultShardCount } from '@lockstep/shared';
+import { withCompiledKernels } from '@lockstep/tensorflow';
+import { affordableSamples, countOutputs } from './check-budget.ts';
 import { warnOnce } from './notices.ts';
 import {
   differ,
-  layerProbes,
+  distinctLayerProbes,
+  hasBuiltInLosses,
+  joinNumbers,
   lossProbe,
   type Part,
   type Probe,
@@ -55,14 +59,27 @@ function nameOfNoMean(
   return internalsOf(model).getDedupedMetricsNames()[odd];
 }
 
-/** Whether a layer's output for one sample depends on the others in the batch. */
-function mixesSamples(tf: Tf, probe: Probe): boolean {
-  const [all = [], again = [], ...parts] =
-    runProbe(tf, probe, testSamples, [whole, whole, ...halves]) ?? [];
-  const differsFrom = (other: readonly number[]): boolean =>
-    all.some((value, index) => differ(value, other[index]!));
+/**
+ * Whether a layer's output for one sample depends on the others in the batch. Undefined if the layer
+ * throws.
+ */
+function mixesSamples(tf: Tf, probe: Probe): boolean | undefined {
+  const [all, ...parts] = runProbe(tf, probe, testSamples, [whole, ...halves]) ?? [];
+  if (all === undefined) return undefined;
+  // On `cpu`, a kernel may be compiled for the whole and not for a half, which then round differently.
+  const floor = tf.getBackend() === 'cpu' ? 1e-4 * typicalMagnitude(all) : 0;
+  const differsFrom = (other: Float32Array = all): boolean =>
+    all.some((value, index) => differ(value, other[index]!, floor));
   // A layer that draws noise differs from itself.
-  return !differsFrom(again) && differsFrom(parts.flat());
+  return differsFrom(joinNumbers(parts)) && !differsFrom(runProbe(tf, probe, testSamples)?.[0]);
+}
+
+/** The median magnitude of some of the values. Its limit is for the huge numbers of a mask. */
+function typicalMagnitude(values: Float32Array): number {
+  const some = Float32Array.from({ length: 101 }, (_, index) =>
+    Math.abs(values[Math.floor((index * values.length) / 101)] ?? 0),
+  );
+  return Math.min(1e2, some.sort()[50]! || 0);
 }
 
 /** Whether the batches of a model can be cut into shards. */
@@ -89,7 +106,9 @@ export function probeDivisibility(
     dependsOnSize = true;
     return runProbe(tf, probe, batchSize) !== undefined;
   };
-  const obstacle = findObstacle(tf, model, fields, needsBatch, batchSize);
+  const obstacle = withCompiledKernels(tf, () =>
+    findObstacle(tf, model, fields, needsBatch, batchSize),
+  );
   return { obstacle, dependsOnSize };
 }
 
@@ -100,17 +119,19 @@ function findObstacle(
   needsBatch: (probe: Probe) => boolean,
   batchSize: number,
 ): string | undefined {
+  const hasOwnLoss = !hasBuiltInLosses(model);
   // A loss may leave out padding, so the last samples get its usual values.
-  for (const padding of [1, 0, -1]) {
+  for (const padding of hasOwnLoss ? [1, 0, -1] : []) {
     const probe = lossProbe(tf, model, fields, padding);
     const name = nameOfNoMean(tf, model, probe, testSamples, [testSamples / 2]);
     if (name !== undefined) return `'${name}' is not a mean over the samples of a batch`;
   }
-  if (needsBatch(lossProbe(tf, model, fields, 1)))
+  if (hasOwnLoss && needsBatch(lossProbe(tf, model, fields, 1)))
     return `A loss or a metric works only for all ${batchSize} samples of a batch`;
-  for (const [{ name }, probe] of layerProbes(tf, model)) {
-    if (mixesSamples(tf, probe)) return `The layer '${name}' combines the samples of a batch`;
-    if (needsBatch(probe))
+  for (const [{ name }, probe] of distinctLayerProbes(tf, model)) {
+    const mixes = mixesSamples(tf, probe);
+    if (mixes === true) return `The layer '${name}' combines the samples of a batch`;
+    if (mixes === undefined && needsBatch(probe))
       return `The layer '${name}' works only for all ${batchSize} samples of a batch`;
   }
   return undefined;
@@ -130,10 +151,12 @@ export function checkRealTargets(
   rows: Rows,
   { shards, isMean }: Sharding,
 ): boolean {
-  const samples = Math.min(rows.ids.length, mostRealSamples);
-  if (shards === 1 || !isMean || samples < 2) return true;
+  const affordable = affordableSamples(countOutputs(model, rows.fields), 2, mostRealSamples);
+  const samples = Math.min(rows.ids.length, affordable);
+  if (shards === 1 || !isMean || samples < 2 || hasBuiltInLosses(model)) return true;
   const cuts = [Math.floor(samples / 2), Math.ceil(samples / 8)];
-  const name = nameOfNoMean(tf, model, realLossProbe(tf, model, rows), samples, cuts);
+  const probe = realLossProbe(tf, model, rows);
+  const name = withCompiledKernels(tf, () => nameOfNoMean(tf, model, probe, samples, cuts));
   if (name !== undefined)
     warnOfShards(`'${name}' is not a mean over the samples of a batch`, shards);
   return name === undefined;

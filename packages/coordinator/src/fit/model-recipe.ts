@@ -10,6 +10,7 @@ import {
   weightsInOrder,
 } from '@lockstep/models/core';
 import { type LayersModel, sha256, sizeText, type Tf } from '@lockstep/shared';
+import { hasBuiltInLosses } from './probes.ts';
 import { optimizerSpec } from './script-optimizer.ts';
 import { internalsOf, refuse, trainedWeights } from './script-tf.ts';
 import { SourceWriter, tfName } from './source-writer.ts';
@@ -95,6 +96,7 @@ function inspect(tf: Tf, model: LayersModel) {
     writer,
     code,
     isTrained,
+    isBuiltIn: Object.keys(classes).length === 0 && hasBuiltInLosses(model),
     optimizer: optimizerSpec(tf, model.optimizer),
   };
 }
@@ -159,7 +161,7 @@ export function recipeText(
   model: LayersModel,
   batch: Pick<CompiledModel, 'batchSize' | 'data'>,
 ): string {
-  const { writer, code, isTrained, optimizer } = inspect(tf, model);
+  const { writer, code, isTrained, isBuiltIn, optimizer } = inspect(tf, model);
   const config = writer.write(configOf(model), 'The result of getConfig()');
   const weights = weightNames(model).map((name, index) => ({ name, isTrained: isTrained[index]! }));
   const facts: CompiledModel = {
@@ -168,6 +170,7 @@ export function recipeText(
     weights,
     settings: layerSettings(model, { splitsObjects: true }),
     metricNames: metricNames(model),
+    isBuiltIn,
   };
   const text = `// Lockstep's fit has written this recipe for the model of a script.
 'use strict';

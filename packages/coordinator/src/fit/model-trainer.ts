@@ -3,6 +3,7 @@
  * have computed before.
  */
 import type { LayersModel, Tf } from '@lockstep/shared';
+import { isLarge } from './check-budget.ts';
 import { compareLosses } from './compare-losses.ts';
 import { conform } from './conform.ts';
 import { checkRealTargets, type Sharding } from './differences.ts';
@@ -38,6 +39,8 @@ export interface Call {
 
 /** The first batch of so many calls is checked in the script, which slows `trainOnBatch`. */
 const mostCheckedCalls = 8;
+/** A model whose check takes the script so much processor time is checked only once. */
+const slowCheckMs = 300;
 /** A model that changes after so many single steps in a row is warned of. */
 const changesBeforeWarning = 3;
 
@@ -103,11 +106,12 @@ export class ModelTrainer {
     if (isFirst && this.isChecking) {
       const { tf } = this;
       this.checkedCalls += 1;
-      await this.takeTurn(call, sharding, (turn) =>
+      const { scriptMs } = await this.takeTurn(call, sharding, (turn) =>
         compareLosses(tf, call.model, batches[0]!, sharding, (rows) =>
-          evaluateBatches(turn, [rows], false),
+          evaluateBatches(turn, [rows], 'check'),
         ),
       );
+      if (scriptMs > slowCheckMs) this.checkedCalls = mostCheckedCalls;
       unwatched(() => checkRealTargets(tf, call.model, batches[0]!, sharding));
     }
     const { requestLength } = this;
@@ -142,7 +146,8 @@ export class ModelTrainer {
     const all: [Results, number][] = [];
     for (const requested of groupIntoRequests(batches, call.batchSize, true)) {
       const samples = requested.reduce((sum, { ids }) => sum + ids.length, 0);
-      const evaluate = (turn: Turn): Promise<Results> => evaluateBatches(turn, requested, true);
+      const evaluate = (turn: Turn): Promise<Results> =>
+        evaluateBatches(turn, requested, 'validation');
       all.push([await this.takeTurn(call, sharding, evaluate), samples]);
     }
     return all;
@@ -189,13 +194,14 @@ export class ModelTrainer {
 
   /** Checks a model that is new, or has changed since its last call. */
   private noteChanges(
-    { model, batchSize }: Call,
+    { model, batchSize, announce }: Call,
     fields: readonly Field[],
     now: Description,
   ): void {
     const { tf, known, steps } = this;
     const change = known && firstChange(known.description, now);
     if (known !== undefined && change === undefined) return;
+    if (isLarge(model, fields)) announce("Checking the model's layers and loss.");
     unwatched(() => refuseOwnState(tf, model, fields, batchSize));
     // The script's layers have been called, and may have filled caches.
     const description = describeModel(tf, model);

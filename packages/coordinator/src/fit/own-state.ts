@@ -4,8 +4,15 @@
  */
 import { watchCalls } from '@lockstep/models/core';
 import type { LayersModel, Tf } from '@lockstep/shared';
+import { withCompiledKernels } from '@lockstep/tensorflow';
 import { describeModel, firstChange } from './model-recipe.ts';
-import { layerProbes, lossProbe, type Probe, runProbe } from './probes.ts';
+import {
+  distinctLayerProbes,
+  hasBuiltInLosses,
+  layerProbes,
+  lossProbe,
+  runProbe,
+} from './probes.ts';
 import type { Field } from './rows.ts';
 import { refuse } from './script-tf.ts';
 
@@ -22,12 +29,14 @@ export function refuseOwnState(
   fields: readonly Field[],
   batchSize: number,
 ): void {
-  const probes: (readonly [subject: string, probe: Probe])[] = [
-    ['A loss or a metric', lossProbe(tf, model, fields, 1)],
-    ...layerProbes(tf, model).map(([{ name }, probe]) => [`The layer '${name}'`, probe] as const),
-  ];
-  const callAll = (): void => {
-    for (const [subject, probe] of probes)
+  const ofLoss = hasBuiltInLosses(model)
+    ? []
+    : [['A loss or a metric', lossProbe(tf, model, fields, 1)] as const];
+  const ofLayers = layerProbes(tf, model);
+  if (ofLoss.length + ofLayers.length === 0) return;
+  const callAll = (layers: typeof ofLayers): void => {
+    const named = layers.map(([{ name }, probe]) => [`The layer '${name}'`, probe] as const);
+    for (const [subject, probe] of [...ofLoss, ...named])
       if (callsRandom(tf, () => runProbe(tf, probe, 2) ?? runProbe(tf, probe, batchSize)))
         refuse(
           `${subject} calls Math.random(), and workers would repeat its first result in every step. Draw a number for each sample with tf.randomUniform, and compute with that tensor.`,
@@ -35,10 +44,12 @@ export function refuseOwnState(
   };
   // The first call may fill a cache, or build a layer within a layer, which `describeModel`
   // refuses.
-  callAll();
-  const before = describeModel(tf, model);
-  callAll();
-  const change = firstChange(before, describeModel(tf, model));
+  const change = withCompiledKernels(tf, () => {
+    callAll(ofLayers);
+    const before = describeModel(tf, model);
+    callAll(distinctLayerProbes(tf, model));
+    return firstChange(before, describeModel(tf, model));
+  });
   if (change !== undefined)
     refuse(
       `${change} changes whenever the model is computed, but on workers it would keep its first value. Change it from outside, between two calls, such as those of a loop with epochs: 1.`,

@@ -1,7 +1,13 @@
 /**
  * Calls the losses, metrics and own layers of a script's model on made-up numbers, to judge them.
  */
-import { allLayers, isOwnClass, type Layer, lossAndMetrics } from '@lockstep/models/core';
+import {
+  allLayers,
+  isOwnClass,
+  type Layer,
+  layerSettings,
+  lossAndMetrics,
+} from '@lockstep/models/core';
 import { elementCount, inputRows, type LayersModel, type Tensor, type Tf } from '@lockstep/shared';
 import { type Field, type Rows, tensorsOf } from './rows.ts';
 
@@ -80,6 +86,18 @@ export function realLossProbe(tf: Tf, model: LayersModel, { fields, ids }: Rows)
   );
 }
 
+/**
+ * Whether the loss and the metrics are all given by name. TF.js's own have no state, and the probes
+ * find each of them to be a mean over samples.
+ */
+export const hasBuiltInLosses = ({ loss, metrics }: LayersModel): boolean =>
+  [loss, metrics]
+    .flatMap((given): unknown[] =>
+      typeof given === 'object' ? Object.values(given ?? {}) : [given],
+    )
+    .flat()
+    .every((each) => typeof each !== 'function');
+
 /** The first output, in training, of each layer that is the script's own. */
 export function layerProbes(tf: Tf, model: LayersModel): [Layer, Probe][] {
   return allLayers(model).flatMap((layer): [Layer, Probe][] => {
@@ -91,6 +109,19 @@ export function layerProbes(tf: Tf, model: LayersModel): [Layer, Probe][] {
     };
     return [[layer, probe]];
   });
+}
+
+/** The same without the layers that equal an earlier one in their class, settings and shapes. */
+export function distinctLayerProbes(tf: Tf, model: LayersModel): [Layer, Probe][] {
+  const probes = layerProbes(tf, model);
+  const [layers, settings] = [allLayers(model), probes.length > 0 ? layerSettings(model) : []];
+  const kinds = probes.map(([layer]) => {
+    const { name: _, ...own } = settings[layers.indexOf(layer)]!;
+    // Each layer has weights of its own.
+    const text = JSON.stringify([own, layer.inboundNodes[0]!.inputShapes]);
+    return text.replaceAll(/part \d+ of the model/g, 'a part');
+  });
+  return probes.filter((_, index) => kinds.indexOf(kinds[index]!) === index);
 }
 
 /** Samples from the first number to before the second. */
@@ -105,21 +136,34 @@ export function runProbe(
   probe: Probe,
   samples: number,
   parts: readonly Part[] = [[0, samples]],
-): number[][] | undefined {
+): Float32Array[] | undefined {
+  // `tf.tidy` would search a result for tensors, number by number.
+  const found: Float32Array[] = [];
   try {
-    return tf.tidy(() => {
+    tf.tidy(() => {
       const whole = probe.make(samples);
-      return parts.map(([start, end]) =>
-        probe
-          .compute(whole.map((each) => tf.slice(each, start, end - start)))
-          .flatMap((each) => [...each.dataSync()]),
-      );
+      for (const [start, end] of parts)
+        tf.tidy(() => {
+          const isWhole = end - start === samples;
+          const given = whole.map((each) =>
+            isWhole ? each.clone() : tf.slice(each, start, end - start),
+          );
+          found.push(joinNumbers(probe.compute(given).map((each) => each.dataSync())));
+        });
     });
+    return found;
   } catch {
     return undefined;
   }
 }
 
+export function joinNumbers(parts: readonly ArrayLike<number>[]): Float32Array {
+  const joined = new Float32Array(parts.reduce((sum, { length }) => sum + length, 0));
+  let end = 0;
+  for (const part of parts) joined.set(part, (end += part.length) - part.length);
+  return joined;
+}
+
 /** Whether numbers differ by more than rounding. Those that are not finite do not. */
-export const differ = (left: number, right: number): boolean =>
-  Math.abs(left - right) > 1e-3 * Math.abs(left) + 1e-6;
+export const differ = (left: number, right: number, floor = 0): boolean =>
+  Math.abs(left - right) > 1e-3 * Math.abs(left) + 1e-6 + floor;

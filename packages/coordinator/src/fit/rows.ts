@@ -14,11 +14,13 @@ export interface Field extends Pick<NumberSpec, 'shape' | 'dtype'> {
   /** `x0`, ... for inputs, `y0`, ... for targets, and `w0`, ... for their class weights. */
   readonly name: string;
   readonly values: Float32Array | Int32Array;
-  /** The first `headLength` samples as nested lists, which TF.js has made. Only if asked for. */
+  /** The first samples, at most `headLength`, as nested lists, which TF.js has made. Only if asked for. */
   readonly head?: readonly unknown[];
 }
 
 export const headLength = 8;
+/** Lists are slow, so a head of large samples is shorter. */
+const mostHeadElements = 2 ** 16;
 
 /** Some samples of these fields. */
 export interface Rows {
@@ -73,7 +75,8 @@ async function rowsOf(
 }
 
 async function headOf(tf: Tf, tensor: Tensor): Promise<unknown[]> {
-  const head = tf.slice(tensor, 0, Math.min(headLength, tensor.shape[0]));
+  const fitting = Math.ceil(mostHeadElements / elementCount(tensor.shape.slice(1)));
+  const head = tf.slice(tensor, 0, Math.min(headLength, fitting, tensor.shape[0]));
   try {
     return (await head.array()) as unknown[];
   } finally {

@@ -33,6 +33,8 @@ export interface EvaluationRequest {
   readonly source: Driver['heldOut'];
   /** Whether the results go to the run's log, files and metrics too. */
   readonly isReported: boolean;
+  /** Whether it is one batch that no others follow, which is not worth compiling. */
+  readonly isOnce?: boolean;
 }
 
 export interface InferenceRequest extends GenerateRequest {
@@ -113,7 +115,7 @@ export class WorkerPool {
   }
 
   async evaluate(
-    { evaluation, samples, source, isReported }: EvaluationRequest,
+    { evaluation, samples, source, isReported, isOnce = false }: EvaluationRequest,
     changes: PoolChanges = {},
   ): Promise<EvaluationLine> {
     let found!: EvaluationLine;
@@ -122,7 +124,7 @@ export class WorkerPool {
       return isReported;
     };
     await this.execute(
-      { task: 'evaluate', evaluation, samples, ...changes },
+      { task: 'evaluate', evaluation, samples, isOnce, ...changes },
       { source, evaluated },
     );
     return found;

@@ -37,6 +37,8 @@ export interface CompiledModel {
   readonly settings: readonly Readonly<Record<string, string>>[];
   /** A name for each of the model's metrics, which are those after the loss in `metricsNames`. */
   readonly metricNames: readonly string[];
+  /** Whether its layers, losses and metrics are all TF.js's own. */
+  readonly isBuiltIn?: boolean;
 }
 
 /** The parts of a compiled model that may hold code of the script. */
@@ -104,6 +106,7 @@ export function compiledModelRecipe(
   return {
     name: 'fit',
     isFromScript: true,
+    ...(facts.isBuiltIn === true && { isPure: true }),
     normalizesAsModelFit: true,
     batchSize,
     epochs: 1,

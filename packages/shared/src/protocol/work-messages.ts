@@ -50,9 +50,12 @@ export const work = z.object({
   shards: listOf(count, maximumShards),
   /** The number of samples in the batch of a `gradient`, if it is not the run's batch size. */
   batchSize: whole.max(2 ** 21).exactOptional(),
-  /** The samples of the data's split that the shards are cut from, for `evaluate`. */
+  /**
+   * The samples of the data's split that the shards are cut from, for `evaluate`. `isOnce`: no such
+   * batch follows, so the evaluation is not worth compiling.
+   */
   rows: z
-    .object({ start: count, count: whole.max(2 ** 20) })
+    .object({ start: count, count: whole.max(2 ** 20), isOnce: flag })
     .readonly()
     .exactOptional(),
   ...generateFields.shape,

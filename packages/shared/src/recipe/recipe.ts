@@ -425,6 +425,11 @@ export interface Recipe<
    */
   readonly isFromScript?: true;
   /**
+   * Set by `fit` for a model with no code of the script's own. It cannot have hidden state, so `jit`
+   * traces it once instead of twice. It changes no bit.
+   */
+  readonly isPure?: true;
+  /**
    * Set by `fit`: batch normalization works as in `model.fit`. Each call of a layer updates its
    * moving averages, and a frozen layer that follows trained weights uses the batch's statistics.
    */

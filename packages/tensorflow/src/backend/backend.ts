@@ -126,6 +126,12 @@ export interface PhaseFunction {
 /** Computes tensors from the weights of networks and other inputs. Called inside `tf.tidy`. */
 export type TensorFunction = (inputs: PhaseInputs) => readonly Tensor[];
 
+/**
+ * Calls `run` with tensors that have the shapes of `inputs` and no values, as PyTorch's meta tensors
+ * do. Nothing that depends on them is computed. Throws if `run` reads one.
+ */
+export type DryRun = (inputs: readonly Tensor[], run: (inputs: Tensor[]) => void) => void;
+
 export interface Replayed {
   readonly run: TensorFunction;
   close(): void;
@@ -214,6 +220,10 @@ export interface Backend {
    * `tf.tensor` would copy it.
    */
   readonly tensorOver?: (values: Float32Array, shape: readonly number[]) => Tensor;
+  /** Makes float32 zeros that take no memory until they are read. Present on `jit`. */
+  readonly lazyZeros?: ((shape: readonly number[]) => Tensor) | undefined;
+  /** Present on `jit`. */
+  readonly dryRun?: DryRun | undefined;
   /** Whether compiled phases have `inStages`: on `jit`, and on TensorFlow without XLA. */
   readonly hasStages?: boolean;
   /**
@@ -250,6 +260,11 @@ export interface Backend {
    * on a CPU.
    */
   readonly withThreads?: ((count: number) => Backend) | undefined;
+  /**
+   * This backend for functions that are known to have no state and no randomness: it records them
+   * once instead of twice. Present on `jit`.
+   */
+  readonly forPureFunctions?: (() => Backend) | undefined;
   /**
    * Part of the fingerprint: workers with different modes never compute for one run, even if their
    * bits agree.

@@ -37,6 +37,8 @@ export function backendFor(
       replay: undefined,
       compileEvaluation: undefined,
       accelerator: undefined,
+      dryRun: undefined,
+      forPureFunctions: undefined,
     };
   if (execution === 'graph') return precise.withThreads?.(threads) ?? precise;
   return (

@@ -4,8 +4,9 @@
  */
 import type { Tensor, Tf } from '@lockstep/shared';
 import { findProcessor, instructionSetNames, type Processor } from './runtime/processor.ts';
-import type { Backend, Replayed, TensorFunction } from '../backend/backend.ts';
+import type { Backend, DryRun, Replayed, TensorFunction } from '../backend/backend.ts';
 import { compileFunction, compileRecorded, type Recorder } from '../recording/compile.ts';
+import { record } from '../recording/recording.ts';
 import type { Session } from '../recording/session.ts';
 import { loadWasm } from '../wasm/wasm.ts';
 import { readDebugging } from './debug.ts';
@@ -13,7 +14,7 @@ import { openHeap } from './heap.ts';
 import { createKernelTranslator } from './kernels/index.ts';
 import { openPhase } from './phase.ts';
 import { type Engine, openFunction } from './program.ts';
-import { createTracer, type TracedCall } from './trace.ts';
+import { createTracer, type TracedCall, type Tracer } from './trace.ts';
 import { translate, type Translation } from './translate.ts';
 
 /**
@@ -42,14 +43,27 @@ function jitBackend(
     (into: Float32Array, start: number): void =>
       into.set(heap.floatsOf(tensor).subarray(start, start + into.length));
 
-  function withThreads(threads: number): Backend {
+  const recordable = heap.backend as unknown as Recorder<TracedCall>['backend'];
+
+  const dryRun: DryRun = (inputs, run) => {
+    // Nothing is replayed, so no constant needs to be copied.
+    const watch: Tracer['watch'] = (ran) =>
+      tracer.watch((name, call, _inputs, outputs) => ran(name, call, [], outputs));
+    tracer.withPlaceholders((replace) => {
+      const placeholders = inputs.map(replace);
+      record({ backend: recordable, watch }, placeholders, () => (run(placeholders), []));
+    });
+  };
+
+  function configure(threads: number, isTrusting: boolean): Backend {
     const engine = { tf, heap, target, threads, ...debugging };
     const recorderFor = (
       open: (engine: Engine, translation: Translation) => Session,
     ): Recorder<TracedCall> => ({
       ...tracer,
-      backend: heap.backend as unknown as Recorder<TracedCall>['backend'],
+      backend: recordable,
       isOptional: true,
+      isTrusting,
       open: (recording) => open(engine, translate(recording, translateKernel)),
     });
     function compileAlone(eager: TensorFunction): Replayed {
@@ -67,14 +81,17 @@ function jitBackend(
       compile: (eager) => compileRecorded(tf, eager, recorderFor(openPhase)),
       replay: compileAlone,
       compileEvaluation: compileAlone,
+      dryRun,
+      lazyZeros: (shape) => tf.engine().makeTensorFromTensorInfo(heap.repeat(0, shape)),
       tensorOver: heap.tensorOver,
       readerOf,
       readInto(flat, tensors) {
         let end = 0;
         for (const tensor of tensors) readerOf(tensor)(flat.subarray(end, (end += tensor.size)), 0);
       },
-      withThreads,
+      withThreads: (count) => configure(count, isTrusting),
+      forPureFunctions: () => configure(threads, true),
     };
   }
-  return withThreads(1);
+  return configure(1, false);
 }

@@ -1,9 +1,10 @@
 /**
  * Tensors whose elements stay where they are, outside the memory of `wasm`. Weights change in every
  * round, and copying them would take a small model longer than its forward pass. Generated code reads
- * them in place, and they are copied only once a kernel of `wasm` asks for them.
+ * them in place, and they are copied only once a kernel of `wasm` asks for them. A tensor that
+ * repeats one number gets its memory in the same way.
  */
-import type { Tensor, Tf } from '@lockstep/shared';
+import { elementCount, type Tensor, type Tf } from '@lockstep/shared';
 import type { TensorInfo } from '@tensorflow/tfjs';
 import type { BackendWasm } from '@tensorflow/tfjs-backend-wasm';
 
@@ -12,6 +13,12 @@ export interface Borrowing {
   readonly borrow: (values: Float32Array, shape: readonly number[]) => Tensor;
   /** The array of a tensor that is borrowed, and has not been copied. */
   readonly arrayOf: (info: TensorInfo) => Float32Array | undefined;
+  /** Makes a tensor whose elements are all this float32. */
+  readonly repeat: (value: number, shape: readonly number[]) => TensorInfo;
+  /** The number of such a tensor, as long as it has no memory. */
+  readonly repeatedOf: (info: TensorInfo) => number | undefined;
+  /** Gives a tensor its memory now. That may move the heap, which a running kernel would miss. */
+  readonly load: (info: TensorInfo) => void;
 }
 
 const opened = new WeakMap<BackendWasm, Borrowing>();
@@ -19,21 +26,26 @@ const opened = new WeakMap<BackendWasm, Borrowing>();
 export function openBorrowing(tf: Tf, backend: BackendWasm): Borrowing {
   const known = opened.get(backend);
   if (known !== undefined) return known;
-  const arrays = new WeakMap<object, Float32Array>();
+  const deferred = new WeakMap<object, Float32Array | number>();
   const { dataIdMap } = backend;
   const find = dataIdMap.get.bind(dataIdMap);
   let isCounting = false;
 
   // Every kernel finds its inputs through this map.
   dataIdMap.get = (dataId) => {
-    const values = isCounting ? undefined : arrays.get(dataId);
-    if (values === undefined) return find(dataId);
-    arrays.delete(dataId);
+    const source = isCounting ? undefined : deferred.get(dataId);
+    if (source === undefined) return find(dataId);
+    deferred.delete(dataId);
     const { shape, refCount } = find(dataId);
+    const values =
+      typeof source === 'number' ? new Float32Array(elementCount(shape)).fill(source) : source;
     backend.disposeData(dataId, true);
     backend.move(dataId, values, shape, 'float32', refCount);
     return find(dataId);
   };
+  // TF.js takes the heap before it looks the tensor up, which may make the heap grow.
+  const view = backend.typedArrayFromHeap.bind(backend);
+  backend.typedArrayFromHeap = (info) => (dataIdMap.get(info.dataId), view(info));
   // These use the map too, but no element.
   for (const name of ['incRef', 'refCount', 'disposeData'] as const) {
     const method = backend[name].bind(backend) as (...given: unknown[]) => never;
@@ -47,13 +59,24 @@ export function openBorrowing(tf: Tf, backend: BackendWasm): Borrowing {
     };
   }
 
+  function defer(source: Float32Array | number, shape: readonly number[]): TensorInfo {
+    const info = backend.makeOutput([...shape], 'float32', 0);
+    deferred.set(info.dataId, source);
+    return info;
+  }
+
   const borrowing: Borrowing = {
-    borrow(values, shape) {
-      const info = backend.makeOutput([...shape], 'float32', 0);
-      arrays.set(info.dataId, values);
-      return tf.engine().makeTensorFromTensorInfo(info);
+    borrow: (values, shape) => tf.engine().makeTensorFromTensorInfo(defer(values, shape)),
+    arrayOf({ dataId }) {
+      const source = deferred.get(dataId);
+      return typeof source === 'number' ? undefined : source;
     },
-    arrayOf: ({ dataId }) => arrays.get(dataId),
+    repeat: defer,
+    repeatedOf({ dataId }) {
+      const source = deferred.get(dataId);
+      return typeof source === 'number' ? source : undefined;
+    },
+    load: ({ dataId }) => void dataIdMap.get(dataId),
   };
   opened.set(backend, borrowing);
   return borrowing;

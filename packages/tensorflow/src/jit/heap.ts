@@ -30,7 +30,8 @@ export function openHeap(tf: Tf, calls: SystemCalls) {
   const backend = tf.backend() as BackendWasm;
   const wasm = backend.wasm as unknown as Emscripten;
   alignTensors(wasm);
-  const { borrow, arrayOf } = openBorrowing(tf, backend);
+  const borrowing = openBorrowing(tf, backend);
+  const { borrow, arrayOf } = borrowing;
   let known: Uint8Array | undefined;
   let start = 0;
 
@@ -58,6 +59,7 @@ export function openHeap(tf: Tf, calls: SystemCalls) {
   });
 
   return {
+    ...borrowing,
     backend,
     calls,
     addressOf,

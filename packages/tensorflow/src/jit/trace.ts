@@ -3,14 +3,22 @@
  * *placeholders*, tensors with a shape and no memory, and so is all that depends on their values. The
  * rest is constant, and `wasm` computes it at once.
  */
-import { input } from '@lockstep/compiler';
+import { filled, input } from '@lockstep/compiler';
 import { elementCount, type Tensor, type Tf } from '@lockstep/shared';
-import type { KernelConfig, KernelFunc, TensorInfo } from '@tensorflow/tfjs';
+import type { KernelConfig, TensorInfo } from '@tensorflow/tfjs';
 import type { Recorder } from '../recording/compile.ts';
-import type { Ran } from '../recording/recording.ts';
+import type { Ran, TensorDescription } from '../recording/recording.ts';
 import type { Heap } from './heap.ts';
+import {
+  asReturned,
+  describeCall,
+  interceptKernels,
+  type KernelArguments,
+  listInputs,
+} from './intercept-kernels.ts';
 import type { TranslateKernel } from './kernels/index.ts';
 import { callKernel, type Description, type KernelCall } from './uncovered.ts';
+import { createUniforms } from './uniform.ts';
 
 export interface TracedCall extends KernelCall {
   readonly results: readonly Description[];
@@ -23,15 +31,15 @@ export type Tracer = Required<Pick<Recorder<TracedCall>, 'watch' | 'withPlacehol
 /** Kernels whose results have shapes that depend on values. */
 const unpredictable = /^(Unique|NonMaxSuppressionV\d|Sparse(Fill|Reshape|Segment)\w*|String\w+)$/;
 
-/** Kernels that return a list, also of one tensor. */
-const returningLists: ReadonlySet<string> = new Set(['SplitV', 'Unpack']);
-
 /** The models use this kernel where it exists, and else plain operations, which the compiler covers. */
 const hiddenKernel = 'CausalAttention';
 
 export function createTracer(tf: Tf, heap: Heap, translate: TranslateKernel): Tracer {
   const { backend } = heap;
   const placeholders = new Set<object>();
+  const uniforms = createUniforms(tf, heap);
+  /** By `describeCall`. Equal layers, and the steps of a sequence, make the same calls. */
+  const knownCalls = new Map<string, TracedCall>();
   let isTracing = false;
 
   function makePlaceholder({ shape, dtype }: Description): TensorInfo {
@@ -47,17 +55,49 @@ export function createTracer(tf: Tf, heap: Heap, translate: TranslateKernel): Tr
     return !['OnesLike', 'Reshape', 'ExpandDims'].includes(kernelName);
   }
 
-  function trace(
-    { kernelName, kernelFunc }: KernelConfig,
-    ran: Ran<TracedCall>,
-    given: Parameters<KernelFunc>[0],
-  ) {
-    const entries = Object.entries(given.inputs).filter((entry): entry is [string, TensorInfo] =>
-      Boolean(entry[1]),
-    );
+  /** Has `wasm` compute a constant. */
+  function computeConstant({ kernelName, kernelFunc }: KernelConfig, given: KernelArguments) {
+    const uniform = uniforms.compute(kernelName, given);
+    if (uniform !== undefined) return uniform;
+    if (readsValues(kernelName)) for (const [, info] of listInputs(given)) heap.load(info);
+    return kernelFunc(given);
+  }
+
+  /** Finds the shapes and dtypes of a call's results. */
+  function analyse({ kernelName, kernelFunc }: KernelConfig, given: KernelArguments): TracedCall {
+    const entries = listInputs(given);
     const inputs = entries.map(([, info]) => info);
+    const call = {
+      run: kernelFunc,
+      names: entries.map(([name]) => name),
+      takesList: Array.isArray(given.inputs),
+      attributes: given.attrs ?? {},
+    };
+    // Some rules need a constant scalar, such as the exponent of a power.
+    const nodes = inputs.map((info, index) => {
+      const { dataId, shape, dtype } = info;
+      const isScalar = shape.length === 0 && dtype === 'float32' && !placeholders.has(dataId);
+      return { node: isScalar ? filled(heap.floatsOf(info)[0]!) : input(index, shape), dtype };
+    });
+    const results =
+      translate(kernelName, call, nodes)?.map(({ node, dtype }) => ({
+        shape: node.shape,
+        dtype,
+      })) ?? tryOut(heap, call, inputs, placeholders);
+    return { ...call, results };
+  }
+
+  function describe(info: TensorInfo): TensorDescription {
+    const { dataId, shape, dtype } = info;
+    const value = placeholders.has(dataId) ? undefined : uniforms.valueOf(info);
+    return value === undefined ? info : { dataId, shape, dtype, values: Float32Array.of(value) };
+  }
+
+  function trace(kernel: KernelConfig, ran: Ran<TracedCall>, given: KernelArguments) {
+    const { kernelName } = kernel;
+    const inputs = listInputs(given).map(([, info]) => info);
     if (!inputs.some(({ dataId }) => placeholders.has(dataId)) || !readsValues(kernelName))
-      return kernelFunc(given);
+      return computeConstant(kernel, given);
     if (kernelName === 'Identity') {
       const [{ dataId, shape, dtype }] = inputs as [TensorInfo];
       backend.incRef(dataId);
@@ -65,21 +105,12 @@ export function createTracer(tf: Tf, heap: Heap, translate: TranslateKernel): Tr
     }
     if (unpredictable.test(kernelName))
       throw new Error(`the shape of ${kernelName}'s result depends on values`);
-    const call = {
-      run: kernelFunc,
-      names: entries.map(([name]) => name),
-      takesList: Array.isArray(given.inputs),
-      attributes: given.attrs ?? {},
-    };
-    const nodes = inputs.map(({ shape, dtype }, index) => ({ node: input(index, shape), dtype }));
-    const results =
-      translate(kernelName, call, nodes)?.map(({ node, dtype }) => ({
-        shape: node.shape,
-        dtype,
-      })) ?? tryOut(heap, call, inputs, placeholders);
-    const made = results.map(makePlaceholder);
-    ran(kernelName, { ...call, results }, inputs, made);
-    return made.length > 1 || returningLists.has(kernelName) ? made : made[0]!;
+    const key = describeCall(kernelName, given);
+    if (!knownCalls.has(key)) knownCalls.set(key, analyse(kernel, given));
+    const call = knownCalls.get(key)!;
+    const made = call.results.map(makePlaceholder);
+    ran(kernelName, call, inputs.map(describe), made);
+    return asReturned(kernelName, made);
   }
 
   return {
@@ -95,48 +126,26 @@ export function createTracer(tf: Tf, heap: Heap, translate: TranslateKernel): Tr
       } finally {
         keptCount = fillKept(tf, heap, placeholders);
         placeholders.clear();
+        uniforms.loadKept();
+        knownCalls.clear();
       }
       if (keptCount > 0) throw new Error('it keeps a tensor for later calls');
     },
     watch(ran) {
-      const { restore, isRunning } = interceptKernels(tf, (kernel, given) =>
+      const attention = tf.getKernel(hiddenKernel, 'wasm');
+      tf.unregisterKernel(hiddenKernel, 'wasm');
+      const { restore, isRunning } = interceptKernels(tf, 'wasm', (kernel, given) =>
         trace(kernel, ran, given),
       );
+      const endUniforms = uniforms.begin(isRunning);
       isTracing = true;
       function stop(): void {
         isTracing = false;
+        endUniforms();
         restore();
+        tf.registerKernel(attention);
       }
       return { stop, isRunning };
-    },
-  };
-}
-
-/** Has a function answer in place of all kernels of `wasm`, until they are restored. */
-function interceptKernels(
-  tf: Tf,
-  answer: (kernel: KernelConfig, given: Parameters<KernelFunc>[0]) => ReturnType<KernelFunc>,
-) {
-  const attention = tf.getKernel(hiddenKernel, 'wasm');
-  tf.unregisterKernel(hiddenKernel, 'wasm');
-  const kernels = tf.getKernelsForBackend('wasm').map((kernel) => ({ kernel, own: { ...kernel } }));
-  let isRunning = false;
-  for (const { kernel, own } of kernels)
-    kernel.kernelFunc = (given) => {
-      // A kernel that another one calls is part of that one.
-      if (isRunning) return own.kernelFunc(given);
-      isRunning = true;
-      try {
-        return answer(own, given);
-      } finally {
-        isRunning = false;
-      }
-    };
-  return {
-    isRunning: (): boolean => isRunning,
-    restore(): void {
-      for (const { kernel, own } of kernels) kernel.kernelFunc = own.kernelFunc;
-      tf.registerKernel(attention);
     },
   };
 }
@@ -151,7 +160,7 @@ function tryOut(
   const made: TensorInfo[] = [];
   try {
     const given = inputs.map((info, index) => {
-      if (!placeholders.has(info.dataId)) return info;
+      if (!placeholders.has(info.dataId)) return (heap.load(info), info);
       made.push(heap.allocate(info.shape, info.dtype));
       heap.backend
         .typedArrayFromHeap(made.at(-1)!)

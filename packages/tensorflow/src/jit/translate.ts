@@ -10,6 +10,7 @@ import {
   reshape,
   withoutReshape,
 } from '@lockstep/compiler';
+import { elementCount } from '@lockstep/shared';
 import type { Operation, Recording, Use, Values } from '../recording/recording.ts';
 import type { TranslateKernel } from './kernels/index.ts';
 import type { Typed } from './kernels/rule.ts';
@@ -30,8 +31,11 @@ export interface Translation {
 const linear =
   /^(Multiply|Neg|Sum|Transpose|Slice|Reverse|Cast|BatchMatMul|(Conv[23]D|DepthwiseConv2dNative)(Backprop\w+)?|(Avg|Max)Pool(3D)?Grad)$/;
 
+/** A large constant whose elements are all equal is recorded as one of them. */
 const constantOf = (values: Values, shape: readonly number[]): Node =>
-  constant(values instanceof Uint8Array ? Float32Array.from(values) : values, shape);
+  values.length < elementCount(shape)
+    ? filled(values[0]!, shape)
+    : constant(values instanceof Uint8Array ? Float32Array.from(values) : values, shape);
 
 /** A call as in `Conv2D [32,28,28,1] [3,3,1,64] -> [32,14,14,64]`. */
 function describeCall({ name, inputs, call }: Operation<TracedCall>): string {

@@ -2,7 +2,7 @@
  * Functions of tensors that are recorded once and then run as lists of operations, without TF.js's
  * layers and its tape.
  */
-import type { Tensor, Tf } from '@lockstep/shared';
+import { LockstepError, type Tensor, type Tf } from '@lockstep/shared';
 import type { PhaseFunction, PhaseInputs, Replayed, TensorFunction } from '../backend/backend.ts';
 import { isFrozen } from './is-frozen.ts';
 import { record, type Recordable, type Recording, requireEqual } from './recording.ts';
@@ -16,6 +16,8 @@ export interface Recorder<Call> extends Recordable<Call> {
    * backends refuse it.
    */
   readonly isOptional?: boolean;
+  /** Whether functions are known to do the same in every call, so that one recording is enough. */
+  readonly isTrusting?: boolean;
   /**
    * Returns a function that moves changed inputs of these sizes, which one recording needs, to where
    * they cost least.
@@ -139,7 +141,7 @@ export function compileFunction<Call>(
       return recording;
     };
     const recording = recordOnce(1, 0);
-    requireEqual(recording, recordOnce(0.5, 0.125));
+    if (recorder.isTrusting !== true) requireEqual(recording, recordOnce(0.5, 0.125));
     return recorder.open(recording);
   };
 
@@ -170,10 +172,25 @@ export function compileFunction<Call>(
     return session;
   };
 
+  let hasRunEagerly = false;
+  /** An eager run can fail where the compiled one would not, so why it is eager comes first. */
+  const runEagerly: TensorFunction = (inputs) => {
+    try {
+      const results = eager(inputs);
+      hasRunEagerly = true;
+      return results;
+    } catch (error) {
+      const isOfKernel = error instanceof Error && !(error instanceof LockstepError);
+      if (isOfKernel && !hasRunEagerly && error.message !== obstacle)
+        error.message = `${obstacle!.replace(/\.?$/, '.')} So it ran uncompiled, which failed too: ${error.message}`;
+      throw error;
+    }
+  };
+
   return {
     sessionFor,
     obstacle: () => obstacle,
-    run: (inputs) => sessionFor(inputs)?.run(listInputs(inputs)) ?? eager(inputs),
+    run: (inputs) => sessionFor(inputs)?.run(listInputs(inputs)) ?? runEagerly(inputs),
     close() {
       for (const each of compiled.values()) each?.close();
       compiled.clear();

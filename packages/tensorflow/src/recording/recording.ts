@@ -141,7 +141,7 @@ export function record<Call>(
  * if only constants do (randomness or state of its own).
  */
 export function requireEqual<Call>(first: Recording<Call>, second: Recording<Call>): void {
-  if (isDeepStrictEqual([first.steps, first.outputs], [second.steps, second.outputs])) return;
+  if (haveEqualSteps(first, second) && isDeepStrictEqual(first.outputs, second.outputs)) return;
   const [left, right] = [first, second].map(({ steps }) =>
     steps.filter((step): step is Operation<Call> => 'call' in step),
   );
@@ -154,6 +154,30 @@ export function requireEqual<Call>(first: Recording<Call>, second: Recording<Cal
     'numerics-mismatch',
     "A loss uses a number that changes from call to call without being an input: the loss draws random numbers itself (tf.random*, Math.random) or keeps state. Declare random numbers in the recipe's inputs.",
   );
+}
+
+/** As `isDeepStrictEqual`, which takes a long sequence as much time as recording it. */
+function haveEqualSteps<Call>({ steps }: Recording<Call>, other: Recording<Call>): boolean {
+  // A recorder may use one object for equal calls.
+  const equalCalls = new Map<Call, Call>();
+  const isSameUse = (left: Use | undefined, right: Use | undefined): boolean =>
+    left?.slot === right?.slot &&
+    left?.dtype === right?.dtype &&
+    left?.shape.join() === right?.shape.join();
+  const isEqual = (left: Constant | Operation<Call>, index: number): boolean => {
+    const right = other.steps[index]!;
+    if (!('call' in left && 'call' in right)) return isDeepStrictEqual(left, right);
+    if (equalCalls.get(left.call) !== right.call && !isDeepStrictEqual(left.call, right.call))
+      return false;
+    equalCalls.set(left.call, right.call);
+    return (
+      left.name === right.name &&
+      left.results.join() === right.results.join() &&
+      left.inputs.length === right.inputs.length &&
+      left.inputs.every((use, at) => isSameUse(use, right.inputs[at]))
+    );
+  };
+  return steps.length === other.steps.length && steps.every(isEqual);
 }
 
 export class RecordingsDiffer extends LockstepError {}

@@ -135,13 +135,6 @@ const correctionsOfWasm = new Map<string, Correction>([
   ['Dilation2D', () => refuseOnWasm('tf.dilation2d')],
   ['MaxPoolWithArgmax', () => refuseOnWasm('tf.maxPoolWithArgmax')],
   ['Transform', () => refuseOnWasm('tf.image.transform')],
-  [
-    'Conv3DBackpropFilterV2',
-    ({ attributes }: Call<{ strides: Sizes }>) =>
-      [attributes.strides].flat().some((stride) => stride > 1)
-        ? refuseOnWasm('the gradient of conv3d with strides')
-        : undefined,
-  ],
   ...forAll('AvgPoolGrad AvgPool3DGrad', gradientOfPaddedMeans),
   // Lockstep's own products broadcast.
   ...forAll('BatchMatMul _FusedMatMul', () => undefined),

@@ -47,7 +47,8 @@ export function repairTape(tf: Tf, isOrdered: boolean): void {
     tape.at(-1)!.gradient ??= refusal(name, engine);
     if (!isOrdered) return;
     let place = tape.length - 1;
-    while (place > 0 && saved.includes(tape[place - 1]!.outputs[0]!)) place -= 1;
+    const copies = new Set(saved);
+    while (place > 0 && copies.has(tape[place - 1]!.outputs[0]!)) place -= 1;
     tape.splice(place, 0, tape.pop()!);
   };
 }

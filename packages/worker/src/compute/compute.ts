@@ -64,7 +64,9 @@ export function createCompute(options: ComputeOptions): Promise<LocalCompute> {
 }
 
 async function buildCompute(options: ComputeOptions): Promise<LocalCompute> {
-  const { backend, run } = options;
+  const { run } = options;
+  const backend =
+    (options.recipe.isPure && options.backend.forPureFunctions?.()) ?? options.backend;
   const { batchSize, shardCount } = run;
   const arithmetic = resolveArithmetic(run);
   const recipe = withAugmentation(options.recipe, arithmeticHas(arithmetic, 'augmentsPairsAlike'));
@@ -73,7 +75,8 @@ async function buildCompute(options: ComputeOptions): Promise<LocalCompute> {
   Error.stackTraceLimit = Math.max(Error.stackTraceLimit, stackDepth);
   await backend.tf.ready();
   useArithmetic(backend.tf, arithmetic);
-  const trained = await buildNetworks(backend.tf, recipe, arithmetic, run.privacy !== undefined);
+  const isPrivate = run.privacy !== undefined;
+  const trained = await buildNetworks(backend.tf, recipe, arithmetic, isPrivate, backend);
   const manifests = manifestsOf(trained);
   const bases = await openBases(
     backend.tf,
@@ -102,6 +105,7 @@ async function buildCompute(options: ComputeOptions): Promise<LocalCompute> {
     createClipping({ backend, recipe, networks, runner }, run.privacy.maxGradNorm, batchSize, size);
   const context = {
     ...options,
+    backend,
     arithmetic,
     recipe,
     networks,
@@ -192,8 +196,8 @@ function createEvaluate(context: ComputeContext): Compute['evaluate'] {
               metrics: {},
               features: await featuresOf(weights, count, given),
             })
-          : // A graph is not worth making for the two samples with which `fit` checks a model.
-            runner.evaluation(evaluation, weights, rows.count > 2);
+          : // A graph is not worth making for one batch, or for two samples.
+            runner.evaluation(evaluation, weights, rows.isOnce !== true && rows.count > 2);
         const outcomes: EvaluatedShard[] = [];
         for (const shard of shards) {
           const start = rows.start + starts[shard]!;

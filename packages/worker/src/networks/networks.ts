@@ -39,7 +39,7 @@ import {
   withNoise,
   withSeededRandom,
 } from '@lockstep/models/core';
-import type { Backend } from '@lockstep/tensorflow';
+import type { Backend, DryRun } from '@lockstep/tensorflow';
 import {
   isBatchNormalization,
   type LayerVariable,
@@ -59,6 +59,9 @@ import { composeRelu6 } from './relu6.ts';
 import { normalizeKernels, kernelsOf, vectorOf } from './spectral-normalization.ts';
 import { sourceLineOf, subjectOf } from './subjects.ts';
 import { forgetSettings, isSetByRecipe, notingSettings, settingsOf } from './weight-settings.ts';
+
+/** What a backend offers to build networks without computing or allocating anything. */
+type Shortcuts = Pick<Backend, 'dryRun' | 'lazyZeros'>;
 
 /** Tensors of one network: its parameters in manifest order, then its state, if it has any. */
 export type Weights = readonly Tensor[];
@@ -102,12 +105,13 @@ export async function buildNetworks(
   recipe: Recipe,
   arithmetic: Arithmetic = newestArithmetic,
   isPrivate = false,
+  shortcuts: Shortcuts = {},
 ): Promise<Readonly<Record<string, Network>>> {
   nameLayersInErrors(tf);
   correctRepeatedInputs(tf);
   const built: Record<string, Network> = {};
   for (const name of Object.keys(recipe.networks))
-    built[name] = await buildNetwork(tf, recipe, name, arithmetic, isPrivate);
+    built[name] = await buildNetwork(tf, recipe, name, arithmetic, isPrivate, shortcuts);
   return built;
 }
 
@@ -123,9 +127,10 @@ async function buildNetwork(
   name: string,
   arithmetic: Arithmetic,
   isPrivate: boolean,
+  { dryRun, lazyZeros }: Shortcuts,
 ): Promise<Network> {
   const where = subjectOf(recipe, `network '${name}'`);
-  const [model, explicitNames] = await buildModel(tf, recipe, name, where);
+  const [model, explicitNames] = await buildModel(tf, recipe, name, lazyZeros);
   const variables = model.trainableWeights as unknown as LayerVariable[];
   const regularizers = variables.map((variable) => settingsOf(variable)?.regularizer);
   let current: Pass = plainPass;
@@ -158,7 +163,8 @@ async function buildNetwork(
   return {
     manifest,
     layers,
-    drawsNoise: hasNoiseLayers || mayCallRandom(tf, model),
+    drawsNoise:
+      hasNoiseLayers || mayCallRandom(tf, model, dryRun && withVariables(dryRun, variables)),
     state: [...averages, ...kernels],
     split: (flat, tensorOver) => splitFlat(tf, manifest, flat, tensorOver),
     splitState: (flat, start = 0) =>
@@ -217,12 +223,17 @@ function prepareNormalization(
 }
 
 /** Builds and checks a network's model. Returns it with the names that its builder has given. */
-async function buildModel(tf: Tf, recipe: Recipe, name: string, where: string) {
+async function buildModel(tf: Tf, recipe: Recipe, name: string, lazyZeros: Shortcuts['lazyZeros']) {
+  const where = subjectOf(recipe, `network '${name}'`);
   const build = (): Promise<LayersModel> => callBuilder(tf, recipe, name, where);
-  const [model, explicitNames] = await notingSettings(tf, async () => {
-    const built = await build();
-    return [built, await nameWeights(built, build)] as const;
-  });
+  const [model, explicitNames] = await notingSettings(
+    tf,
+    async () => {
+      const built = await build();
+      return [built, await nameWeights(built, build)] as const;
+    },
+    lazyZeros,
+  );
   checkNetwork(model, where);
   checkWeights(model, where);
   return [model, explicitNames] as const;
@@ -409,6 +420,15 @@ function splitFlat(
   return manifest.parameters.map(({ shape, offset }) =>
     tensorOver(flat.subarray(offset, offset + elementCount(shape)), shape),
   );
+}
+
+/** A dry run in which these variables have no values either. */
+function withVariables(dryRun: DryRun, variables: readonly LayerVariable[]): DryRun {
+  const { length } = variables;
+  return (inputs, run) =>
+    dryRun([...variables.map(({ val }) => val), ...inputs], (tensors) =>
+      withTensors(variables, tensors.slice(0, length), () => run(tensors.slice(length))),
+    );
 }
 
 /** Calls `run` while the model's variables hold the given tensors. */

@@ -4,6 +4,7 @@
  */
 import type { Constraint, ElementInitializer, Initializer, Tensor, Tf } from '@lockstep/shared';
 import { canBeOrthogonal, elementCount } from '@lockstep/shared';
+import type { Backend } from '@lockstep/tensorflow';
 import type { LayerVariable } from './batch-normalization.ts';
 
 export interface WeightSettings {
@@ -42,6 +43,8 @@ type AddWeight = (
 const noted = new WeakMap<object, WeightSettings>();
 const patched = new WeakSet<object>();
 let building = 0;
+/** How the model that is being built gets its zeros, if not from TF.js. */
+let makeZeros: Backend['lazyZeros'];
 
 /**
  * Returns the settings that were recorded for a weight; undefined if it was not made within
@@ -69,8 +72,13 @@ export function forgetSettings(variable: LayerVariable): void {
  * Records the settings of the weights that `build` creates. They start as zeros: the real ones come
  * from the coordinator.
  */
-export async function notingSettings<T>(tf: Tf, build: () => Promise<T>): Promise<T> {
+export async function notingSettings<T>(
+  tf: Tf,
+  build: () => Promise<T>,
+  lazyZeros?: Backend['lazyZeros'],
+): Promise<T> {
   patchAddWeight(tf);
+  makeZeros = lazyZeros;
   building += 1;
   try {
     return await build();
@@ -85,6 +93,9 @@ function patchAddWeight(tf: Tf): void {
   patched.add(prototype);
   const original = prototype.addWeight;
   const zeros = tf.initializers.zeros();
+  zeros.apply = (shape, dtype = 'float32') =>
+    (dtype === 'float32' ? makeZeros?.(shape as number[]) : undefined) ??
+    tf.zeros(shape as number[], dtype);
   prototype.addWeight = function (
     name,
     shape,

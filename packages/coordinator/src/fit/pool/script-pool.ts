@@ -23,6 +23,8 @@ import { Variants } from './variants.ts';
 /** A pool that no call needs reads its messages so often, since workers may join at any time. */
 const idleReadMs = 1000;
 const warningDelayMs = 900;
+/** A longer wait for workers is explained. */
+const silentWaitMs = 2000;
 /** The longest run that the option `steps` allows: more than any script reaches. */
 const mostSteps = 2 ** 31;
 
@@ -104,7 +106,11 @@ export class ScriptPool {
       .obtain(request)
       .finally(() => this.closed.signal.throwIfAborted());
     const pool = (this.pool ??= this.open(variant));
-    const network = (await pool.select(variant, this.labels.suffixOf(owner))).get('model')!;
+    const explain = (): void => request.announce('Workers are compiling and testing the model.');
+    // Without local workers, the log says whom it waits for.
+    const timer = this.options.spawn ? setTimeout(explain, silentWaitMs) : undefined;
+    const selected = pool.select(variant, this.labels.suffixOf(owner));
+    const network = (await selected.finally(() => clearTimeout(timer))).get('model')!;
     if (variant.user?.owner !== owner)
       variant.user = { owner, sync: createWeightSync(tf, model, network, source.weightNames) };
     return { ...request, pool, sync: variant.user.sync };

@@ -84,11 +84,14 @@ export async function trainBatches(
   return all;
 }
 
-/** Returns the means over batches of the turn's size, of which the last may have any. */
+/**
+ * Returns the means over batches of the turn's size, of which the last may have any. A check is
+ * one batch, which is not reported.
+ */
 export async function evaluateBatches(
   turn: Turn,
   batches: readonly Rows[],
-  isReported: boolean,
+  purpose: 'validation' | 'check',
 ): Promise<Results> {
   const { pool, sync, model, round, batchSize } = turn;
   const source: EvaluationRequest['source'] = {
@@ -100,7 +103,8 @@ export async function evaluateBatches(
     },
   };
   const samples = batches.reduce((sum, { ids }) => sum + ids.length, 0);
-  const request = { evaluation: 0, samples, source, isReported };
+  const isCheck = purpose === 'check';
+  const request = { evaluation: 0, samples, source, isReported: !isCheck, isOnce: isCheck };
   const { metrics } = await pool.evaluate(request, { round, changed: sync.push(model) });
   return listResults(turn, metrics);
 }

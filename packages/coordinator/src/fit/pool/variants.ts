@@ -7,6 +7,7 @@ import { type Options, optionTable } from '../../options/option-table.ts';
 import { collectRunSettings } from '../../planning/stages/plan-numerics.ts';
 import type { Variant } from '../../training/driver.ts';
 import type { ModelSource } from '../model-source.ts';
+import { warnOnce } from '../notices.ts';
 import type { WeightSync } from '../weight-sync.ts';
 import { chooseEvicted } from './eviction.ts';
 import type { TurnRequest } from './turn.ts';
@@ -17,6 +18,9 @@ export interface HeldVariant extends Variant {
   user?: { readonly owner: object; readonly sync: WeightSync };
 }
 
+/** The user is warned when so many shapes of a model have given way to other shapes of it. */
+const evictionsBeforeWarning = 3;
+
 export class Variants {
   /** The recipe of the first model. Workers find the others beside it. */
   readonly recipeFile: string;
@@ -26,6 +30,7 @@ export class Variants {
   /** The one that was used last is at the end. */
   private held: HeldVariant[] = [];
   private lastId = 0;
+  private evictedShapes = 0;
 
   constructor(folder: string, options: Options) {
     this.recipeFile = join(folder, 'recipe.cjs');
@@ -61,6 +66,8 @@ export class Variants {
     recipes.set(source, loaded);
     const sources = held.map((each) => each.source);
     const evicted = chooseEvicted(sources, source);
+    if (evicted !== undefined && sources[evicted]!.modelKey === source.modelKey)
+      this.noteEvictedShape();
     const index = evicted === undefined ? held.length : held[evicted]!.run.variant!.index;
     const batch = { batchSize, shardCount: sharding.shards };
     const run = {
@@ -69,6 +76,14 @@ export class Variants {
       variant: { id: (this.lastId += 1), index },
     };
     return { recipe: loaded.recipe, run, source };
+  }
+
+  private noteEvictedShape(): void {
+    this.evictedShapes += 1;
+    if (this.evictedShapes === evictionsBeforeWarning)
+      warnOnce(
+        `The batches have more shapes than the ${this.held.length} that workers keep compiled, so the model is recompiled again and again, which is slow. Pad the batches to a few lengths.`,
+      );
   }
 
   private async write(recipe: string): Promise<LoadedRecipe> {

@@ -150,7 +150,17 @@ function prepareModels(
       if (finding !== undefined) log.warn(advise(finding, withoutPlanner));
       const share = (name: string, length: number) =>
         carriers.share(nameSharedWeights(name, run), length);
-      return createModel(recipe, manifests, run.seed, undefined, undefined, undefined, share);
+      const isOverwritten = recipe.isFromScript === true;
+      return createModel(
+        recipe,
+        manifests,
+        run.seed,
+        undefined,
+        undefined,
+        undefined,
+        share,
+        isOverwritten,
+      );
     },
   };
 }

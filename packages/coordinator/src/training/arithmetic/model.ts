@@ -68,7 +68,8 @@ export type Share = (network: string, length: number) => Chunked<SharedFlat | un
 
 /**
  * Creates the networks as they are at the start of a run, or as `saved`. `learningRate` replaces
- * the recipe's for every network.
+ * the recipe's for every network. With `isOverwritten`, new weights are zeros, since the caller has
+ * its own.
  */
 export function* createModel(
   recipe: Recipe,
@@ -78,6 +79,7 @@ export function* createModel(
   saved?: readonly SavedNetwork[],
   fill?: Fill,
   share: Share = () => ready(undefined),
+  isOverwritten = false,
 ): Chunked<Model> {
   const model = new Map<string, Network>();
   for (const [index, name] of Object.keys(recipe.networks).entries()) {
@@ -85,7 +87,9 @@ export function* createModel(
     const before = saved?.find((network) => network.name === name);
     const initial =
       before?.weights ??
-      (yield* initialFlatInParts(manifest, seed, streams.initialWeights + index));
+      (isOverwritten
+        ? new Float32Array(manifest.length)
+        : yield* initialFlatInParts(manifest, seed, streams.initialWeights + index));
     const state = before?.state?.slice() ?? initialState(manifest, seed, index);
     if (before === undefined) fill?.(name, initial, state);
     const shared = yield* share(name, manifest.length);

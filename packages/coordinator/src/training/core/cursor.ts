@@ -116,6 +116,8 @@ export interface EvaluationBatch {
   readonly evaluation: number;
   readonly start: number;
   readonly count: number;
+  /** As in WORK. */
+  readonly isOnce?: true;
 }
 
 type EvaluationPlan = Pick<Plan, 'run' | 'evaluate'>;

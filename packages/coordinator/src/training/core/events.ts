@@ -68,7 +68,12 @@ export interface Verdict {
 export type RequestedWork =
   | { readonly task: 'gradient'; readonly steps: number }
   /** `evaluation`: its index in the plan. */
-  | { readonly task: 'evaluate'; readonly evaluation: number; readonly samples: number }
+  | {
+      readonly task: 'evaluate';
+      readonly evaluation: number;
+      readonly samples: number;
+      readonly isOnce?: boolean;
+    }
   | { readonly task: 'generate'; readonly generation: Payload }
   /** Switch to the variant with these settings. Done when enough workers have built it. */
   | { readonly task: 'select'; readonly run: RunSettings };

@@ -26,7 +26,8 @@ export function takeRequest(state: State, request: PoolRequest): void {
       { ...planned[request.evaluation]!, samples: request.samples },
     ];
     state.plan = { ...state.plan, evaluate: { everySteps: 0, evaluations } };
-    state.evaluation = firstBatchOf(state.plan, request.evaluation);
+    const first = firstBatchOf(state.plan, request.evaluation);
+    state.evaluation = first && request.isOnce === true ? { ...first, isOnce: true } : first;
   }
   if (changed === 'nothing') return;
   countUpdate(state);

@@ -197,7 +197,11 @@ export function workMessage(
     task,
     shards,
     phase: evaluation?.evaluation ?? cursor.phase,
-    rows: evaluation && { start: evaluation.start, count: evaluation.count },
+    rows: evaluation && {
+      start: evaluation.start,
+      count: evaluation.count,
+      ...(evaluation.isOnce && { isOnce: evaluation.isOnce }),
+    },
     ...(task === 'generate' ? toGenerateFields(request) : { pictures: 0 }),
     samplePosition: positionFor(plan, cursor, hasData),
     ahead: aheadFor(plan, effect.ahead, hasData),

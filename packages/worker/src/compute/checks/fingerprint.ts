@@ -4,7 +4,9 @@
  *
  * It covers every function of the recipe at every shard size of the run. Small probes are not
  * enough: with 1 and with 2 threads they agreed, while every real gradient differed. Each function
- * runs twice, and a recipe or device that is not deterministic is refused.
+ * runs twice, and a recipe or device that is not deterministic is refused. A phase that `jit` has
+ * compiled runs once: its recordings were equal, and its code has no other inputs. So does all of
+ * a pure recipe there.
  *
  * The constants below are part of the definition. Changing them invalidates the fingerprints in old
  * checkpoints.
@@ -47,7 +49,7 @@ import type { Device } from '../gpu/device.ts';
 import { findFittingShards, isMemoryFull } from './fitting-shards.ts';
 import { createLogits } from '../generation/generate.ts';
 import type { Stats, Rows } from '../inputs/tensors.ts';
-import type { Networks, WeightsByNetwork } from '../recipe/recipe-functions.ts';
+import type { WeightsByNetwork } from '../recipe/recipe-functions.ts';
 import { drawingInputs, fixedRows, fixedSamples, seed, unitSamples } from '../inputs/fixed-rows.ts';
 import type { DrawNoise } from '../recipe/phase-pass.ts';
 import { areMeansOfShards, type MeansOf } from '../recipe/shard-means.ts';
@@ -67,6 +69,8 @@ interface MeasuredFunction {
   /** Whether it is a phase whose gradients are clipped sample by sample. */
   readonly isPrivate?: boolean;
   readonly isPerShard?: boolean | undefined;
+  /** Whether a second run could show nothing new. To be asked after the first. */
+  readonly isOnceEnough?: (count: number, rows: Rows) => boolean;
   readonly digestOf: (count: number, rows: Rows) => Promise<string>;
 }
 
@@ -97,77 +101,92 @@ async function hashWithAnySamples(
   context: ComputeContext,
   warn?: (remark: Reason) => void,
 ): Promise<string> {
+  const weights = fixedWeights(context);
   try {
-    return await fingerprintOf(context, fixedSamples, warn);
+    return await fingerprintOf(context, weights, fixedSamples, warn);
   } catch (error) {
     const isRefused = error instanceof LockstepError && error.code === 'recipe-invalid';
     const hasFloats = dataInputs(context.recipe).some(({ dtype }) => dtype === 'float32');
     if (!isRefused || !hasFloats) throw error;
     // The made-up numbers may be to blame: an embedding refuses negative ones.
-    return fingerprintOf(context, unitSamples, warn);
-  }
-}
-
-async function fingerprintOf(
-  context: ComputeContext,
-  samplesOf: typeof fixedSamples,
-  warn?: (remark: Reason) => void,
-): Promise<string> {
-  const { recipe, run, networks, backend } = context;
-  const sizes = shardSizes(run.batchSize, run.shardCount);
-  const weights = fixedWeights(networks);
-  const hash = createHash('sha256');
-  const dependent: string[] = [];
-  if (backend.mode !== undefined) hash.update(`mode ${backend.mode}\n`);
-  // Gradients are hashed before they are rounded: rounding would hide that two devices differ.
-  if ((run.wire ?? 'float32') !== 'float32') hash.update(`wire ${run.wire}\n`);
-  try {
-    if (context.device !== undefined)
-      hash.update(digestOfDevice(backend.tf, context.device, run.wire, context.arithmetic));
-    const all = measured(context, weights);
-    // With a pretrained language model, each pass takes seconds: only those that decide the bits of
-    // a step are made.
-    const isThorough = textGenerator(recipe)?.decode === undefined;
-    if (isThorough) await tryFunctions(context, weights, all, sizes[0]!, samplesOf);
-    for (const { what, inputs, meansOf, digestOf, isPrivate = false, isPerShard } of all) {
-      const drawsBefore = drawsInInference();
-      // Private phases have one shape for any number of samples.
-      for (const size of isPrivate ? [isThorough ? 8 : 1] : new Set(sizes)) {
-        const rows = fixedRows(recipe, inputs, size, samplesOf);
-        hash.update(await twice(context, what, () => digestOf(size, rows)));
-      }
-      // `fit` gives this warning itself, from real targets too.
-      const mayWarn = sizes.length > 1 && isPerShard !== true && !recipe.isFromScript;
-      if (
-        isThorough &&
-        (mayWarn || isPrivate) &&
-        !(await areMeansOfShards(recipe, inputs, comparedRows(sizes[0]!), meansOf, backend))
-      ) {
-        if (isPrivate) throw new LockstepError('recipe-invalid', mixingOf(recipe, what));
-        // A layer that samples gives the halves of a batch other noise than the whole.
-        if (drawsInInference() === drawsBefore) dependent.push(what);
-      }
-    }
-    if (pictureGenerator(recipe) !== undefined) hash.update(await digestOfImages(context, weights));
-    if (isThorough && textGenerator(recipe) !== undefined)
-      hash.update(await twice(context, 'generate', () => digestOfLogits(context, weights)));
-    const remarks: (UserMessage | string)[] = [
-      ...[context.watch.warning() ?? []].flat(),
-      ...(dependent.length > 0 ? [dependenceOf(recipe, dependent)] : []),
-      ...context.runner.remarks(),
-      ...(context.clipping?.remarks() ?? []),
-    ];
-    if (backend.warning !== undefined) remarks.push(backend.warning);
-    if (remarks.length > 0)
-      warn?.(toReason(remarks.reduce((all, remark) => msg`${all} ${remark}`)));
-    return hash.digest('hex');
+    return await fingerprintOf(context, weights, unitSamples, warn);
   } finally {
     for (const tensor of Object.values(weights).flat()) tensor.dispose();
   }
 }
 
+async function fingerprintOf(
+  context: ComputeContext,
+  weights: WeightsByNetwork,
+  samplesOf: typeof fixedSamples,
+  warn?: (remark: Reason) => void,
+): Promise<string> {
+  const { recipe, run, backend } = context;
+  const sizes = shardSizes(run.batchSize, run.shardCount);
+  const hash = createHash('sha256');
+  const dependent: string[] = [];
+  if (backend.mode !== undefined) hash.update(`mode ${backend.mode}\n`);
+  // Gradients are hashed before they are rounded: rounding would hide that two devices differ.
+  if ((run.wire ?? 'float32') !== 'float32') hash.update(`wire ${run.wire}\n`);
+  if (context.device !== undefined)
+    hash.update(digestOfDevice(backend.tf, context.device, run.wire, context.arithmetic));
+  const all = measured(context, weights);
+  // With a pretrained language model, each pass takes seconds: only those that decide the bits of
+  // a step are made.
+  const isThorough = textGenerator(recipe)?.decode === undefined;
+  // A script has run its model already, and on `jit` each further shape is compiled.
+  const isTried = recipe.isFromScript === true && backend.compilingChangesBits === true;
+  if (isThorough && !isTried) await tryFunctions(context, weights, all, sizes[0]!, samplesOf);
+  for (const {
+    what,
+    inputs,
+    meansOf,
+    digestOf,
+    isOnceEnough,
+    isPrivate = false,
+    isPerShard,
+  } of all) {
+    const drawsBefore = drawsInInference();
+    // Private phases have one shape for any number of samples.
+    for (const size of isPrivate ? [isThorough ? 8 : 1] : new Set(sizes)) {
+      const rows = fixedRows(recipe, inputs, size, samplesOf);
+      hash.update(
+        await twice(
+          context,
+          what,
+          () => digestOf(size, rows),
+          () => isOnceEnough?.(size, rows) === true,
+        ),
+      );
+    }
+    // `fit` gives this warning itself, from real targets too.
+    const mayWarn = sizes.length > 1 && isPerShard !== true && !recipe.isFromScript;
+    if (
+      isThorough &&
+      (mayWarn || isPrivate) &&
+      !(await areMeansOfShards(recipe, inputs, comparedRows(sizes[0]!), meansOf, backend))
+    ) {
+      if (isPrivate) throw new LockstepError('recipe-invalid', mixingOf(recipe, what));
+      // A layer that samples gives the halves of a batch other noise than the whole.
+      if (drawsInInference() === drawsBefore) dependent.push(what);
+    }
+  }
+  if (pictureGenerator(recipe) !== undefined) hash.update(await digestOfImages(context, weights));
+  if (isThorough && textGenerator(recipe) !== undefined)
+    hash.update(await twice(context, 'generate', () => digestOfLogits(context, weights)));
+  const remarks: (UserMessage | string)[] = [
+    ...[context.watch.warning() ?? []].flat(),
+    ...(dependent.length > 0 ? [dependenceOf(recipe, dependent)] : []),
+    ...context.runner.remarks(),
+    ...(context.clipping?.remarks() ?? []),
+  ];
+  if (backend.warning !== undefined) remarks.push(backend.warning);
+  if (remarks.length > 0) warn?.(toReason(remarks.reduce((all, remark) => msg`${all} ${remark}`)));
+  return hash.digest('hex');
+}
+
 function measured(
-  { recipe, runner, clipping }: ComputeContext,
+  { recipe, runner, clipping, backend }: ComputeContext,
   weights: WeightsByNetwork,
 ): MeasuredFunction[] {
   const phases = recipe.phases.map(({ name, inputs, isPerShard }, index): MeasuredFunction => ({
@@ -176,6 +195,10 @@ function measured(
     inputs,
     meansOf: runner.loss(index, weights),
     isPrivate: clipping?.covers(index) === true,
+    isOnceEnough: (count, rows) =>
+      backend.compilingChangesBits === true &&
+      clipping?.covers(index) !== true &&
+      runner.compiledFor(index, count, weights, () => rows).isRecorded(),
     async digestOf(count, rows) {
       const drawNoise: DrawNoise = (spec, draw) =>
         inputRows(spec, seed, noiseStream + draw, 0, 0, count);
@@ -192,6 +215,7 @@ function measured(
       what: `evaluation '${name}'`,
       inputs,
       meansOf: runner.evaluation(index, weights),
+      isOnceEnough: () => backend.forPureFunctions !== undefined && recipe.isPure === true,
       digestOf: async (count, rows) =>
         digest(named(await runner.evaluation(index, weights)(count, rows))),
     }),
@@ -284,12 +308,10 @@ async function twice(
   context: ComputeContext,
   what: string,
   evaluate: () => Promise<string>,
+  isOnceEnough = (): boolean => false,
 ): Promise<string> {
-  const [first, second] = await refusing(context, what, async () => [
-    await evaluate(),
-    await evaluate(),
-  ]);
-  if (first === second) return first;
+  const first = await refusing(context, what, evaluate);
+  if (isOnceEnough() || first === (await refusing(context, what, evaluate))) return first;
   const { recipe, watch } = context;
   const problem = `${subjectOf(recipe, what)} gave two different results for the same inputs`;
   const state = watch.explain(what);
@@ -332,18 +354,21 @@ function aligned(flat: Float32Array): Float32Array {
   return copy;
 }
 
-function fixedWeights(networks: Networks): WeightsByNetwork {
+function fixedWeights({ networks, backend: { tensorOver } }: ComputeContext): WeightsByNetwork {
   return Object.fromEntries(
-    Object.entries(networks).map(([name, network], index) => [
-      name,
-      [
-        ...(network.frozen ?? []).map((tensor) => tensor.clone()),
-        ...network.split(aligned(initialFlat(network.manifest, seed, streams.fingerprint + index))),
-        ...(network.manifest.state === undefined
-          ? []
-          : network.splitState(initialFlat(network.manifest.state, seed, stateStream + index))),
-      ],
-    ]),
+    Object.entries(networks).map(([name, network], index) => {
+      const { manifest, frozen = [] } = network;
+      const flat = aligned(initialFlat(manifest, seed, streams.fingerprint + index));
+      const state = manifest.state && initialFlat(manifest.state, seed, stateStream + index);
+      return [
+        name,
+        [
+          ...frozen.map((tensor) => tensor.clone()),
+          ...network.split(flat, tensorOver),
+          ...(state === undefined ? [] : network.splitState(state)),
+        ],
+      ];
+    }),
   );
 }
 

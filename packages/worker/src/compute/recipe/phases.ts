@@ -14,7 +14,7 @@ import type {
 import type { Pass } from '../../networks/pass.ts';
 import { eagerPhase } from './differentiate.ts';
 import { holdGradient, type HostSum, toFlat, writeTable } from './lazy-sum.ts';
-import { type DrawNoise, findNoise, noiseInputs } from './phase-pass.ts';
+import { type DrawNoise, findNoise, type LayerNoise, noiseInputs } from './phase-pass.ts';
 import {
   applyAll,
   callLoss,
@@ -23,6 +23,7 @@ import {
   whereIs,
 } from './recipe-functions.ts';
 import { countNothing, type MeansOf } from './shard-means.ts';
+import { withoutComputing } from './without-computing.ts';
 import {
   createInputTensors,
   type Stats,
@@ -152,11 +153,13 @@ function createPhaseCache(
   const { tf, recipe, networks } = model;
   const drawsNoise = Object.values(networks).some((network) => network.drawsNoise);
 
-  const compile = (phase: Phase, count: number, { weights, inputs }: PhaseInputs) => {
+  const compile = (phase: Phase, count: number, first: PhaseInputs) => {
     const where = whereIs(recipe, 'phase', phase);
-    const run = (pass: Pass): void =>
-      void callLoss(model, phase, applyAll(networks, weights, pass), inputs);
-    const noise = drawsNoise ? findNoise(tf, count, where, run) : [];
+    const noiseFor = ({ weights, inputs }: PhaseInputs): LayerNoise[] =>
+      findNoise(tf, count, where, (pass: Pass): void => {
+        callLoss(model, phase, applyAll(networks, weights, pass), inputs);
+      });
+    const noise = drawsNoise ? withoutComputing(backend, networks, first, noiseFor) : [];
     const compiled = backend.compile(
       eagerPhase(model, phase, count, batchSize, backend.readInto !== undefined),
     );
@@ -172,6 +175,9 @@ function createPhaseCache(
       remark: () =>
         describeEagerRun(backend, where, compiled.obstacle?.()) ??
         describeSlowKernels(where, compiled),
+      /** Whether every call so far has run a recording. */
+      isRecorded: (): boolean =>
+        compiled.obstacle !== undefined && compiled.obstacle() === undefined,
       close: compiled.close,
     };
   };
