@@ -1,4 +1,4 @@
-import type { Node } from './node.ts';
+import { type Node, withoutReshape } from './node.ts';
 
 export interface Graph {
   /** All nodes that the outputs need, each after its operands. */
@@ -12,7 +12,9 @@ export interface Graph {
  */
 export function createGraph(outputs: readonly Node[], program: readonly Node[] = []): Graph {
   const needed = sortTopologically(outputs);
-  const ordered = sortTopologically([...program.filter((node) => needed.has(node)), ...outputs]);
+  // A reshape that is reshaped again is not needed, but what it reshapes has to keep its place.
+  const placed = program.map(withoutReshape).filter((node) => needed.has(node));
+  const ordered = sortTopologically([...placed, ...outputs]);
   return { nodes: [...ordered], outputs };
 }
 
