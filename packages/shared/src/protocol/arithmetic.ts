@@ -118,6 +118,11 @@ const firstVersions = {
    * 1e-19 was not finite, since the square was flushed to zero.
    */
   dividesTwice: 12,
+  /**
+   * The gradients of mirror padding, and of resizing a long axis, read only the elements that matter.
+   * Before, they multiplied by a matrix whose size is the square of the length.
+   */
+  bandsGradients: 12,
 } as const;
 
 export type ArithmeticSwitch = keyof typeof firstVersions;

@@ -1,6 +1,11 @@
 import assert from 'node:assert/strict';
-import { describe, test } from 'node:test';
-import { newestArithmetic, type Tensor } from '@lockstep/shared';
+import { describe, mock, test } from 'node:test';
+import {
+  elementCount,
+  lastArithmeticWithout,
+  newestArithmetic,
+  type Tensor,
+} from '@lockstep/shared';
 import fc from 'fast-check';
 import { referenceTf } from '../backend/testing/evaluate.ts';
 import { setGradients } from './gradients.ts';
@@ -50,6 +55,55 @@ describe('gradient overrides', () => {
       { numRuns: 60 },
     );
   });
+
+  /** The gradient, and the elements of the largest tensor that it takes. */
+  function measure(arithmetic: number, shape: readonly number[], compute: (x: Tensor) => Tensor) {
+    setGradients(tf, arithmetic);
+    const backend = tf.backend();
+    const write = mock.method(backend, 'write');
+    const weighted = (x: Tensor): Tensor => {
+      const result = compute(x);
+      return tf.sum(tf.mul(result, tf.reshape(tf.sin(tf.range(0, result.size)), result.shape)));
+    };
+    const found = tf.tidy(() => tf.grad(weighted)(tf.ones([...shape]))).dataSync();
+    const largest = Math.max(...write.mock.calls.map((call) => elementCount(call.arguments[1])));
+    write.mock.restore();
+    return { found, largest };
+  }
+
+  const resizing =
+    (resize: 'resizeBilinear' | 'resizeNearestNeighbor', width: number, aligns: boolean) =>
+    (x: Tensor): Tensor =>
+      tf.image[resize](x as never, [1, width], aligns, !aligns);
+  const mirroring =
+    (before: number, after: number, mode: 'reflect' | 'symmetric') =>
+    (x: Tensor): Tensor =>
+      tf.mirrorPad(
+        x,
+        [
+          [0, 0],
+          [0, 0],
+          [before, after],
+          [0, 0],
+        ],
+        mode,
+      );
+  const longOperations = {
+    reflecting: mirroring(3, 0, 'reflect'),
+    'mirroring with borders that overlap': mirroring(400, 520, 'symmetric'),
+    'enlarging bilinearly': resizing('resizeBilinear', 1301, false),
+    'enlarging with aligned corners': resizing('resizeBilinear', 1040, true),
+    'shrinking bilinearly': resizing('resizeBilinear', 173, false),
+    'enlarging to the nearest pixel': resizing('resizeNearestNeighbor', 780, false),
+  };
+  for (const [name, compute] of Object.entries(longOperations))
+    test(`the gradient of ${name} takes no matrix of a long axis, and equals the one that does`, () => {
+      const shape = [1, 1, 520, 2];
+      const { found, largest } = measure(newestArithmetic, shape, compute);
+      const wanted = measure(lastArithmeticWithout('bandsGradients'), shape, compute).found;
+      assert.ok(largest <= 16 * elementCount(shape), `it makes a tensor of ${largest} elements`);
+      assert.ok(found.every((value, index) => Math.abs(value - wanted[index]!) < 1e-3));
+    });
 
   test('unstack has a gradient for a single slice, as for several', () => {
     const restacked = (x: Tensor): Tensor => tf.stack(tf.unstack(x, 1), 1);

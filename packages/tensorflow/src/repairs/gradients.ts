@@ -6,6 +6,7 @@ import {
   type Tensor,
   type Tf,
 } from '@lockstep/shared';
+import { foldBorders, gatherResized } from './banded-gradients.ts';
 import { dilatedGradient } from './dilated-gradient.ts';
 import { addMissingGradients, averagePoolGradient } from './missing-gradients.ts';
 import { repairTape } from './tape.ts';
@@ -62,13 +63,16 @@ function linearGradient(
   }, dy);
 }
 
+/** Up to this side, a product with a matrix is the faster gradient of resizing. */
+const longestDenseSide = 512;
+
 /**
  * TF.js's gradients of resizing ignore `halfPixelCenters`, and with `alignCorners` divide by zero
  * for a side of one pixel. Enlarging by whole factors to the nearest pixel is the same with any
  * centres.
  */
 const centredResizeGradient =
-  (resize: 'resizeBilinear' | 'resizeNearestNeighbor'): GradientOf =>
+  (resize: 'resizeBilinear' | 'resizeNearestNeighbor', isBanded = false): GradientOf =>
   (tf, former) =>
   (dy, saved, attributes) => {
     const from = saved[0]!.shape;
@@ -90,17 +94,30 @@ const centredResizeGradient =
             alignCorners,
             halfPixelCenters,
           );
+    const alongAxis = (gradient: Tensor, axis: number): Tensor => {
+      const [size, length] = [from[axis]!, to[axis]!];
+      if (size === length) return gradient;
+      const positions = matrixOf(() => tf.reshape(tf.range(0, size), [size, 1]), axis)!;
+      const scale = alignCorners && size > 1 ? (length - 1) / (size - 1) : length / size;
+      return gatherResized(tf, gradient, axis, { size, positions, scale });
+    };
+    if (isBanded && Math.max(from[1]!, from[2]!) > longestDenseSide)
+      return { images: () => [1, 2].reduce(alongAxis, dy as Tensor) };
     return { images: () => linearGradient(tf, dy as Tensor, from, matrixOf) };
   };
 
 /** TF.js's gradient leaves out what the mirrored elements add. */
-const mirrorPadGradient: GradientOf =
+const mirrorPadGradient =
+  (isBanded = false): GradientOf =>
   (tf) =>
   (dy, [x], attributes) => {
     const { paddings, mode } = attributes as unknown as {
       paddings: [number, number][];
       mode: 'reflect' | 'symmetric';
     };
+    const alongAxis = (gradient: Tensor, padding: [number, number], axis: number): Tensor =>
+      foldBorders(tf, gradient, axis, padding, mode);
+    if (isBanded) return { x: () => paddings.reduce(alongAxis, dy as Tensor) };
     const matrixOf = (identity: () => Tensor, axis: number): Tensor | undefined =>
       paddings[axis]!.every((each) => each === 0)
         ? undefined
@@ -147,7 +164,10 @@ const gradients: readonly (readonly [string, ArithmeticSwitch | 'always', Gradie
   ['ResizeNearestNeighbor', 'shortensGradients', resizeGradient],
   ['ResizeNearestNeighbor', 'correctsOperations', centredResizeGradient('resizeNearestNeighbor')],
   ['ResizeBilinear', 'correctsOperations', centredResizeGradient('resizeBilinear')],
-  ['MirrorPad', 'correctsOperations', mirrorPadGradient],
+  ['MirrorPad', 'correctsOperations', mirrorPadGradient()],
+  ['ResizeNearestNeighbor', 'bandsGradients', centredResizeGradient('resizeNearestNeighbor', true)],
+  ['ResizeBilinear', 'bandsGradients', centredResizeGradient('resizeBilinear', true)],
+  ['MirrorPad', 'bandsGradients', mirrorPadGradient(true)],
   ['Cumsum', 'correctsOperations', cumsumGradient],
   ['FloorDiv', 'correctsOperations', floorDivGradient],
   ['Cast', 'correctsOperations', castGradient],
