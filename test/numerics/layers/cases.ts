@@ -56,7 +56,7 @@ const film = [3, 4, 4, 2];
 const name = 'it';
 
 const wrongConv3dGradient =
-  "TensorFlow.js's kernel for the input gradient of `conv3d` is wrong on `wasm`. Use the backend `tensorflow`";
+  "TensorFlow.js's kernels for the gradients of `conv3d` are wrong on `wasm`. Use the backend `jit` or `tensorflow`";
 
 /**
  * Uses of layers, each by the layer's name in `tf.layers`, or in what recipes import; what follows
@@ -153,6 +153,13 @@ export const layerCases: Readonly<Record<string, LayerCase>> = {
     limitation: wrongConv3dGradient,
     shape: volume,
     apply: through((tf) => tf.layers.conv3d({ name, filters: 2, kernelSize: 2 })),
+  },
+  'conv3d, strides 2': {
+    limitation: wrongConv3dGradient,
+    shape: volume,
+    apply: through((tf) =>
+      tf.layers.conv3d({ name, filters: 2, kernelSize: 3, strides: 2, padding: 'same' }),
+    ),
   },
   conv3dTranspose: {
     limitation: wrongConv3dGradient,

@@ -1,8 +1,8 @@
 /**
- * Tries every case of `cases.ts` on one backend: `node ... try.ts cpu|wasm|tensorflow|cuda` writes
+ * Tries every case of `cases.ts` on one backend: `node ... try.ts cpu|jit|wasm|tensorflow|cuda` writes
  * what came out as JSON. A process of its own, since a process holds one TensorFlow, and what one
  * backend repairs is repaired for all in it. `cuda` computes on the CPU what that backend would ask
- * of a GPU.
+ * of a GPU. `jit` tries only the layers with a limitation: `test/jit/recipes.test.ts` has the others.
  */
 import {
   initialFlat,
@@ -33,7 +33,7 @@ export interface Tried {
 
 export interface TriedAll {
   readonly layers: Readonly<Record<string, Tried>>;
-  /** The same layers under a gradient penalty; on `wasm`, and in the long form on `tensorflow`. */
+  /** The same layers under a gradient penalty; on `jit` and `wasm`, and in the long form on `tensorflow`. */
   readonly penalized: Readonly<Record<string, Penalized>>;
   /** Names of layers in the installed TF.js that no case of `cases.ts` uses. */
   readonly forgotten: readonly string[];
@@ -99,14 +99,17 @@ async function load(name: string): Promise<Backend> {
 const backend = await load(process.argv[2]!);
 const layers: Record<string, Tried> = {};
 const operations = backend.name === 'cuda' ? watchOperations(backend.tf) : undefined;
-for (const [name, layer] of Object.entries(layerCases)) {
+const cases = Object.entries(layerCases).filter(
+  ([, { limitation }]) => backend.name !== 'jit' || limitation !== undefined,
+);
+for (const [name, layer] of cases) {
   operations?.clear();
   const tried = await tryLayer(backend, layer);
   layers[name] = { ...tried, ...(operations === undefined ? {} : { operations: [...operations] }) };
 }
 const penalized: Record<string, Penalized> = {};
-if (backend.name === 'wasm' || (backend.name === 'tensorflow' && isLong))
-  for (const [name, layer] of Object.entries(layerCases))
+if (backend.name === 'jit' || backend.name === 'wasm' || (backend.name === 'tensorflow' && isLong))
+  for (const [name, layer] of cases)
     if (layers[name]!.values !== undefined && layer.integersBelow === undefined && !layer.isFirst)
       penalized[name] = await tryPenalty(backend, layer);
 const known = new Set([...notLayers, ...Object.keys(layers).map((name) => name.split(',')[0]!)]);

@@ -33,7 +33,7 @@ export interface ProgressOptions {
  * Time after which the log names workers that still prepare. On a GPU whose driver compiles, this
  * takes a minute and looks like a fault.
  */
-const preparingMs = 5000;
+const preparingMs = 2000;
 
 export function reportProgress(
   { plan, recipe, dataset, progress, log, clock }: ProgressOptions,

@@ -48,43 +48,12 @@ export function createTracer(tf: Tf, heap: Heap, translate: TranslateKernel): Tr
     return info;
   }
 
-  /** The zeros of a backward pass stand for no gradient, which `translate.ts` has to see. */
-  function readsValues(kernelName: string): boolean {
-    if (kernelName === 'ZerosLike')
-      return tf.engine().state.scopeStack.some(({ name }) => name === 'backward');
-    return !['OnesLike', 'Reshape', 'ExpandDims'].includes(kernelName);
-  }
-
   /** Has `wasm` compute a constant. */
   function computeConstant({ kernelName, kernelFunc }: KernelConfig, given: KernelArguments) {
     const uniform = uniforms.compute(kernelName, given);
     if (uniform !== undefined) return uniform;
-    if (readsValues(kernelName)) for (const [, info] of listInputs(given)) heap.load(info);
+    if (readsValues(tf, kernelName)) for (const [, info] of listInputs(given)) heap.load(info);
     return kernelFunc(given);
-  }
-
-  /** Finds the shapes and dtypes of a call's results. */
-  function analyse({ kernelName, kernelFunc }: KernelConfig, given: KernelArguments): TracedCall {
-    const entries = listInputs(given);
-    const inputs = entries.map(([, info]) => info);
-    const call = {
-      run: kernelFunc,
-      names: entries.map(([name]) => name),
-      takesList: Array.isArray(given.inputs),
-      attributes: given.attrs ?? {},
-    };
-    // Some rules need a constant scalar, such as the exponent of a power.
-    const nodes = inputs.map((info, index) => {
-      const { dataId, shape, dtype } = info;
-      const isScalar = shape.length === 0 && dtype === 'float32' && !placeholders.has(dataId);
-      return { node: isScalar ? filled(heap.floatsOf(info)[0]!) : input(index, shape), dtype };
-    });
-    const results =
-      translate(kernelName, call, nodes)?.map(({ node, dtype }) => ({
-        shape: node.shape,
-        dtype,
-      })) ?? tryOut(heap, call, inputs, placeholders);
-    return { ...call, results };
   }
 
   function describe(info: TensorInfo): TensorDescription {
@@ -96,7 +65,7 @@ export function createTracer(tf: Tf, heap: Heap, translate: TranslateKernel): Tr
   function trace(kernel: KernelConfig, ran: Ran<TracedCall>, given: KernelArguments) {
     const { kernelName } = kernel;
     const inputs = listInputs(given).map(([, info]) => info);
-    if (!inputs.some(({ dataId }) => placeholders.has(dataId)) || !readsValues(kernelName))
+    if (!inputs.some(({ dataId }) => placeholders.has(dataId)) || !readsValues(tf, kernelName))
       return computeConstant(kernel, given);
     if (kernelName === 'Identity') {
       const [{ dataId, shape, dtype }] = inputs as [TensorInfo];
@@ -106,7 +75,8 @@ export function createTracer(tf: Tf, heap: Heap, translate: TranslateKernel): Tr
     if (unpredictable.test(kernelName))
       throw new Error(`the shape of ${kernelName}'s result depends on values`);
     const key = describeCall(kernelName, given);
-    if (!knownCalls.has(key)) knownCalls.set(key, analyse(kernel, given));
+    if (!knownCalls.has(key))
+      knownCalls.set(key, analyse(heap, translate, placeholders, kernel, given));
     const call = knownCalls.get(key)!;
     const made = call.results.map(makePlaceholder);
     ran(kernelName, call, inputs.map(describe), made);
@@ -148,6 +118,43 @@ export function createTracer(tf: Tf, heap: Heap, translate: TranslateKernel): Tr
       return { stop, isRunning };
     },
   };
+}
+
+/** The zeros of a backward pass stand for no gradient, which `translate.ts` has to see. */
+function readsValues(tf: Tf, kernelName: string): boolean {
+  if (kernelName === 'ZerosLike')
+    return tf.engine().state.scopeStack.some(({ name }) => name === 'backward');
+  return !['OnesLike', 'Reshape', 'ExpandDims'].includes(kernelName);
+}
+
+/** Finds the shapes and dtypes of a call's results. */
+function analyse(
+  heap: Heap,
+  translate: TranslateKernel,
+  placeholders: ReadonlySet<object>,
+  { kernelName, kernelFunc }: KernelConfig,
+  given: KernelArguments,
+): TracedCall {
+  const entries = listInputs(given);
+  const inputs = entries.map(([, info]) => info);
+  const call = {
+    run: kernelFunc,
+    names: entries.map(([name]) => name),
+    takesList: Array.isArray(given.inputs),
+    attributes: given.attrs ?? {},
+  };
+  // Some rules need a constant scalar, such as the exponent of a power.
+  const nodes = inputs.map((info, index) => {
+    const { dataId, shape, dtype } = info;
+    const isScalar = shape.length === 0 && dtype === 'float32' && !placeholders.has(dataId);
+    return { node: isScalar ? filled(heap.floatsOf(info)[0]!) : input(index, shape), dtype };
+  });
+  const results =
+    translate(kernelName, call, nodes)?.map(({ node, dtype }) => ({
+      shape: node.shape,
+      dtype,
+    })) ?? tryOut(heap, call, inputs, placeholders);
+  return { ...call, results };
 }
 
 /** Finds the results of a kernel that the compiler does not cover, by running it on ones. Integers are 0, which is a valid index, unless they are a divisor. */

@@ -79,6 +79,9 @@ export function createUniforms(tf: Tf, heap: Heap) {
     compute(name: string, { inputs, attrs }: KernelArguments): TensorInfo | undefined {
       const { x, a, b } = inputs;
       if (name in scalings) return scale(name, a!, b!);
+      // The tape copies what it saves, and gradients cast it.
+      const isCopy = name === 'Identity' || (name === 'Cast' && attrs!['dtype'] === 'float32');
+      if (isCopy) return make(x!.shape, heap.repeatedOf(x!));
       if (name === 'OnesLike' || name === 'ZerosLike')
         return isLarge(x!) ? make(x!.shape, Number(name === 'OnesLike')) : undefined;
       if (name !== 'Fill' || attrs!['dtype'] !== 'float32') return undefined;

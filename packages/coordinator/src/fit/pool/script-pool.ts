@@ -106,7 +106,7 @@ export class ScriptPool {
       .obtain(request)
       .finally(() => this.closed.signal.throwIfAborted());
     const pool = (this.pool ??= this.open(variant));
-    const explain = (): void => request.announce('Workers are compiling and testing the model.');
+    const explain = (): void => request.announce('Workers are compiling and checking the model.');
     // Without local workers, the log says whom it waits for.
     const timer = this.options.spawn ? setTimeout(explain, silentWaitMs) : undefined;
     const selected = pool.select(variant, this.labels.suffixOf(owner));

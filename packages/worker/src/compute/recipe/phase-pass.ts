@@ -59,7 +59,7 @@ export function findNoise(
         `the layers draw random noise (as dropout does) more than ${maximumDraws} times in one call, which is the limit`,
       );
     found.push({ spec: { shape: [perPosition], distribution }, shape });
-    return tf.fill([...shape], 0.5, 'float32');
+    return tf.mul(tf.ones([...shape]), 0.5);
   };
   tf.tidy(() => run({ ...plainPass, noise }));
   return found;

@@ -1,0 +1,100 @@
+/** Tracing on `jit` computes and allocates nothing that is as large as an activation. */
+import assert from 'node:assert/strict';
+import { describe, test } from 'node:test';
+import { newestArithmetic, type Recipe, type Tensor } from '@lockstep/shared';
+import { loadBackend, useArithmetic } from '@lockstep/tensorflow';
+import { recipeOf } from '../../bench/tutorial-models.ts';
+import { createCompute } from '../../packages/worker/src/compute/compute.ts';
+
+const { backend } = await loadBackend('jit', undefined);
+const { tf } = backend;
+useArithmetic(tf, newestArithmetic);
+
+/** The memory of `wasm`, which never shrinks. */
+const heapBytes = (): number =>
+  (Reflect.get(tf.backend(), 'wasm') as { HEAPU8: Uint8Array }).HEAPU8.length;
+/** The elements of an activation for which that memory would have to grow. */
+const large = 2 ** 23;
+
+type Compute = (x: Tensor) => Tensor;
+
+function compiled(compute: Compute, x: Tensor): Float32Array {
+  const { run, close } = backend.replay!(({ inputs }) => [compute(inputs['x']!)]);
+  try {
+    return tf.tidy(() => run({ weights: {}, inputs: { x } })[0]!.dataSync<'float32'>());
+  } finally {
+    close();
+  }
+}
+
+const spread = (x: Tensor, size: number): Tensor => tf.tile(tf.reshape(x, [1, 2]), [size / 2, 1]);
+
+describe('tracing on jit', () => {
+  const losses: Record<string, (y: Tensor) => Tensor> = {
+    'a mean': (y) => tf.mean(tf.square(y)),
+    'a sum along an axis': (y) => tf.mean(tf.square(tf.sum(y, 0))),
+    'a variance': (y) => tf.sum(tf.moments(tf.square(y)).variance),
+    'tf.ones and tf.zeros': (y) =>
+      tf.mean(tf.square(tf.add(tf.mul(y, tf.ones(y.shape)), tf.zeros(y.shape)))),
+    'tf.fill and tf.onesLike': (y) =>
+      tf.mean(tf.square(tf.div(tf.add(y, tf.onesLike(y)), tf.fill(y.shape, 4)))),
+    'a constant power': (y) => tf.mean(tf.pow(y, 3)),
+  };
+  for (const [name, loss] of Object.entries(losses))
+    test(`the gradient of ${name} is right, and takes no memory of wasm`, () => {
+      const x = tf.tensor([0.5, -2]);
+      const gradientAt = (size: number): Compute =>
+        tf.grad((each: Tensor) => loss(spread(each, size)));
+      const wanted = tf.tidy(() => gradientAt(8192)(x).dataSync());
+      for (const [index, found] of compiled(gradientAt(8192), x).entries())
+        assert.ok(Math.abs(found / wanted[index]! - 1) < 1e-3, `${found} is not ${wanted[index]}`);
+      const before = heapBytes();
+      compiled(gradientAt(large), x);
+      assert.equal(heapBytes(), before);
+    });
+
+  test('a uniform constant keeps its values if it is read, changed or cached', () => {
+    let cached: Tensor | undefined;
+    const compute: Compute = (x) => {
+      cached ??= tf.keep(tf.mul(tf.ones([8192]), 2));
+      const read = tf.ones([8192]).dataSync()[8191]!;
+      return tf.sum(
+        tf.mul(spread(x, 8192).flatten(), tf.add(cached, tf.add(tf.onesLike(cached), read))),
+      );
+    };
+    assert.deepEqual([...compiled(compute, tf.tensor([1, 2]))], [4096 * 3 * 4]);
+    assert.deepEqual(cached!.dataSync(), new Float32Array(8192).fill(2));
+  });
+
+  test('the shapes of dropout are found without a forward pass', async () => {
+    const widen = { kind: 'upSampling2d', size: [large / 2 ** 11, 2 ** 10] };
+    const pool = { kind: 'globalAveragePooling2d' };
+    const layers = [widen, pool, { kind: 'dropout', rate: 0.5 }, { kind: 'dense', units: 1 }];
+    const recipe: Recipe = {
+      ...recipeOf({ batchSize: 2, shape: [1, 1, 1], layers }),
+      isFromScript: true,
+    };
+    const run = { seed: 1, batchSize: 2, shardCount: 1, arithmetic: newestArithmetic };
+    const before = heapBytes();
+    const compute = await createCompute({ backend, recipe, run });
+    await compute.fingerprint();
+    compute.dispose();
+    assert.equal(heapBytes(), before);
+  });
+
+  test('a dry run refuses a function that reads values', () =>
+    assert.throws(() => backend.dryRun!([tf.scalar(1)], ([x]) => void tf.neg(x!).dataSync()), {
+      message: /reads a tensor's value/,
+    }));
+
+  test('a function that fails uncompiled says first why it was not compiled', () => {
+    const filter = tf.tensor5d([1], [1, 1, 1, 1, 1]);
+    const convolve = (x: Tensor): Tensor => tf.square(tf.conv3d(x as never, filter, 1, 'valid'));
+    const x = tf.ones([1, 1, 1, 1, 1]);
+    assert.deepEqual([...compiled(tf.grad(convolve), x)], [2]);
+    const reading: Compute = (each) => tf.mul(each.dataSync()[0]!, tf.grad(convolve)(each));
+    assert.throws(() => compiled(reading, x), {
+      message: /^A loss reads a tensor's value .* failed too: the gradient of conv3d's input/,
+    });
+  });
+});
