@@ -56,6 +56,7 @@ function describeFaults({
       mayUse('jit') &&
       'the gradient of a division by less than 1e-19 is not finite on jit',
     compilesMoreKernels: false,
+    avoidsNansInFingerprint: false,
     bandsGradients: false,
     usesOneDnn: false,
     shortensGradients: false,

@@ -119,6 +119,11 @@ const firstVersions = {
    */
   dividesTwice: 12,
   /**
+   * The fingerprint takes positive samples if others give a NaN, and hashes all NaNs alike. Before,
+   * x64 and arm64 could refuse each other over a NaN's sign.
+   */
+  avoidsNansInFingerprint: 12,
+  /**
    * The gradients of mirror padding, and of resizing a long axis, read only the elements that matter.
    * Before, they multiplied by a matrix whose size is the square of the length.
    */

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { createRequire } from 'node:module';
 import { describe, test } from 'node:test';
-import type { Recipe, Tf } from '@lockstep/shared';
+import type { Recipe, Tensor, Tf } from '@lockstep/shared';
 import { defineRecipe, LockstepError, msg, option } from '@lockstep/shared';
 import type { Backend } from '@lockstep/tensorflow';
 import type { LocalCompute } from '../compute-interface.ts';
@@ -176,5 +176,88 @@ describe('numerics fingerprint', () => {
     const { remark, parts } = await describeNetworks(compute, regression.name);
     assert.equal(remark, 'Use --precision half.');
     assert.deepEqual(parts, ['Use ', { options: { precision: 'half' } }, '.']);
+  });
+});
+
+describe('a fingerprint whose made-up samples give NaNs', () => {
+  type Prepare = (amount: Tensor) => Tensor;
+  const field = { shape: [3], dtype: 'float32' } as const;
+  const amounts = (prepare: Prepare): Recipe => ({
+    name: 'amounts',
+    batchSize: 6,
+    epochs: 1,
+    optimizers: regression.optimizers,
+    inputs: {},
+    data: { amount: field },
+    networks: {
+      line: () =>
+        tf.sequential({ layers: [tf.layers.dense({ units: 1, name: 'only', inputShape: [3] })] }),
+    },
+    phases: [
+      {
+        name: 'fit',
+        updates: 'line',
+        inputs: ['amount'],
+        loss: ({ networks, amount }) => ({
+          loss: tf.mean(tf.square(networks['line']!(prepare(amount!)))),
+        }),
+      },
+    ],
+  });
+
+  /** A backend that changes each element of a gradient, given its bits. */
+  const changing = (change: (word: number, isNan: boolean) => number): Backend => ({
+    ...cpu,
+    compile: (eager) => (inputs) => {
+      const outputs = eager(inputs);
+      const values = outputs.gradient.dataSync<'float32'>().slice();
+      const words = new Uint32Array(values.buffer).map((word, at) =>
+        change(word, Number.isNaN(values[at])),
+      );
+      return { ...outputs, gradient: tf.tensor(new Float32Array(words.buffer)) };
+    },
+  });
+  const otherSign = changing((word, isNan) => (isNan ? word ^ (1 << 31) : word));
+  const otherLastBit = changing((word, isNan) => (isNan ? word : word ^ 1));
+
+  async function describeOn(backend: Backend, prepare: Prepare, arithmetic = 12) {
+    const run = { seed: 3, batchSize: 6, shardCount: 1, arithmetic };
+    return describeNetworks(
+      await createCompute({ backend, recipe: amounts(prepare), run }),
+      'amounts',
+    );
+  }
+  const agrees = async (
+    backend: Backend,
+    prepare: Prepare,
+    arithmetic?: number,
+  ): Promise<boolean> =>
+    (await describeOn(backend, prepare, arithmetic)).fingerprint ===
+    (await describeOn(cpu, prepare, arithmetic)).fingerprint;
+
+  const mixed = (amount: Tensor): Tensor => tf.matMul(amount, tf.ones([3, 3]));
+  for (const [what, prepare] of Object.entries<Prepare>({
+    'a root': (amount) => mixed(tf.sqrt(amount)),
+    'a logarithm of what exceeds one': (amount) => mixed(tf.log(tf.sub(amount, 0.99))),
+  }))
+    test(`ignores the sign of a NaN from ${what}, and still notices a last bit`, async () => {
+      assert.deepEqual(
+        [await agrees(otherSign, prepare), await agrees(otherLastBit, prepare)],
+        [true, false],
+      );
+      assert.equal((await describeOn(cpu, prepare)).remark, undefined);
+    });
+
+  const always: Prepare = (amount) => tf.sqrt(tf.sub(amount, 100));
+
+  test('warns if every kind of sample gives NaNs, and ignores their sign', async () => {
+    assert.equal(await agrees(otherSign, always), true);
+    assert.match((await describeOn(cpu, always)).remark!, /phase 'fit' has NaNs in its gradient/);
+    const clipped: Prepare = (amount) => tf.sqrt(tf.maximum(tf.sub(amount, 100), 0));
+    assert.equal((await describeOn(cpu, clipped)).remark, undefined);
+  });
+
+  test('hashes NaNs as they are for stored runs', async () => {
+    assert.equal(await agrees(otherSign, always, 11), false);
   });
 });

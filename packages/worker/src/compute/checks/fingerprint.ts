@@ -40,6 +40,7 @@ import {
 } from '@lockstep/shared';
 import { drawsInInference, vocabularyOf } from '@lockstep/models/core';
 import { explainRefusal, gpuFailure } from '@lockstep/tensorflow';
+import { avoidingNans, digest, hasNans, type NamedValues } from './digest.ts';
 import { explainFailure } from './explain-failure.ts';
 import { sourceLineOf, subjectOf } from '../../networks/subjects.ts';
 import type { ComputeContext } from '../compute-context.ts';
@@ -50,7 +51,14 @@ import { findFittingShards, isMemoryFull } from './fitting-shards.ts';
 import { createLogits } from '../generation/generate.ts';
 import type { Stats, Rows } from '../inputs/tensors.ts';
 import type { WeightsByNetwork } from '../recipe/recipe-functions.ts';
-import { drawingInputs, fixedRows, fixedSamples, seed, unitSamples } from '../inputs/fixed-rows.ts';
+import {
+  drawingInputs,
+  fixedRows,
+  fixedSamples,
+  largerSamples,
+  seed,
+  unitSamples,
+} from '../inputs/fixed-rows.ts';
 import type { DrawNoise } from '../recipe/phase-pass.ts';
 import { areMeansOfShards, type MeansOf } from '../recipe/shard-means.ts';
 
@@ -125,6 +133,8 @@ async function fingerprintOf(
   const sizes = shardSizes(run.batchSize, run.shardCount);
   const hash = createHash('sha256');
   const dependent: string[] = [];
+  const unchecked = new Set<string>();
+  const withoutNans = avoidingNans([samplesOf, unitSamples, largerSamples]);
   if (backend.mode !== undefined) hash.update(`mode ${backend.mode}\n`);
   // Gradients are hashed before they are rounded: rounding would hide that two devices differ.
   if ((run.wire ?? 'float32') !== 'float32') hash.update(`wire ${run.wire}\n`);
@@ -149,15 +159,17 @@ async function fingerprintOf(
     const drawsBefore = drawsInInference();
     // Private phases have one shape for any number of samples.
     for (const size of isPrivate ? [isThorough ? 8 : 1] : new Set(sizes)) {
-      const rows = fixedRows(recipe, inputs, size, samplesOf);
-      hash.update(
-        await twice(
+      const found = await withoutNans((kind) => {
+        const rows = fixedRows(recipe, inputs, size, kind);
+        return twice(
           context,
           what,
           () => digestOf(size, rows),
           () => isOnceEnough?.(size, rows) === true,
-        ),
-      );
+        );
+      });
+      hash.update(found);
+      if (hasNans(found, 'gradient')) unchecked.add(what);
     }
     // `fit` gives this warning itself, from real targets too.
     const mayWarn = sizes.length > 1 && isPerShard !== true && !recipe.isFromScript;
@@ -177,6 +189,7 @@ async function fingerprintOf(
   const remarks: (UserMessage | string)[] = [
     ...[context.watch.warning() ?? []].flat(),
     ...(dependent.length > 0 ? [dependenceOf(recipe, dependent)] : []),
+    ...(unchecked.size > 0 ? [nansOf(recipe, [...unchecked])] : []),
     ...context.runner.remarks(),
     ...(context.clipping?.remarks() ?? []),
   ];
@@ -186,7 +199,7 @@ async function fingerprintOf(
 }
 
 function measured(
-  { recipe, runner, clipping, backend }: ComputeContext,
+  { recipe, runner, clipping, backend, arithmetic }: ComputeContext,
   weights: WeightsByNetwork,
 ): MeasuredFunction[] {
   const phases = recipe.phases.map(({ name, inputs, isPerShard }, index): MeasuredFunction => ({
@@ -205,7 +218,10 @@ function measured(
       const { flat, loss, ...stats } = await (
         clipping?.covers(index) === true ? clipping.sum : runner.gradient
       )(index, count, weights, rows, drawNoise);
-      const hash = digest([['gradient', flat], ['loss', Float32Array.of(loss)], ...named(stats)]);
+      const hash = digest(
+        [['gradient', flat], ['loss', Float32Array.of(loss)], ...named(stats)],
+        arithmetic,
+      );
       free(flat);
       return hash;
     },
@@ -217,7 +233,7 @@ function measured(
       meansOf: runner.evaluation(index, weights),
       isOnceEnough: () => backend.forPureFunctions !== undefined && recipe.isPure === true,
       digestOf: async (count, rows) =>
-        digest(named(await runner.evaluation(index, weights)(count, rows))),
+        digest(named(await runner.evaluation(index, weights)(count, rows)), arithmetic),
     }),
   );
   return [...phases, ...evaluations];
@@ -298,6 +314,10 @@ function dependenceOf({ name }: Recipe, functions: readonly string[]): string {
   return `${what} Perhaps the function ${shapes}, takes the root of a mean (return the mean), ${others}: docs/reference/recipes.md.`;
 }
 
+function nansOf(recipe: Recipe, functions: readonly string[]): string {
+  return `${subjectOf(recipe, functions.join(', '))} has NaNs in its gradient for made-up samples, even positive ones, so Lockstep cannot fully check that all workers compute the same bits. If a root or a logarithm causes them, clip its argument.`;
+}
+
 function mixingOf({ name }: Recipe, what: string): string {
   const causes =
     "compares samples with one another, takes the root of a mean, or divides by the samples that count without returning 'weight'";
@@ -337,10 +357,13 @@ function digestOfDevice(
     0,
     1,
   );
-  return digest([
-    ['sums', checkedSums(tf, device.accelerator, formatsOf(wire).gradient, arithmetic)],
-    ['normals', device.noise.readNormals(uniforms)],
-  ]);
+  return digest(
+    [
+      ['sums', checkedSums(tf, device.accelerator, formatsOf(wire).gradient, arithmetic)],
+      ['normals', device.noise.readNormals(uniforms)],
+    ],
+    arithmetic,
+  );
 }
 
 /**
@@ -388,7 +411,10 @@ function digestOfImages(context: ComputeContext, weights: WeightsByNetwork): Pro
         ...fixedRows(recipe, Object.keys(recipe.inputs), images),
         ...conditionRows(recipe, 0, images),
       };
-      return digest([['pictures', await runner.generate(images, weights, rows)]]);
+      return digest(
+        [['pictures', await runner.generate(images, weights, rows)]],
+        context.arithmetic,
+      );
     });
   const ofGrid = (): Promise<string> => digestOf(gridPictures(recipe));
   // A recipe may need as many rows as it gets in the run.
@@ -418,13 +444,14 @@ async function digestOfLogits(context: ComputeContext, weights: WeightsByNetwork
       'recipe-invalid',
       `Recipe '${recipe.name}', generate: logits of a token depend on the tokens after it. Apply a causal mask, in the loss too.`,
     );
-  return digest([
-    ['short', short],
-    ['whole', whole],
-  ]);
+  return digest(
+    [
+      ['short', short],
+      ['whole', whole],
+    ],
+    context.arithmetic,
+  );
 }
-
-type NamedValues = readonly [name: string, values: Float32Array];
 
 function named({ metrics, weight }: Stats): NamedValues[] {
   const stats = [
@@ -432,14 +459,4 @@ function named({ metrics, weight }: Stats): NamedValues[] {
     ...(weight === undefined ? [] : [['weight of the means', weight] as const]),
   ];
   return stats.map(([name, value]) => [name, Float32Array.of(value)]);
-}
-
-/** Hashes arrays, each with its name and length: no two lists of arrays hash alike by accident. */
-function digest(arrays: readonly NamedValues[]): string {
-  const hash = createHash('sha256');
-  for (const [name, values] of arrays) {
-    hash.update(`${name} ${values.length}\n`);
-    hash.update(new Uint8Array(values.buffer, values.byteOffset, values.byteLength));
-  }
-  return hash.digest('hex');
 }

@@ -79,3 +79,11 @@ export function unitSamples(input: DataInput, count: number): Uint8Array {
   const numbers = inputRows(spec, seed, dataStream + input.index, 0, 0, count);
   return new Uint8Array(numbers.buffer, numbers.byteOffset, numbers.byteLength);
 }
+
+/** Like `unitSamples`, with numbers from 1 to 2, for a recipe that needs more than small ones. */
+export function largerSamples(input: DataInput, count: number): Uint8Array {
+  const bytes = unitSamples(input, count);
+  if (input.dtype !== 'float32') return bytes;
+  const numbers = new Float32Array(bytes.buffer, bytes.byteOffset, bytes.length / 4);
+  return new Uint8Array(numbers.map((each) => each + 1).buffer);
+}
