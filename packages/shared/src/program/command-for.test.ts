@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict';
 import { execSync } from 'node:child_process';
-import { mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import { mkdirSync, mkdtempSync, realpathSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
-import { delimiter, join } from 'node:path';
+import { delimiter, join, relative } from 'node:path';
 import { describe, test } from 'node:test';
 import { fileURLToPath } from 'node:url';
 import { commandFor } from './command-for.ts';
@@ -15,7 +15,7 @@ describe('suggested commands', () => {
     'name a program in a form that runs in the current environment',
     { skip: system.shell !== 'posix' && 'needs symbolic links' },
     (t) => {
-      const elsewhere = mkdtempSync(join(tmpdir(), 'lockstep-command-'));
+      const elsewhere = realpathSync(mkdtempSync(join(tmpdir(), 'lockstep-command-')));
       t.after(() => rmSync(elsewhere, { recursive: true }));
       const linked = join(elsewhere, 'linked');
       const strangers = join(elsewhere, 'strangers');
@@ -29,6 +29,14 @@ describe('suggested commands', () => {
         });
 
       assert.equal(advice([linked, strangers], elsewhere), 'worker');
+      const shims = join(elsewhere, 'shims');
+      const target = relative(shims, join(root, 'packages/worker/bin/worker.js'));
+      mkdirSync(shims);
+      // As pnpm 10 and pnpm 12 write them.
+      for (const path of [`"$basedir/${target}"`, `"$basedir_abs"/'${target}'`]) {
+        writeFileSync(join(shims, 'worker'), `exec "$basedir/node" ${path} "$@"\n`);
+        assert.equal(advice([shims], elsewhere), 'worker');
+      }
       assert.equal(advice([strangers, linked], join(root, 'docs')), 'npx --no -- worker');
       assert.equal(
         advice([join(root, 'node_modules/.bin')], root, { npm_execpath: 'npm-cli.js' }),

@@ -55,7 +55,7 @@ function projectFolders(directory: string): string[] {
 
 /**
  * The script behind the first program of this name. For Windows, npm writes batch files that name
- * it.
+ * it, and pnpm writes shell scripts everywhere.
  */
 function firstProgram(name: string, folders: readonly string[]): string | undefined {
   const isBatch = system.shell === 'powershell';
@@ -64,14 +64,10 @@ function firstProgram(name: string, folders: readonly string[]): string | undefi
     .find((path) => existsSync(path));
   if (found === undefined) return undefined;
   try {
-    return realpathSync(
-      isBatch
-        ? join(
-            dirname(found),
-            /"%~?dp0%?\\([^"]+\.js)"/.exec(readFileSync(found, 'utf8'))?.[1] ?? '',
-          )
-        : found,
-    );
+    const real = realpathSync(found);
+    if (real.endsWith('.js')) return real;
+    const script = isBatch ? /"%~?dp0%?\\([^"]+\.js)"/ : /\$basedir\w*"?\/'?([^"'\n]+\.js)["']/;
+    return realpathSync(join(dirname(found), script.exec(readFileSync(found, 'utf8'))?.[1] ?? ''));
   } catch {
     return undefined;
   }
