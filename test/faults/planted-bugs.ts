@@ -111,7 +111,7 @@ export const plantedBugs: readonly PlantedProcessBug[] = [
   },
   {
     name: 'the socket of a run is left behind',
-    file: 'packages/shared/src/protocol/transport/zmq.ts',
+    file: 'packages/shared/src/protocol/transport/socket-file.ts',
     find: 'await rm(path, { force: true })',
     replace: 'await rm(`${path}.old`, { force: true })',
     shownBy: inSuite('lifecycle/leftovers', 'none remain after a completed run over ipc'),

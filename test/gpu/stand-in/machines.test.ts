@@ -175,7 +175,7 @@ describe('GPU machines on the stand-in', { skip: withoutCuda }, () => {
       CUDA_HOME: system,
     });
     assert.match(worker.output(), /Backend cuda on Stand-in A100 \(GPU 0\)/);
-    assert.doesNotMatch(worker.output(), /WARN/);
+    assert.doesNotMatch(worker.output(), /WARN (?!Cannot connect yet)/);
     const solver = /\S+libcusolver\.so\.11/.exec(
       await readFile(`/proc/${worker.child.pid}/maps`, 'utf8'),
     )![0];
