@@ -38,6 +38,7 @@ describe('tracing on jit', () => {
       tf.mean(tf.square(tf.add(tf.mul(y, tf.ones(y.shape)), tf.zeros(y.shape)))),
     'tf.fill and tf.onesLike': (y) =>
       tf.mean(tf.square(tf.div(tf.add(y, tf.onesLike(y)), tf.fill(y.shape, 4)))),
+    'tf.where with a number': (y) => tf.mean(tf.square(tf.where(tf.greater(y, 0), y, 0))),
     'a constant power': (y) => tf.mean(tf.pow(y, 3)),
   };
   for (const [name, loss] of Object.entries(losses))
@@ -47,11 +48,50 @@ describe('tracing on jit', () => {
         tf.grad((each: Tensor) => loss(spread(each, size)));
       const wanted = tf.tidy(() => gradientAt(8192)(x).dataSync());
       for (const [index, found] of compiled(gradientAt(8192), x).entries())
-        assert.ok(Math.abs(found / wanted[index]! - 1) < 1e-3, `${found} is not ${wanted[index]}`);
+        assert.ok(
+          Math.abs(found - wanted[index]!) <= 1e-3 * Math.abs(found),
+          `${found} is not ${wanted[index]}`,
+        );
       const before = heapBytes();
       compiled(gradientAt(large), x);
       assert.equal(heapBytes(), before);
     });
+
+  const steps = (count: number, each: (step: number) => Tensor): Tensor =>
+    tf.addN(
+      Array.from({ length: count }, (_, step) => tf.mul(tf.sum(tf.square(each(step))), step + 1)),
+    );
+  const loops: Record<string, Compute> = {
+    'one for each time step': (x) => steps(40, (step) => tf.slice(x, [0, step], [-1, 1])),
+    'frames that overlap, with a gap': (x) =>
+      steps(17, (step) => tf.slice(x, [0, 2 * step + 1], [-1, 5])),
+    'rows and columns, between uses of the whole': (x) =>
+      steps(40, (step) =>
+        step % 9 === 0
+          ? x
+          : tf
+              .slice(x, [step % 2, 0], [1, -1])
+              .sum()
+              .add(tf.slice(x, [0, step], [-1, 1])),
+      ),
+  };
+  for (const [name, loss] of Object.entries(loops))
+    test(`the gradient of many slices is right: ${name}`, () => {
+      const gradient = tf.grad((x: Tensor) => loss(tf.mul(x, 2)));
+      const x = tf.reshape(tf.range(-40, 40), [2, 40]);
+      assert.deepEqual([...compiled(gradient, x)], [...tf.tidy(() => gradient(x)).dataSync()]);
+    });
+
+  test('the gradient of many slices takes no copy of the whole for each', () => {
+    // Such copies would take 4 GB.
+    const loss: Compute = (x) => {
+      const whole = tf.tile(tf.reshape(x, [2, 1]), [1, 2 ** 20]);
+      return steps(512, (step) => tf.slice(whole, [0, step], [-1, 1]));
+    };
+    const before = process.resourceUsage().maxRSS;
+    assert.deepEqual([...compiled(tf.grad(loss), tf.tensor([1, 0]))], [512 * 513, 0]);
+    assert.ok(process.resourceUsage().maxRSS - before < 2 ** 19);
+  });
 
   test('a uniform constant keeps its values if it is read, changed or cached', () => {
     let cached: Tensor | undefined;

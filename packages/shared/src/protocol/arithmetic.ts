@@ -124,8 +124,8 @@ const firstVersions = {
    */
   avoidsNansInFingerprint: 12,
   /**
-   * The gradients of mirror padding, and of resizing a long axis, read only the elements that matter.
-   * Before, they multiplied by a matrix whose size is the square of the length.
+   * The gradients of mirror padding, of resizing a long axis and, on jit, of many slices of one tensor
+   * read only the elements that matter. Before, their memory grew with the square of the length.
    */
   bandsGradients: 12,
 } as const;

@@ -2,18 +2,20 @@
  * Backend `jit`: `wasm`, whose phases, evaluations and networks are compiled to machine code
  * (`@lockstep/compiler`). It gives the same bits on every processor.
  */
-import type { Tensor, Tf } from '@lockstep/shared';
+import { arithmeticHas, type Tensor, type Tf } from '@lockstep/shared';
 import { findProcessor, instructionSetNames, type Processor } from './runtime/processor.ts';
 import type { Backend, DryRun, Replayed, TensorFunction } from '../backend/backend.ts';
 import { compileFunction, compileRecorded, type Recorder } from '../recording/compile.ts';
 import { record } from '../recording/recording.ts';
 import type { Session } from '../recording/session.ts';
+import { arithmeticOf } from '../repairs/current-arithmetic.ts';
 import { loadWasm } from '../wasm/wasm.ts';
 import { readDebugging } from './debug.ts';
 import { openHeap } from './heap.ts';
-import { createKernelTranslator } from './kernels/index.ts';
+import { createKernelTranslator, type TranslateKernel } from './kernels/index.ts';
 import { openPhase } from './phase.ts';
 import { type Engine, openFunction } from './program.ts';
+import { joiningSlices } from './slice-sums.ts';
 import { createTracer, type TracedCall, type Tracer } from './trace.ts';
 import { translate, type Translation } from './translate.ts';
 
@@ -38,6 +40,10 @@ function jitBackend(
   const heap = openHeap(tf, calls);
   const translateKernel = createKernelTranslator(tf);
   const { isTracing, ...tracer } = createTracer(tf, heap, translateKernel);
+  const createTranslator = (): TranslateKernel =>
+    arithmeticHas(arithmeticOf(tf), 'bandsGradients')
+      ? joiningSlices(translateKernel)
+      : translateKernel;
   const readerOf =
     (tensor: Tensor) =>
     (into: Float32Array, start: number): void =>
@@ -64,7 +70,7 @@ function jitBackend(
       backend: recordable,
       isOptional: true,
       isTrusting,
-      open: (recording) => open(engine, translate(recording, translateKernel)),
+      open: (recording) => open(engine, translate(recording, createTranslator())),
     });
     function compileAlone(eager: TensorFunction): Replayed {
       const { run, close } = compileFunction(tf, eager, recorderFor(openFunction));

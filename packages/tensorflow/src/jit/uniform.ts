@@ -82,6 +82,10 @@ export function createUniforms(tf: Tf, heap: Heap) {
       // The tape copies what it saves, and gradients cast it.
       const isCopy = name === 'Identity' || (name === 'Cast' && attrs!['dtype'] === 'float32');
       if (isCopy) return make(x!.shape, heap.repeatedOf(x!));
+      if (name === 'Tile' && x!.dtype === 'float32' && elementCount(x!.shape) === 1) {
+        const shape = x!.shape.map((_, axis) => (attrs!['reps'] as number[])[axis]!);
+        return make(shape, valueOf(x!));
+      }
       if (name === 'OnesLike' || name === 'ZerosLike')
         return isLarge(x!) ? make(x!.shape, Number(name === 'OnesLike')) : undefined;
       if (name !== 'Fill' || attrs!['dtype'] !== 'float32') return undefined;
