@@ -29,6 +29,7 @@ import { seed } from '../support/seed.ts';
 import {
   type Disturb,
   type Program,
+  type ProgramOptions,
   randomProgram,
   runProgram,
   showProgram,
@@ -200,38 +201,50 @@ function assertFormsAgree(
   phase.close!();
 }
 
-/** Returns whether the reference could judge the program. */
-function checkProgram(index: number, isExact: boolean): boolean {
-  const words = sequence(seed, Number(isExact), index, 0);
+/** Makes a program, its weights and its shards, and names it in any failure of `check`. */
+function withProgram<T>(
+  index: number,
+  options: Omit<ProgramOptions, 'next'>,
+  check: (program: Program, weights: Values, shards: readonly Values[], next: () => number) => T,
+): T {
+  const words = sequence(seed, Number(options.isExact), index, options.mostElements);
   const next = (): number => uniform(words);
-  // The compiler shares only much work among threads.
-  const program = randomProgram(cpu, {
-    next,
-    isExact,
-    mostElements: index % 5 === 4 ? 12_000 : 800,
-  });
+  const program = randomProgram(tf, { ...options, next });
   const weights = draw(program.weights);
   const shards = Array.from({ length: 2 + (index % 3) }, () => draw(program.inputs));
-  const referenceWith = (disturb?: Disturb): Outcome =>
-    outcomeOf(cpu, phaseOf(cpu, program, true, disturb), weights, shards[0]!);
-  const phase = backend.compile(phaseOf(tf, program, true));
   try {
-    const found = outcomeOf(tf, phase, weights, shards[0]!);
-    assert.equal(phase.obstacle!(), undefined, 'it ran eagerly');
-    assertFormsAgree(program, weights, shards, found['the gradient']!);
+    return check(program, weights, shards, next);
+  } catch (cause) {
+    throw new Error(`Program ${index}: ${(cause as Error).message}\n${showProgram(program)}`, {
+      cause,
+    });
+  }
+}
+
+/** Returns the outcome of the first shard on `jit`, whose gradient all other forms must repeat. */
+function checkedOutcome(program: Program, weights: Values, shards: readonly Values[]): Outcome {
+  const phase = backend.compile(phaseOf(tf, program, true));
+  const found = outcomeOf(tf, phase, weights, shards[0]!);
+  assert.equal(phase.obstacle!(), undefined, 'it ran eagerly');
+  phase.close!();
+  assertFormsAgree(program, weights, shards, found['the gradient']!);
+  return found;
+}
+
+/** Returns whether the reference could judge the program. */
+function compareWithCpu(index: number, isExact: boolean): boolean {
+  const mostElements = index % 5 === 4 ? 4000 : 800;
+  return withProgram(index, { isExact, mostElements }, (program, weights, shards, next) => {
+    const referenceWith = (disturb?: Disturb): Outcome =>
+      outcomeOf(cpu, phaseOf(cpu, program, true, disturb), weights, shards[0]!);
+    const found = checkedOutcome(program, weights, shards);
     const difference = findDifference(found, referenceWith(), tolerance);
     assert.ok(
       difference === undefined || (!isExact && isIllConditioned(referenceWith, next)),
       difference,
     );
     return difference === undefined;
-  } catch (cause) {
-    throw new Error(`Program ${index}: ${(cause as Error).message}\n${showProgram(program)}`, {
-      cause,
-    });
-  } finally {
-    phase.close!();
-  }
+  });
 }
 
 describe('random programs on jit', () => {
@@ -241,11 +254,20 @@ describe('random programs on jit', () => {
     assert.equal(cpu.getBackend(), 'cpu');
   });
 
-  const count = 20;
-  for (let first = 0; first < (isLong ? 25 : 1) * count; first += count)
+  const count = 15;
+  for (let first = 0; first < (isLong ? 30 : 1) * count; first += count)
     for (const isExact of [false, true])
       it(`${first} to ${first + count - 1}, ${isExact ? 'with ties' : 'with smooth numbers'}, agree with cpu and with themselves`, () => {
-        const judged = Array.from({ length: count }, (_, at) => checkProgram(first + at, isExact));
+        const judged = Array.from({ length: count }, (_, at) =>
+          compareWithCpu(first + at, isExact),
+        );
         assert.ok(judged.filter(Boolean).length >= 0.8 * count, 'too many are ill-conditioned');
       });
+
+  // The compiler shares only much work among threads. `cpu` would take minutes for it.
+  for (let first = 0; first < (isLong ? 20 : 1) * 6; first += 6)
+    it(`${first} to ${first + 5}, with large tensors, agree with themselves`, () => {
+      for (let index = first; index < first + 6; index += 1)
+        withProgram(index, { isExact: false, mostElements: 100_000 }, checkedOutcome);
+    });
 });

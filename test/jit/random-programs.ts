@@ -109,7 +109,7 @@ export interface ProgramOptions {
    * full of ties, and of values on the kinks of functions.
    */
   readonly isExact: boolean;
-  /** About the most elements of a tensor. */
+  /** The most elements of the first tensor, which has at least an eighth as many. */
   readonly mostElements: number;
 }
 
@@ -431,6 +431,8 @@ export function randomProgram(tf: Tf, options: ProgramOptions): Program {
     const at = int(0, first.length - 1);
     first[at] = Math.ceil(first[at]! / 2);
   }
+  const stretched = int(0, first.length - 1);
+  while (8 * elementCount(first) < mostElements) first[stretched]! *= 3;
   tryLine(() => call(pick('add', 'mul'), operands.input(first), operands.weight(first)));
   const steps = createSteps(options, operands);
   for (const length = int(3, isExact ? 5 : 8); lines.length < length;) {
