@@ -23,7 +23,9 @@ test(
     const recipe = join(await temporaryDirectory(t), 'large.mjs');
     await writeFile(recipe, largeRecipe(6e6).text);
     const args = ['--recipe', recipe, '--batch-size', '4', '--steps', '16'];
-    const one = await trainBare(t, { args: [...short, ...args, '--threads', '1'] });
+    // On jit, the run can end before a worker that was dropped while it stood still is back.
+    const onWasm = ['--backend', 'wasm'];
+    const one = await trainBare(t, { args: [...short, ...args, ...onWasm, '--threads', '1'] });
     const run = await startRun(t, {
       args: [
         ...args,
@@ -37,12 +39,12 @@ test(
         '3',
       ],
     });
-    const victim = await startWorker(t, run, ['--recipe', recipe, '--name', 'victim']);
+    const victim = await startWorker(t, run, [...onWasm, '--recipe', recipe, '--name', 'victim']);
     const held = { pid: victim.child.pid!, name: 'victim' };
     await stepsDone(run, 1);
     // The run stands still until the other one is there, however long it takes to start.
     await hold(run, held);
-    await startWorker(t, run, ['--recipe', recipe, '--name', 'late']);
+    await startWorker(t, run, [...onWasm, '--recipe', recipe, '--name', 'late']);
     const joined = await eventually(run, 'the late worker', async () =>
       (await eventsNamed(run, 'worker-joined')).find((line) => line['worker'] === 'late'),
     );

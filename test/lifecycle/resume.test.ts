@@ -10,6 +10,7 @@ import { describe, test, type TestContext } from 'node:test';
 import {
   eventually,
   type Program,
+  pauseVariable,
   root,
   type Run,
   start,
@@ -31,6 +32,8 @@ import {
 import { longOnly } from '../support/form.ts';
 
 const length = ['--steps', String(steps)];
+/** For a run that must be stopped before its end. */
+const paced = { [pauseVariable]: '15' };
 const alone = ['--bind', 'tcp://127.0.0.1:0', '--metrics-port', '0'];
 
 describe('resuming a finished run', { concurrency: 2 }, () => {
@@ -278,7 +281,11 @@ describe('a stopped run', { concurrency: 2 }, () => {
     const at = lines.length - 1;
     const damaged = [lines[0], '{"step":2,"ima', ...lines.slice(2)].join('\n');
     await writeFile(path, damaged);
-    const again = await startRun(t, { directory: run.directory, args: ['--resume', ...spawnOne] });
+    const again = await startRun(t, {
+      directory: run.directory,
+      args: ['--resume', ...spawnOne],
+      environment: paced,
+    });
     await eventually(again, 'a line of the next step', async () =>
       (await readFile(path, 'utf8').catch(() => '')).startsWith(`{"step":${at + 1},`),
     );
@@ -310,6 +317,7 @@ describe('a stopped run', { concurrency: 2 }, () => {
 async function stopped(t: TestContext, directory?: string): Promise<Run> {
   const run = await startRun(t, {
     args: [...quick, ...length, ...spawnOne],
+    environment: paced,
     ...(directory === undefined ? {} : { directory }),
   });
   await stepsDone(run, 3);

@@ -23,7 +23,7 @@ import { decodeRunGraph } from '../../packages/tensorflow/src/native/graph/graph
 import { bindingOf } from '../../packages/tensorflow/src/native/binding/binding.ts';
 import { loadTensorflow } from '../../packages/tensorflow/src/native/tensorflow.ts';
 import { createCompute } from '../../packages/worker/src/compute/compute.ts';
-import { scaleRuns } from '../support/form.ts';
+import { longOnly, scaleRuns } from '../support/form.ts';
 import { busyWeights, relativeDistance } from '../support/numerics.ts';
 import { loadNative, repository, requireBuild } from '../support/tensorflow.ts';
 import { type RandomModel, randomModels, recipeOf } from './random-models.ts';
@@ -127,7 +127,7 @@ function countOps(tf: Tf, network: Network, pattern: RegExp): number[] {
 const upTo = (max: number, min = 1): fc.Arbitrary<number> => fc.noBias(fc.integer({ min, max }));
 const pairOf = <T>(each: fc.Arbitrary<T>): fc.Arbitrary<[T, T]> => fc.tuple(each, each);
 
-describe('transposed convolutions', () => {
+describe('transposed convolutions', { skip: longOnly }, () => {
   const cases = fc.record({
     count: upTo(3),
     strides: pairOf(fc.constantFrom(2, 2, 2, 3, 3, 1)),
@@ -184,7 +184,7 @@ describe('transposed convolutions', () => {
   });
 });
 
-describe('biases, products and activations', () => {
+describe('biases, products and activations', { skip: longOnly }, () => {
   const layers = {
     convolution: (tf, x, w) => tf.conv2d(x, w, 1, 'same'),
     strided: (tf, x, w) => tf.conv2d(x, w, 2, 'same'),
@@ -290,7 +290,7 @@ describe('biases, products and activations', () => {
   });
 });
 
-describe('closed gradients', () => {
+describe('closed gradients', { skip: longOnly }, () => {
   const shapes = fc.array(upTo(7, 3), { minLength: 2, maxLength: 4 });
 
   /** The input also passes by the layer, so that its gradient is a sum. */

@@ -8,6 +8,7 @@ import { join } from 'node:path';
 import { describe, test, type TestContext } from 'node:test';
 import { errorTable } from '@lockstep/shared';
 import {
+  endless,
   eventually,
   type Finished,
   type Line,
@@ -102,7 +103,7 @@ describe('--init-from', { concurrency: false }, () => {
         await exited;
       }
     };
-    await killed([...common, ...steps, '--checkpoint-every', '0', '--init-from', from], (run) =>
+    await killed([...common, ...endless, '--checkpoint-every', '0', '--init-from', from], (run) =>
       stepsDone(run, 3),
     );
     const moved = `${from}-moved`;
@@ -119,7 +120,10 @@ describe('--init-from', { concurrency: false }, () => {
         'a checkpoint',
         async () => (await eventsNamed(run, 'checkpoint')).length > 0,
       ));
-    await killed(['--resume', '--init-from', moved, '--checkpoint-every', '3'], hasCheckpoint);
+    await killed(
+      ['--resume', ...steps, '--init-from', moved, '--checkpoint-every', '3'],
+      hasCheckpoint,
+    );
     await rm(moved, { recursive: true });
     const last = await trainHere(t, { directory, args: ['--resume', '--workers', '2'] });
     assert.deepEqual(await hashesOf(last), await undisturbed(t));

@@ -6,6 +6,7 @@ import { describe, test, type TestContext } from 'node:test';
 import { flagOf, type SettingName, settingNames, settingTable } from '@lockstep/shared';
 import { type Finished, root } from '../support/harness.ts';
 import { trainBare } from '../support/here.ts';
+import { wasm } from '../support/numerics.ts';
 import { assertLent } from '../support/replicas.ts';
 
 interface Trial {
@@ -18,7 +19,7 @@ const trials: Readonly<Record<SettingName, Trial>> = {
   batchSize: { value: 6 },
   shardCount: { value: 3 },
   seed: { value: 2 },
-  execution: { value: 'eager' },
+  execution: { value: 'eager', hasNoEffect: 'wasm runs the same kernels either way' },
   onNonfinite: { value: 'skip', hasNoEffect: 'all gradients are finite' },
   wire: { value: 'bf16' },
   // Version 9 would hide the effect of arithmeticWithout, where both are given.
@@ -41,7 +42,8 @@ const usual = {
 
 function train(t: TestContext, options: object, directory?: string): Promise<Finished> {
   const args = Object.entries(options).map(([name, value]) => `${flagOf(name)}=${String(value)}`);
-  return trainBare(t, { args, inherits: true, ...(directory && { directory }) });
+  // On jit, each of these many tiny runs would spend a third of its time on compiling.
+  return trainBare(t, { backendOf: wasm, args, inherits: true, ...(directory && { directory }) });
 }
 
 const weightsOf = async (run: Finished): Promise<object> => (await run.completed()).weightsSha256;

@@ -97,7 +97,6 @@ export async function trainHere(
     off: ignore,
   };
   const console = createConsole(resolved.logLevel, logFile, stream);
-  const never = new Promise<never>(() => {});
   let endWorkers: (stop: Stop) => void = ignore;
   const over = new Promise<Stop>((resolve) => (endWorkers = resolve));
   const names = Array.from({ length: resolved.workers ?? 1 }, (_, index) => `local-${index}`);
@@ -123,12 +122,14 @@ export async function trainHere(
     return console.startProgress(...given);
   };
   const program = { logFile, ...console, stop, ...(stopsAfter && { startProgress, onStep }) };
+  const training = runTraining({ ...request, options: resolved }, program);
+  // A worker that fails stops the run, which would wait for another, and keep the process alive.
+  const failures: unknown[] = [];
+  computing.catch((error: unknown) => (failures.push(error), interrupt()));
   try {
-    // A worker that fails ends the test, since the run would wait for another.
-    await Promise.race([
-      runTraining({ ...request, options: resolved }, program),
-      computing.then(() => never),
-    ]);
+    await training;
+  } catch (error) {
+    throw failures[0] ?? error;
   } finally {
     // Those that nobody needed, since nothing was left to train or the run failed, are still
     // looking for a coordinator.
