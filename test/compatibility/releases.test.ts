@@ -110,16 +110,16 @@ async function assertKeepsRollback(t: TestContext, bin: string): Promise<void> {
 }
 
 /** A worker of the release shares a mesh with one of today's, under today's coordinator. */
-async function assertWorkerJoins(t: TestContext, bin: string): Promise<void> {
-  const args = [...quick, ...words(`--workers 2 --topology mesh --steps ${steps}`)];
+async function assertWorkerJoins(t: TestContext, bin: string, arithmetic: number): Promise<void> {
+  // A worker knows no later arithmetic than that of its release.
+  const training = [...quick, ...words(`--arithmetic ${arithmetic} --steps ${steps}`)];
+  const args = [...training, ...words('--workers 2 --topology mesh')];
   const run = await startRun(t, { args, timeoutMs });
   const flags = ['--connect', await run.endpoint(), '--backend', 'wasm', '--recipe', tinyRecipe];
   const old = launch(t, [process.execPath, join(bin, '../../../worker/bin/worker.js'), ...flags]);
   await startWorker(t, run, ['--backend', 'wasm']);
   const { weightsSha256 } = await run.completed();
-  const alone = await trainHere(t, {
-    args: [...quick, ...words(`--backend wasm --steps ${steps}`)],
-  });
+  const alone = await trainHere(t, { args: [...training, '--backend', 'wasm'] });
   assert.deepEqual(weightsSha256, (await alone.completed()).weightsSha256);
   assert.equal((await within(old, 'its end', old.exited)).code, 0);
   assert.doesNotMatch(old.output(), /Ignored/);
@@ -157,7 +157,9 @@ describe('runs of releases', () => {
       if (release === releases[0])
         await suite.test('a mirrored run that has gone back', (t) => assertKeepsRollback(t, bin));
       if (release === recent)
-        await suite.test("its worker joins today's run", (t) => assertWorkerJoins(t, bin));
+        await suite.test("its worker joins today's run", (t) =>
+          assertWorkerJoins(t, bin, release.arithmetic),
+        );
       for (const { recipe, flags, backends } of nativeRuns)
         for (const backend of ['tensorflow', 'cuda']) {
           const isOnGpu = backend === 'cuda';
