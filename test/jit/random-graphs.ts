@@ -320,15 +320,21 @@ export function findDifference(
   return undefined;
 }
 
-/** Ways to compile that must change no bit. Other tunings give other tiles, blocks and packed factors. */
+/** Ways to compile that must change no bit. Other tunings give other tiles, blocks and packed factors: at a negative cost, each depth is taken in blocks. */
 export function variantsOf({ target }: Processor): c.CompileOptions[] {
   const packsFrom = { depth: 2, step: 2, uses: 2 };
-  const small = { registers: 9, cacheSize: 300, longestUnblockedDepth: 4, packsFrom };
+  const small = {
+    registers: 9,
+    cacheSize: 300,
+    shortestDepthBlock: 2,
+    resumeCycles: -100,
+    packsFrom,
+  };
   return [
     { target },
     { target: { ...target, ...small }, threads: 3, leastCycles: 0.01 },
     {
-      target: { ...target, registers: 13, cacheSize: 32, packsFrom },
+      target: { ...target, registers: 13, cacheSize: 32, shortestDepthBlock: 5, packsFrom },
       threads: 2,
       leastCycles: 1,
       pausesAfter: [0, 1],

@@ -19,6 +19,7 @@ import { allocateRegisters } from './passes/registers.ts';
 import { split } from './passes/split.ts';
 import { summarize } from './passes/summarize.ts';
 import { tile } from './passes/tile.ts';
+import { transposeLoads } from './passes/transpose.ts';
 import { unroll } from './passes/unroll.ts';
 import { findReach, type Reach, verifyCall, verifyParts, verifyScratch } from './passes/verify.ts';
 import { frameHeader, type Target } from './targets/assembler.ts';
@@ -35,7 +36,24 @@ export interface CompileOptions {
   /** Gives each op a launch of its own, with a summary, so that the host can time it. */
   readonly isProfiled?: boolean;
   readonly dump?: Dump | undefined;
+  /** What earlier plans for this target have left. Similar graphs have mostly the same nests. */
+  readonly cache?: KernelCache;
 }
+
+interface CompiledKernel {
+  readonly name: string;
+  /** It holds its own constants, and runs at any address that begins a cache line. */
+  readonly code: Uint8Array;
+  readonly reach: Reach;
+}
+
+export type KernelCache = ReturnType<typeof createKernelCache>;
+
+/** By the description of a nest. */
+export const createKernelCache = () => ({
+  tilings: new Map<string, Tiling>(),
+  kernels: new Map<string, CompiledKernel>(),
+});
 
 /** A launch has threads only if it takes so many times `leastCycles`, since they have to be started. */
 const partsWorthStarting = 200;
@@ -43,8 +61,9 @@ const partsWorthStarting = 200;
 export function compile(given: Graph, options: CompileOptions): Plan {
   const { target, threads = 1, pausesAfter = [], leastCycles = 5000, isProfiled = false } = options;
   const after = createDumper(options.dump);
+  const cache = options.cache ?? createKernelCache();
   const graph = after.hoist(hoist(after.cse(eliminateCommonSubexpressions(given))));
-  const tiled = createTiler(target);
+  const tiled = createTiler(target, cache);
   const fused = after.fuse(fuse(graph, target));
   const ops = after.pack(
     after.tile(fused.map((op) => ('nest' in op ? tiled(op) : op))).flatMap((op): Scheduled[] => {
@@ -56,7 +75,7 @@ export function compile(given: Graph, options: CompileOptions): Plan {
   const scratch = after.memory(planScratch(ops));
   verifyScratch(ops, scratch);
   const memory = createAddresses(scratch);
-  const { control, kernelOf, finish } = createKernels(target, after);
+  const { control, kernelOf, finish } = createKernels(target, after, cache);
 
   function callsOf(queues: readonly (readonly TiledOp[])[]): Call[][] {
     const parts = queues.map((queue) => queue.map((op) => ({ ...op, ...kernelOf(op) })));
@@ -94,36 +113,50 @@ export function compile(given: Graph, options: CompileOptions): Plan {
 type Scheduled = TiledOp | ExternalOp;
 
 /** Takes nests through the passes that end in machine code. Equal nests share their kernel. */
-function createKernels(target: Target, after: Dumper) {
+function createKernels(target: Target, after: Dumper, { kernels }: KernelCache) {
   const code = createCode();
-  const assembler = target.createAssembler(code);
-  const control = assembler.writeControl();
-  const kernels = new Map<string, { readonly position: number; readonly reach: Reach }>();
-  const symbols: Plan['kernels'][number][] = [];
+  const control = target.createAssembler(code).writeControl();
+  const positions = new Map<CompiledKernel, number>();
 
-  function kernelOf(op: TiledOp) {
+  function compileKernel(op: TiledOp): CompiledKernel {
     const { nest, places, tiling } = op;
-    const description = `${describeNest(nest)} ${JSON.stringify(tiling)}`;
-    const known = kernels.get(description);
-    if (known !== undefined) return (verifyCall(known.reach, places), known);
     const unrolled = after.unroll(unroll(nest, tiling, target, places.length), op);
-    const kernel = after.registers(allocateRegisters(unrolled, target), op);
+    const transposed = after.transpose(transposeLoads(unrolled, target), op);
+    const kernel = after.registers(allocateRegisters(transposed, target), op);
     const reach = findReach(kernel);
     verifyCall(reach, places);
-    code.align(lineBytes);
-    const position = code.position();
-    emit(kernel, places.length, assembler);
-    symbols.push({ name: summarize(op).name, position, bytes: code.position() - position });
-    code.placeConstants();
-    return kernels.set(description, { position, reach }).get(description)!;
+    const own = createCode();
+    emit(kernel, places.length, target.createAssembler(own));
+    own.placeConstants();
+    return { name: summarize(op).name, code: own.bytes(), reach };
   }
-  const finish = () => ({ code: code.bytes(), entry: control.enter, kernels: after.emit(symbols) });
+
+  function kernelOf(op: TiledOp) {
+    const description = `${describeNest(op.nest)} ${JSON.stringify(op.tiling)}`;
+    const known = kernels.get(description);
+    if (known !== undefined) verifyCall(known.reach, op.places);
+    const kernel = known ?? kernels.set(description, compileKernel(op)).get(description)!;
+    if (!positions.has(kernel)) {
+      code.align(lineBytes);
+      positions.set(kernel, code.position());
+      code.append(kernel.code);
+    }
+    return { position: positions.get(kernel)!, reach: kernel.reach };
+  }
+
+  function finish(): Pick<Plan, 'code' | 'entry' | 'kernels'> {
+    const symbols = [...positions].map(([{ name, code: own }, position]) => ({
+      name,
+      position,
+      bytes: own.length,
+    }));
+    return { code: code.bytes(), entry: control.enter, kernels: after.emit(symbols) };
+  }
   return { control, kernelOf, finish };
 }
 
 /** Equal nests are tiled once. */
-function createTiler(target: Target): (op: NestOp) => TiledOp {
-  const tilings = new Map<string, Tiling>();
+function createTiler(target: Target, { tilings }: KernelCache): (op: NestOp) => TiledOp {
   return (op) => {
     const description = describeNest(op.nest);
     if (!tilings.has(description)) tilings.set(description, tile(op.nest, target));

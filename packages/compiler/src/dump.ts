@@ -42,6 +42,7 @@ function createPrinters() {
         queues.map((parts, thread) => `thread ${thread}: ${parts.map(titleOf).join(', ')}`),
       ),
     unroll: kernel,
+    transpose: kernel,
     registers: kernel,
     dispatch: ({ table, starts }: Lists): string[] => [
       `${table.length} words of calls for ${starts.length === 1 ? 'one thread' : `${starts.length} threads`}`,

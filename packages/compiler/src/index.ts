@@ -1,5 +1,5 @@
 /** The compiler: graphs, the operators that build them, their interpreter, and `compile`. All of it is pure. */
-export { compile, type CompileOptions } from './compile.ts';
+export { compile, type CompileOptions, createKernelCache, type KernelCache } from './compile.ts';
 export { type Dump, passNames } from './dump.ts';
 export { reportFields } from './ir/kernel.ts';
 export type { Address, ExternalCall, Launch, Lists, OpSummary, Plan, Region } from './ir/plan.ts';
@@ -21,7 +21,7 @@ export {
   withoutReshape,
 } from './graph/node.ts';
 export { floatOf } from './graph/primitives.ts';
-export { countActivations, replicate } from './graph/replicate.ts';
+export { countActivations, repeat, replicate } from './graph/replicate.ts';
 export type { Shape } from './graph/shape.ts';
 export { convolve, filterGradient, inputGradient } from './operators/convolution.ts';
 export { apply, type ElementwiseName, isApplied } from './operators/elementwise.ts';

@@ -74,6 +74,25 @@ export function replicate(
   };
 }
 
+/** As `replicate`, but the sets follow one another. They share what depends on none of them. */
+export function repeat(...[graph, count, inputsFor]: Parameters<typeof replicate>): Replicated {
+  const program: Node[] = [];
+  const outputs = range(count).map((set) => {
+    const own = new Map<Node, Node>();
+    const inSet = (node: Node): Node => own.get(node) ?? node;
+    for (const node of graph.nodes) {
+      if (node.kind === 'input') {
+        const input = inputsFor(node)?.[set];
+        if (input !== undefined) own.set(node, input);
+      } else if (node.operands.some((each) => own.has(each)))
+        own.set(node, { ...node, operands: node.operands.map(inSet) });
+      program.push(inSet(node));
+    }
+    return graph.outputs.map(inSet);
+  });
+  return { outputs, program };
+}
+
 /**
  * The nodes that stay apart: those from the last folds to the outputs. A weight's gradient is such a
  * fold, and the gradients of all sets can then be added before any of them is written.

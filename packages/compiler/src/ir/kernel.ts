@@ -15,6 +15,13 @@ export const framePointer = -1;
 /** The elements of a frame. */
 export const frameSize = 8192;
 
+/**
+ * The ways to take one half of the lanes of two vectors a and b, from which transpositions are made.
+ * Within each four lanes, `zipLanes` gives a0 b0 a1 b1 or a2 b2 a3 b3, and `zipPairs` a0 a1 b0 b1 or
+ * a2 a3 b2 b3. `unzipFours` gives the even or the odd groups of four lanes, of a and then of b.
+ */
+export type Shuffle = 'zipLanes' | 'zipPairs' | 'unzipFours';
+
 /** `to` and `from` are registers: any number of them at first, and the processor's after `registers.ts`. */
 export type Instruction = { readonly from: readonly number[] } & (
   | { readonly op: 'word'; readonly to: number; readonly word: number }
@@ -23,6 +30,7 @@ export type Instruction = { readonly from: readonly number[] } & (
   /** Asks for a cache line. It may lie anywhere: a prefetch cannot fault. */
   | { readonly op: 'prefetch'; readonly access: Access }
   | { readonly op: Primitive; readonly to: number }
+  | { readonly op: Shuffle; readonly to: number; readonly half: 0 | 1 }
   /** Adds the product of `from[0]` and the elements in memory to `to`, as `fma` does. */
   | { readonly op: 'fmaFromMemory'; readonly to: number; readonly access: Access }
 );

@@ -6,17 +6,20 @@ export interface Machine {
   readonly registers: number;
   /** Whether a multiply-add can repeat one element from memory in all lanes. */
   readonly hasBroadcastOperand: boolean;
-  /** How much of one factor stays in the second cache while the other passes by. */
+  /** How much a loop can count on finding again in the second cache. */
   readonly cacheSize: number;
-  /** The longest fold that may have formulas after it. A longer one is computed in blocks. */
-  readonly longestUnblockedDepth: number;
+  /** The fewest steps of a fold's depth that are worth storing and loading its totals. */
+  readonly shortestDepthBlock: number;
+  /** What that costs for each vector. */
+  readonly resumeCycles: number;
   /** A factor is packed if the depth has this length and this step, and each element so many uses. */
   readonly packsFrom: Readonly<Record<'depth' | 'step' | 'uses', number>>;
 }
 
 /** Measured on a Xeon, and small enough for the caches of a laptop. */
 export const usualTuning = {
-  cacheSize: 2 ** 16,
-  longestUnblockedDepth: 1200,
+  cacheSize: 3 * 2 ** 15,
+  shortestDepthBlock: 128,
+  resumeCycles: 6,
   packsFrom: { depth: 64, step: 512, uses: 96 },
 } as const satisfies Partial<Machine>;

@@ -8,7 +8,7 @@ import type { Buffer, Place } from './layout.ts';
 import type { Loop, NestOp, Op } from './nest.ts';
 import { type TiledOp, tileSizeOf } from './tiling.ts';
 
-export const printShape = (shape: Shape): string => `[${shape.join(', ')}]`;
+const printShape = (shape: Shape): string => `[${shape.join(', ')}]`;
 const printWord = (word: number): string => String(Number(floatOf(word).toPrecision(8)));
 export const indent = (lines: readonly string[]): string[] => lines.map((line) => `  ${line}`);
 const withNote = (line: string, note: string | undefined): string =>
@@ -172,7 +172,7 @@ function printInstruction(instruction: Instruction): string {
     case 'fmaFromMemory':
       return `v${instruction.to} = fma(${from}, ${printAccess(instruction.access)}, v${instruction.to})`;
     default:
-      return `v${instruction.to} = ${instruction.op}(${from})`;
+      return `v${instruction.to} = ${instruction.op}(${from})${'half' in instruction ? `[${instruction.half}]` : ''}`;
   }
 }
 

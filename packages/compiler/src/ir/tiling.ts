@@ -13,8 +13,8 @@ export interface Tiling {
   /** From the outermost on. The last level of each loop gives the tile's size along it. */
   readonly levels: readonly Level[];
   /**
-   * If present, the nest is a fold whose depth is taken in blocks: so many iterations of one of its
-   * loops, for all elements. The totals wait in the result.
+   * If present, the nest has one fold, whose depth is taken in blocks: so many iterations of one of its
+   * loops, for all elements. The totals wait in the result, where its formulas find them.
    */
   readonly depthBlock?: Level;
   /** The pointers of a fold that are asked for ahead of their use. */

@@ -21,6 +21,7 @@ export function createBlockWriter(
 ) {
   const instructions: Instruction[] = [];
   const loaded = new Map<string | number, number>();
+  const prefetched = new Set<string>();
   let registerCount = totals;
 
   function word(value: number): number {
@@ -88,13 +89,12 @@ export function createBlockWriter(
       void instructions.push({ op: 'store', from: [register], access }),
     /** Asks for the cache lines that lie so many elements behind those of some vectors. */
     prefetch(pointer: number, vectors: readonly Vector[], ahead: number): void {
-      const lines = new Set(vectors.map(({ offsets }) => Math.floor(offsets[pointer]! / 16)));
-      for (const line of lines)
-        instructions.push({
-          op: 'prefetch',
-          from: [],
-          access: { pointer, offset: 16 * line + ahead, stride: 1, count: 1 },
-        });
+      for (const { offsets } of vectors) {
+        const offset = 16 * Math.floor(offsets[pointer]! / 16) + ahead;
+        const [key, access] = [`${pointer} ${offset}`, { pointer, offset, stride: 1, count: 1 }];
+        if (!prefetched.has(key)) instructions.push({ op: 'prefetch', from: [], access });
+        prefetched.add(key);
+      }
     },
     /** Takes one step of a fold, whose total is in this register. */
     update(total: number, { reducer, operands }: Fold, vector: Vector): void {

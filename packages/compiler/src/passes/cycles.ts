@@ -63,3 +63,7 @@ export function footprintOf(pointer: number, loops: readonly Loop[]): number {
   const span = 1 + sumOf(moving.map(({ count, steps }) => (count - 1) * Math.abs(steps[pointer]!)));
   return Math.min(span, sizeOf(moving.map(({ count }) => count)));
 }
+
+/** The size of equal pieces, as few as possible, that are no larger than `most`. */
+export const evenPiece = (count: number, most: number): number =>
+  Math.ceil(count / Math.ceil(count / most));

@@ -1,12 +1,13 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
+import { createKernelCache } from '../compile.ts';
 import { input, type Node } from '../graph/node.ts';
 import type { Kernel } from '../ir/kernel.ts';
 import { apply } from '../operators/elementwise.ts';
 import { matMul } from '../operators/mat-mul.ts';
 import type { Assembler } from '../targets/assembler.ts';
 import { emit } from './emit.ts';
-import { linesAfter } from './testing.ts';
+import { denseLayer, linesAfter } from './testing.ts';
 
 describe('emit', () => {
   it("joins an inner loop's way back with the outer loop's step", () => {
@@ -19,6 +20,12 @@ describe('emit', () => {
     const inner: Kernel = [{ kind: 'loop', count: 4, steps: [8], body: [] }];
     emit([{ kind: 'loop', count: 3, steps: [100], body: inner }], 1, assembler as Assembler);
     assert.deepEqual(calls, ['repeat 3 at 1', 'repeat 4 at 0', 'advance 32', 'advance 272']);
+  });
+
+  it('takes the kernels of an earlier plan from a cache', () => {
+    const [cache, layer] = [createKernelCache(), denseLayer(8, 32, 32)];
+    assert.deepEqual(linesAfter('emit', layer, { cache }), linesAfter('emit', layer));
+    assert.deepEqual(linesAfter('unroll', layer, { cache }), []);
   });
 
   it('writes one kernel for all time steps of a recurrence', () => {

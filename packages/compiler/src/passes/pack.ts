@@ -41,7 +41,7 @@ function isWorthPacking(
   const uses = countOf(nest.loops.filter((loop) => !moves(loop))) * (step % 1024 === 0 ? 3 : 1);
   return (
     step >= least.step &&
-    countOf(depth) >= least.depth &&
+    countOf(depth) * foldsIn(nest).length >= least.depth &&
     uses >= least.uses &&
     tiled.length === 1 &&
     // The windows of a convolution overlap, and would be copied many times.
@@ -92,5 +92,5 @@ function packFactor(op: TiledOp, fold: Fold, pointer: number, copies: NestOp[]):
   const assignments = nest.assignments.map((each): Assignment =>
     each === fold ? { ...fold, depth } : each,
   );
-  return { nest: { ...nest, loops, assignments }, tiling, places: places.with(pointer, target) };
+  return { ...op, nest: { ...nest, loops, assignments }, places: places.with(pointer, target) };
 }

@@ -6,10 +6,12 @@ import type { Machine } from '../ir/machine.ts';
 import type { Loop, Nest } from '../ir/nest.ts';
 import type { Level, Tiling } from '../ir/tiling.ts';
 import { range, sizeOf, sumOf } from '../graph/shape.ts';
+import { chooseBlocks } from './blocks.ts';
 import {
   accessCycles,
   chooseLaneLoop,
   depthOf,
+  evenPiece,
   type Fold,
   foldsIn,
   footprintOf,
@@ -37,12 +39,20 @@ function tileMap({ loops }: Nest, laneLoop: number, { lanes }: Machine): Cuts {
   const { count, steps } = loops[laneLoop]!;
   const others = range(loops.length).filter((loop) => loop !== laneLoop);
   const sizes = loops.map(() => 1).with(laneLoop, 4 * lanes);
-  // A transposition goes down a strip, so that it uses all of each cache line.
+  // A transposition goes down a strip, so that it uses all of each cache line. Its tiles are squares (`transpose.ts`).
   const scattered = steps.findIndex((step) => Math.abs(step) >= 16);
   const down = others.find((loop) => loops[loop]!.steps[scattered] === 1);
   if (down !== undefined) {
     const order = [...others.filter((loop) => loop !== down), laneLoop, down];
-    return { levels: levelsOf(order, sizes.with(laneLoop, 16)) };
+    const sideOf = (side: number): Level[] =>
+      [laneLoop, down].map((loop) => ({ loop, size: side }));
+    return {
+      levels: [
+        ...levelsOf(order.slice(0, -2), sizes),
+        ...sideOf(16),
+        ...(lanes < 16 ? sideOf(lanes) : []),
+      ],
+    };
   }
   const rows = others.at(-1);
   if (rows !== undefined) sizes[rows] = Math.max(1, Math.floor(4 / Math.ceil(count / lanes)));
@@ -57,50 +67,28 @@ function tileMap({ loops }: Nest, laneLoop: number, { lanes }: Machine): Cuts {
 }
 
 function tileFold(nest: Nest, fold: Fold, laneLoop: number, machine: Machine): Cuts {
-  const { loops } = nest;
   const sizes = chooseTile(nest, fold, laneLoop, machine);
-  const others = range(loops.length).filter((loop) => loop !== laneLoop);
-  const { pointers } = workOf(nest, fold.operands);
-  const isBlocked =
-    depthOf(fold) > machine.longestUnblockedDepth && nest.assignments.at(-1) === fold;
-  const tileCount = sizeOf(loops.map(({ count }, loop) => Math.ceil(count / sizes[loop]!)));
-  const depthBlock = isBlocked && tileCount > 1 ? chooseDepthBlock(fold, machine) : undefined;
-  const depth = fold.depth.map((loop, at) => {
-    if (depthBlock === undefined || at > depthBlock.loop) return loop;
-    return { ...loop, count: at === depthBlock.loop ? depthBlock.size : 1 };
-  });
-  const tiling = depthBlock && { depthBlock };
-
-  // In a product, the lanes go along the columns of one factor, which all rows read.
-  const columns = pointers.find((pointer) => loops[laneLoop]!.steps[pointer] !== 0);
-  const rows = others.filter((loop) => loops[loop]!.steps[columns ?? 0] === 0);
-  const batch = others.filter((loop) => !rows.includes(loop));
-  const rowByRow = { ...tiling, levels: levelsOf([...batch, ...rows, laneLoop], sizes) };
-  if (columns === undefined || rows.length === 0) return rowByRow;
-  if (footprintOf(columns, [loops[laneLoop]!, ...depth]) <= machine.cacheSize) return rowByRow;
-  // That factor is too large to be read for each row. So a strip of it serves a block of rows.
-  const outermost = rows[0]!;
-  const inner = rows.slice(1).map((loop) => loops[loop]!);
-  const rowSize = sumOf(pointers.map((pointer) => footprintOf(pointer, [...inner, ...depth])));
-  const most = Math.max(1, Math.floor((2 * machine.cacheSize) / rowSize / sizes[outermost]!));
-  const tiles = evenPiece(Math.ceil(loops[outermost]!.count / sizes[outermost]!), most);
-  const block = { loop: outermost, size: tiles * sizes[outermost]! };
-  return {
-    ...tiling,
-    prefetched: [columns],
-    levels: [...levelsOf(batch, sizes), block, ...levelsOf([laneLoop, ...rows], sizes)],
-  };
-}
-
-/** The size of equal pieces, as few as possible, that are no larger than `most`. */
-const evenPiece = (count: number, most: number): number =>
-  Math.ceil(count / Math.ceil(count / most));
-
-function chooseDepthBlock({ depth }: Fold, { cacheSize }: Machine): Level {
-  const wanted = Math.ceil(cacheSize / 128);
-  const sizeFrom = (loop: number): number => sizeOf(depth.slice(loop).map(({ count }) => count));
-  const loop = depth.findLastIndex((_, at) => sizeFrom(at) > wanted);
-  return { loop, size: evenPiece(depth[loop]!.count, Math.floor(wanted / sizeFrom(loop + 1))) };
+  const folds = foldsIn(nest);
+  const inTile = nest.loops.map((loop, at) => ({
+    ...loop,
+    count: Math.min(loop.count, sizes[at]!),
+  }));
+  const isContiguous = (pointer: number): boolean =>
+    inTile.some(({ count, steps }) => count > 1 && steps[pointer] === 1);
+  // What the first cache does not hold from tile to tile comes from the second, or from further away.
+  const prefetched = folds.flatMap(({ operands, depth }) =>
+    workOf(nest, operands).pointers.filter(
+      (pointer) =>
+        isContiguous(pointer) &&
+        footprintOf(pointer, [
+          ...nest.loops.filter(({ steps }) => steps[pointer] === 1),
+          ...depth,
+        ]) *
+          folds.length >
+          firstCacheSize,
+    ),
+  );
+  return { ...chooseBlocks(nest, laneLoop, sizes, machine), prefetched };
 }
 
 /** Returns the size of the tile along each loop: some vectors, times some rows along one or two loops. */
@@ -113,21 +101,21 @@ function chooseTile(nest: Nest, fold: Fold, laneLoop: number, machine: Machine):
   const rowLoops = range(loops.length).filter((loop) => loop !== laneLoop);
   const moves = (loop: number, pointer: number): boolean => loops[loop]!.steps[pointer] !== 0;
 
-  const streamed = pointers.filter(
-    (pointer) => footprintOf(pointer, [loops[laneLoop]!, ...fold.depth]) > firstCacheSize,
+  const footprints = new Map(
+    pointers.map((pointer) => [pointer, footprintOf(pointer, [loops[laneLoop]!, ...fold.depth])]),
   );
-  const isStreamed = (pointer: number): boolean => streamed.includes(pointer);
 
   /** The cycles of one step of the depth. A chain can take a step every four cycles. */
   function stepCycles(vectors: number, rows: number, rowLoop: number | undefined): number {
     let [loading, streaming] = [0, 0];
     for (const pointer of pointers) {
       const stride = alongLanes[pointer]!;
-      const count =
-        (stride ? vectors : 1) * (rowLoop !== undefined && moves(rowLoop, pointer) ? rows : 1);
+      const ownRows = rowLoop !== undefined && moves(rowLoop, pointer) ? rows : 1;
+      const count = (stride ? vectors : 1) * ownRows;
       loading += count * accessCycles(stride, lanes);
       // Whole vectors tend to come from the second cache.
-      if (stride !== 0 && isStreamed(pointer)) streaming += (count * lanes) / 16;
+      if (stride !== 0 && footprints.get(pointer)! * ownRows > firstCacheSize)
+        streaming += (count * lanes) / 16;
     }
     return Math.max((rows * vectors * operations) / 2, loading, 4) + loading / 4 + streaming;
   }
@@ -155,7 +143,12 @@ function chooseTile(nest: Nest, fold: Fold, laneLoop: number, machine: Machine):
     if (most > 0) consider(sizes);
     for (const first of most > 1 ? rowLoops : []) {
       const { count } = loops[first]!;
-      for (const size of new Set([Math.min(count, most), evenPiece(count, most)]))
+      // No more than seven rows can share a set of the cache (`evictsItself`).
+      for (const size of new Set([
+        Math.min(count, most),
+        evenPiece(count, most),
+        evenPiece(count, Math.min(most, 7)),
+      ]))
         consider(sizes.with(first, size), first);
       if (2 * count > most) continue;
       const isAlike = (loop: number): boolean =>

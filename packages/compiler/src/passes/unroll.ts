@@ -65,6 +65,7 @@ export function unroll(nest: Nest, tiling: Tiling, machine: Machine, pointerCoun
     ...cut({ loops: fold.depth, offsets }, blocks, ({ loops: depth, offsets: start }) =>
       tiles(start, (vectors) => writer.resume({ ...fold, depth }, vectors)),
     ),
+    ...(nest.assignments.at(-1) === fold ? [] : tiles(offsets, writer.finish)),
   ];
 }
 
@@ -91,6 +92,13 @@ const unrolledUpdates = 96;
 /** By so many steps of the depth, a prefetch is ahead. */
 const prefetchDistance = 12;
 
+/** The elements by which a pointer moves in about that many steps. A short loop counts as a whole. */
+function distanceAhead(depth: readonly Loop[], pointer: number): number {
+  let [at, times] = [depth.length - 1, prefetchDistance];
+  for (; at > 0 && depth[at]!.count <= 2 * times; at -= 1) times /= depth[at]!.count;
+  return Math.max(1, Math.round(times)) * (depth[at]?.steps[pointer] ?? 0);
+}
+
 /** Unrolls the innermost loops of a fold's depth. */
 function unrollDepth(depth: readonly Loop[], vectorCount: number): Level[] {
   let room = Math.max(1, Math.floor(unrolledUpdates / vectorCount));
@@ -111,13 +119,40 @@ const resultOf = ({ offsets, strides, count }: Vector): Access => ({
   count,
 });
 
+type BlockArguments = [totals: number, keepsTotals: boolean, write: (to: BlockWriter) => void];
+
+function writeBlock(
+  assignments: Nest['assignments'],
+  lanes: number,
+  ...[totals, keepsTotals, write]: BlockArguments
+): Block {
+  const writer = createBlockWriter(assignments, totals, lanes);
+  write(writer);
+  return { kind: 'block', instructions: writer.instructions, totals, keepsTotals };
+}
+
+/** Takes the totals of some vectors through these steps of a fold's depth. */
+function writeUpdates(
+  writer: BlockWriter,
+  fold: Fold,
+  vectors: readonly Vector[],
+  steps: Part,
+  prefetched: readonly number[],
+): void {
+  for (const step of iterations(steps)) {
+    const moving = vectors.map((vector) => ({
+      ...vector,
+      offsets: vector.offsets.map((offset, pointer) => offset + step[pointer]!),
+    }));
+    for (const pointer of prefetched)
+      writer.prefetch(pointer, moving, distanceAhead(fold.depth, pointer));
+    moving.forEach((vector, total) => writer.update(total, fold, vector));
+  }
+}
+
 function createTileWriter(nest: Nest, { prefetched = [] }: Tiling, { lanes, registers }: Machine) {
   const { assignments } = nest;
-  const block = (totals: number, keepsTotals: boolean, write: (to: BlockWriter) => void): Block => {
-    const writer = createBlockWriter(assignments, totals, lanes);
-    write(writer);
-    return { kind: 'block', instructions: writer.instructions, totals, keepsTotals };
-  };
+  const block = (...given: BlockArguments): Block => writeBlock(assignments, lanes, ...given);
 
   /** Leaves the total of each vector in the register of its index. */
   function accumulate(fold: Fold, vectors: readonly Vector[], isResumed: boolean): Kernel {
@@ -136,21 +171,7 @@ function createTileWriter(nest: Nest, { prefetched = [] }: Tiling, { lanes, regi
     );
     const depth = { loops: fold.depth, offsets: vectors[0]!.offsets.map(() => 0) };
     const updates = cut(depth, unrollDepth(fold.depth, vectors.length), (part) => [
-      block(vectors.length, true, (writer) => {
-        for (const step of iterations(part)) {
-          const moving = vectors.map((vector) => ({
-            ...vector,
-            offsets: vector.offsets.map((offset, pointer) => offset + step[pointer]!),
-          }));
-          for (const pointer of streamed)
-            writer.prefetch(
-              pointer,
-              moving,
-              prefetchDistance * (fold.depth.at(-1)?.steps[pointer] ?? 0),
-            );
-          moving.forEach((vector, total) => writer.update(total, fold, vector));
-        }
-      }),
+      block(vectors.length, true, (writer) => writeUpdates(writer, fold, vectors, part, streamed)),
     ]);
     return [{ kind: 'repeatable', body: [first, ...updates] }];
   }
@@ -160,7 +181,29 @@ function createTileWriter(nest: Nest, { prefetched = [] }: Tiling, { lanes, regi
       vectors.forEach((_, total) => writer.store(at(total), total)),
     );
 
+  /** Computes and stores the results. `totalOf` gives the register of a fold's total for a vector. */
+  function applyFormulas(
+    vectors: readonly Vector[],
+    totals: number,
+    totalOf: (writer: BlockWriter, fold: Fold, index: number) => number,
+  ): Block {
+    const together = registers > 16 ? 4 : 2;
+    return block(totals, false, (writer) => {
+      for (let start = 0; start < vectors.length; start += together) {
+        const group = vectors.slice(start, start + together);
+        const results = writer.evaluate(assignments.length - 1, group, (fold, index) =>
+          totalOf(writer, fold, start + index),
+        );
+        group.forEach((vector, index) => writer.store(resultOf(vector), results[index]!));
+      }
+    });
+  }
+
   return {
+    /** Applies the formulas to the totals in the result. */
+    finish: (vectors: readonly Vector[]): Kernel => [
+      applyFormulas(vectors, 0, (writer, _, index) => writer.load(resultOf(vectors[index]!))),
+    ],
     /** Computes the folds, of which all but the last wait in the frame, and then the formulas. */
     compute(vectors: readonly Vector[]): Kernel {
       const folds = foldsIn(nest);
@@ -172,16 +215,9 @@ function createTileWriter(nest: Nest, { prefetched = [] }: Tiling, { lanes, regi
         ...accumulate(fold, vectors, false),
         ...(fold === folds.at(-1) ? [] : [storeTotals(vectors, (index) => slotOf(fold, index))]),
       ]);
-      const together = registers > 16 ? 4 : 2;
-      const last = block(folds.length > 0 ? vectors.length : 0, false, (writer) => {
-        for (let start = 0; start < vectors.length; start += together) {
-          const group = vectors.slice(start, start + together);
-          const totalOf = (fold: Fold, index: number): number =>
-            fold === folds.at(-1) ? start + index : writer.load(slotOf(fold, start + index));
-          const results = writer.evaluate(assignments.length - 1, group, totalOf);
-          group.forEach((vector, index) => writer.store(resultOf(vector), results[index]!));
-        }
-      });
+      const totalOf = (writer: BlockWriter, fold: Fold, index: number): number =>
+        fold === folds.at(-1) ? index : writer.load(slotOf(fold, index));
+      const last = applyFormulas(vectors, folds.length > 0 ? vectors.length : 0, totalOf);
       return [...totals, last];
     },
     /** Writes a fold's initial value into the result. */

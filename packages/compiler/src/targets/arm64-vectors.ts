@@ -99,6 +99,12 @@ export function createVectorWriter(
         write(comparisons[instruction.op], spare, b, a);
         write('bsl', spare, c, d);
         return copy(to, spare);
+      case 'zipLanes':
+        return write(instruction.half === 0 ? 'zip1' : 'zip2', to, a, b);
+      case 'zipPairs':
+        return write(instruction.half === 0 ? 'zip1Pairs' : 'zip2Pairs', to, a, b);
+      case 'unzipFours':
+        throw new Error('a vector of NEON is one group of four lanes');
       case 'toInt':
         return toInt(to, a);
       case 'toExponent':

@@ -3,18 +3,20 @@
 export type Code = ReturnType<typeof createCode>;
 
 export function createCode() {
-  let bytes = new Uint8Array(2 ** 16);
+  let bytes = new Uint8Array(2 ** 12);
   let view = new DataView(bytes.buffer);
   let length = 0;
   /** The constants that have no place yet, and what is to be done with each one's position. */
   const waiting = new Map<string, { words: readonly number[]; uses: ((at: number) => void)[] }>();
 
+  function reserve(count: number): void {
+    if (length + count <= bytes.length) return;
+    const larger = new Uint8Array(2 * (length + count));
+    larger.set(bytes);
+    [bytes, view] = [larger, new DataView(larger.buffer)];
+  }
   function byte(value: number): void {
-    if (length + 4 > bytes.length) {
-      const larger = new Uint8Array(2 * bytes.length);
-      larger.set(bytes);
-      [bytes, view] = [larger, new DataView(larger.buffer)];
-    }
+    reserve(4);
     bytes[length++] = value;
   }
   function word(value: number): void {
@@ -28,6 +30,11 @@ export function createCode() {
     byte,
     word,
     align,
+    append(more: Uint8Array): void {
+      reserve(more.length);
+      bytes.set(more, length);
+      length += more.length;
+    },
     position: (): number => length,
     /** Sets further bits in a word that was written, such as the distance of a jump. */
     patch: (at: number, bits: number): void =>

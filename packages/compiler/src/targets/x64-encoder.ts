@@ -67,7 +67,11 @@ const vectorOpcodes = {
   /** The first operand is 6 for a shift to the left, and 2 for one to the right. */
   vpshift: [1, 1, 0x72],
   vcmpps: [1, 0, 0xc2],
+  vunpcklps: [1, 0, 0x14],
+  vunpckhps: [1, 0, 0x15],
+  vshufps: [1, 0, 0xc6],
   // AVX2 alone.
+  vperm2f128: [3, 1, 0x06],
   vblendvps: [3, 1, 0x4a],
   vmaskmovps: [2, 1, 0x2c],
   vmaskmovpsStore: [2, 1, 0x2e],
@@ -76,6 +80,7 @@ const vectorOpcodes = {
   vinsertf128: [3, 1, 0x18],
   vextractf128: [3, 1, 0x19],
   // AVX-512 alone.
+  vshuff32x4: [3, 1, 0x23],
   vblendmps: [2, 1, 0x65],
   vgatherdps: [2, 1, 0x92],
   vscatterdps: [2, 1, 0xa2],

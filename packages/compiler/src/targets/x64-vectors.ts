@@ -10,6 +10,8 @@ export type AddressOf = (access: Access, lane?: number) => Extract<Operand, { ba
 /** What the two instruction sets do in different ways. */
 interface Variant {
   readonly bits: 256 | 512;
+  /** The instruction for `unzipFours`, and its immediate for each half. */
+  readonly unzip: { readonly name: VectorName; readonly immediates: readonly [number, number] };
   /** For an access that is no whole vector and no broadcast. */
   loadSome(to: number, access: Access): void;
   storeSome(from: number, access: Access): void;
@@ -29,6 +31,7 @@ export const avx512: CreateVariant = ({ vector }, addressOf) => {
   }
   return {
     bits: 512,
+    unzip: { name: 'vshuff32x4', immediates: [0x88, 0xdd] },
     loadSome(to, access) {
       setMask(access);
       if (access.stride === 1)
@@ -59,6 +62,7 @@ export const avx2: CreateVariant = ({ vector }, addressOf) => {
   }
   return {
     bits: 256,
+    unzip: { name: 'vperm2f128', immediates: [0x20, 0x31] },
     loadSome(to, access) {
       if (access.stride === 1)
         return vector('vmaskmovps', 256, to, maskFor(access), addressOf(access));
@@ -113,7 +117,7 @@ export function createVectorWriter(
   addressOf: AddressOf,
   createVariant: CreateVariant,
 ): (instruction: Instruction) => void {
-  const { bits, loadSome, storeSome, select } = createVariant(encoder, addressOf);
+  const { bits, unzip, loadSome, storeSome, select } = createVariant(encoder, addressOf);
   const write = (
     name: VectorName,
     first: number,
@@ -159,6 +163,12 @@ export function createVectorWriter(
       case 'ifLess':
       case 'ifAtMost':
         return select(to, predicates[instruction.op], instruction.from);
+      case 'zipLanes':
+        return write(instruction.half === 0 ? 'vunpcklps' : 'vunpckhps', to, a, b);
+      case 'zipPairs':
+        return write('vshufps', to, a, b, { immediate: [0x44, 0xee][instruction.half]! });
+      case 'unzipFours':
+        return write(unzip.name, to, a, b, { immediate: unzip.immediates[instruction.half] });
       case 'toExponent':
       case 'fromExponent':
         return write('vpshift', instruction.op === 'toExponent' ? 6 : 2, to, a, {

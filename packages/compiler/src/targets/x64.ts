@@ -46,7 +46,7 @@ export const avx512Target = (convention: CallingConvention): Target => ({
   registers: 31,
   ...usualTuning,
   // Processors with AVX-512 have a second cache of 1 MiB or more.
-  cacheSize: 2 ** 17,
+  cacheSize: 3 * 2 ** 16,
   hasBroadcastOperand: true,
   createAssembler: (code) => createAssembler(code, convention, avx512),
 });

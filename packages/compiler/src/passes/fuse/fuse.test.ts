@@ -1,11 +1,12 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import { concat, gather, input, type Node } from '../../graph/node.ts';
+import { concat, gather, input, type Node, reshape } from '../../graph/node.ts';
 import { apply } from '../../operators/elementwise.ts';
 import { matMul } from '../../operators/mat-mul.ts';
 import { reverse, slice } from '../../operators/movement.ts';
+import { maxPool } from '../../operators/pooling.ts';
 import { softmax } from '../../operators/reductions.ts';
-import { countOf, denseLayer, linesAfter } from '../testing.ts';
+import { countOf, denseLayer, linesAfter, sameSlides } from '../testing.ts';
 
 const [x, y] = [input(0, [8, 32]), input(1, [8, 32])];
 const nestsOf = (outputs: Node | Node[]) => countOf(linesAfter('fuse', outputs), /^for /);
@@ -46,18 +47,19 @@ describe('fuse', () => {
     assert.deepEqual([countOf(lines, /^for /), countOf(lines, /exp\(/)], [4, 1]);
   });
 
-  it('ends a nest at a fold that is long enough for blocks', () => {
-    assert.equal(nestsOf(denseLayer(32, 4096, 128)), 2);
+  it('adds short products in one nest, and long ones in one each', () => {
+    const sumOf = (depth: number) =>
+      apply(
+        'add',
+        ...[0, 2].map((at) => matMul(input(at, [64, depth]), input(at + 1, [depth, 64]))),
+      );
+    assert.deepEqual([nestsOf(sumOf(32)), nestsOf(sumOf(1000))], [1, 2]);
   });
 
-  it('counts a pointer for each product that reads a shared factor', () => {
-    const kernel = input(0, [5, 16]);
-    const term = (index: number): Node =>
-      apply('multiply', matMul(input(1 + index, [8, 5]), kernel), input(5 + index, [8, 16]));
-    const pair = (first: number): Node => apply('add', term(first), term(first + 1));
-    assert.equal(nestsOf(pair(0)), 1);
-    // Nine tensors, but thirteen pointers.
-    assert.equal(nestsOf(apply('add', pair(0), pair(2))), 2);
+  it('stores a product in its own order before its windows are pooled', () => {
+    const image = reshape(matMul(input(0, [64, 2]), input(1, [2, 16])), [1, 8, 8, 16]);
+    const lines = linesAfter('fuse', maxPool(image, sameSlides(8, 2, 2)));
+    assert.deepEqual([lines[0], lines[2]], ['for i < 64, j < 16:', 'scratch0[16i + j] = t0']);
   });
 
   it('transposes a factor whose lanes would be scattered', () => {

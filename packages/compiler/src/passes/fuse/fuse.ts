@@ -22,6 +22,9 @@ export function fuse(graph: Graph, machine: Machine): Op[] {
   const ofOutputs = graph.outputs.map(outputHome);
   const homes = findHomes(graph, ofOutputs);
   const shared = findShared(graph, homes);
+  const viewsOfFolds = new Set(
+    graph.nodes.flatMap((node) => (node.kind === 'fold' ? node.operands : [])),
+  );
   const known = new Map<Node, Value>();
   const valueOf = (node: Node): Value => known.get(withoutReshape(node))!;
   const orient = createOrienter(graph, machine, ops, (node) =>
@@ -42,6 +45,9 @@ export function fuse(graph: Graph, machine: Machine): Op[] {
       case 'reshape':
         return operands[0]!;
       case 'view':
+        // A fold reads its operands from memory, with any strides. So a product that it views is
+        // stored in its own order, which suits its lanes.
+        if (hasFold(operands[0]!) && viewsOfFolds.has(node)) values.store(operands[0]!);
         return lowerView(node, operands[0]!, values);
       case 'map':
         return lowerMap(node, operands, values);
@@ -70,8 +76,7 @@ export function fuse(graph: Graph, machine: Machine): Op[] {
     known.set(node, value);
     const home = homes.get(node);
     if (home !== undefined && value.expression.operands.length > 0) values.moveInto(value, home);
-    else if ((shared.has(node) && !isCheap(value)) || isLongFold(value, machine))
-      values.store(value);
+    else if (shared.has(node) && !isCheap(value)) values.store(value);
     // A copy belongs to the node that needs it.
     for (let at = first; at < ops.length; at += 1) ops[at]!.origin ??= node.origin;
   }
@@ -86,10 +91,6 @@ function isCheap(value: Value): boolean {
   );
   return whole.length <= 1 && costOf(value.expression) <= 4 && !hasFold(value);
 }
-
-/** Such a fold is computed in blocks, between which its totals lie in the result. */
-const isLongFold = ({ expression }: Value, { longestUnblockedDepth }: Machine): boolean =>
-  expression.kind === 'fold' && sizeOf(expression.depth) > longestUnblockedDepth;
 
 function lowerView(node: NodeOf<'view'>, source: Value, { store, expressionOf }: Values): Value {
   const { shape } = node.operands[0]!;
@@ -106,11 +107,14 @@ function lowerView(node: NodeOf<'view'>, source: Value, { store, expressionOf }:
 const mostLoads = mostPointers - 3;
 const mostPrimitives = 100;
 const mostFolds = 4;
+/** Folds that share a nest cannot be taken in blocks of their depth. */
+const longestJoinedDepth = 256;
 
 function fitsOneNest(expression: Expression, rank: number): boolean {
   const folds = foldsOf(expression);
   // Several folds share their tile, and so the axis along which the lanes lie.
-  const isPlainProduct = ({ reducer, operands }: (typeof folds)[number]): boolean =>
+  const isPlainProduct = ({ reducer, operands, depth }: (typeof folds)[number]): boolean =>
+    sizeOf(depth) <= longestJoinedDepth &&
     reducer.formula.cost === 1 &&
     operands.every(
       (each) => each.kind === 'load' && [0, 1].includes(each.layout.strides[rank - 1]!),
