@@ -40,7 +40,7 @@ const [widest, narrowest] = [await loadJit(processors[0]), await loadJit(process
 const eager = backendFor({ execution: 'eager' }, widest);
 
 /** Fails if a phase has run eagerly after all, and counts the passes with several shards. */
-function watch(backend: Backend, onJoin = () => {}): Backend {
+function watch(backend: Backend, onJoin = (_shards: number) => {}): Backend {
   return {
     ...backend,
     compile(given) {
@@ -52,7 +52,10 @@ function watch(backend: Backend, onJoin = () => {}): Backend {
         return outputs;
       };
       return Object.assign(watched, phase, {
-        sumShards: (...[shards, memoryFor]) => (onJoin(), sumShards!(shards, memoryFor)),
+        sumShards: (...[shards, memoryFor]) => (
+          onJoin(shards.length),
+          sumShards!(shards, memoryFor)
+        ),
       } satisfies Pick<typeof phase, 'sumShards'>);
     },
   };
@@ -121,6 +124,14 @@ describe('phases on jit', () => {
       { numRuns: scaleRuns(24) },
     ));
 
+  test('four shards are joined at once, and not in halves first', async (t) => {
+    const counts: number[] = [];
+    const backend = watch(widest, (count) => void counts.push(count));
+    const step = await openStep(t, planOf(layerRecipeOf(layerCases['conv2d']!), 8, 4), backend);
+    for (let repeat = 0; repeat < 6; repeat += 1) await step();
+    assert.deepEqual(counts, [4, 4]);
+  });
+
   const embedding = { kind: 'embedding', inputDim: 5000, outputDim: 24 };
   const layers = [embedding, { kind: 'flatten' }, { kind: 'dense', units: 10 }];
   const ofWords: Recipe = {
@@ -129,6 +140,7 @@ describe('phases on jit', () => {
   };
   for (const [name, recipe] of [
     ['dense networks', builtInRecipe('gan')],
+    ['convolutions', layerRecipeOf(layerCases['conv2dTranspose']!)],
     ['an embedding', ofWords],
     cases[0],
   ] as const)

@@ -3,6 +3,7 @@ import {
   compile,
   createGraph,
   IndexOutOfRange,
+  type KernelCache,
   type Target,
   TensorTooLarge,
 } from '@lockstep/compiler';
@@ -23,6 +24,7 @@ export interface Engine extends Debugging, Pick<Bindings, 'onLaunch'> {
   readonly threads: number;
   /** Whether each nest is launched alone, so that `onLaunch` gets its time. */
   readonly isProfiled: boolean;
+  readonly cache?: KernelCache;
 }
 
 /** One run, which has to be closed. */

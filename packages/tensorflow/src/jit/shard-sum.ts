@@ -1,6 +1,6 @@
 /**
  * Computes several shards in one pass, and adds their gradients on the way out. Small shards then
- * cost little more than one batch: each weight is read once, and its gradient is written once.
+ * cost little more than one batch: each weight is prepared once, and its gradient leaves the plan once.
  */
 import {
   apply,
@@ -8,6 +8,7 @@ import {
   createGraph,
   input,
   type Node,
+  repeat,
   replicate,
 } from '@lockstep/compiler';
 import { foldSums, type Tensor } from '@lockstep/shared';
@@ -25,17 +26,25 @@ export interface PhaseNodes {
 
 /** Each further shard adds to the code, and to the time of compiling. */
 const mostShards = 8;
+/** A larger plan would take long to compile, or much memory for the weights that it has prepared. */
+const [mostRepeatedNodes, mostRepeatedWeights] = [12_000, 2 ** 23];
 
 /**
- * Joining pays for dense networks, whose weights outweigh their activations. Convolutions and
- * recurrent layers would only push their activations out of the cache.
+ * The most shards that are worth computing side by side, and one after the other. The first pays for
+ * dense networks, whose weights outweigh their activations. Convolutions and recurrent layers would
+ * only push their activations out of the cache.
  */
 export function countShardsWorthJoining(
   { program }: Translation,
   gradient: readonly Node[],
-): number {
-  const activations = countActivations(createGraph(gradient, program));
-  return Math.min(mostShards, Math.floor((4 * lengthOf(gradient)) / Math.max(1, activations)));
+): Readonly<Record<'stacked' | 'repeated', number>> {
+  const graph = createGraph(gradient, program);
+  const weights = lengthOf(gradient);
+  const atMost = (count: number): number => Math.min(mostShards, Math.floor(count));
+  return {
+    stacked: atMost((4 * weights) / Math.max(1, countActivations(graph))),
+    repeated: weights > mostRepeatedWeights ? 1 : atMost(mostRepeatedNodes / graph.nodes.length),
+  };
 }
 
 /** `weightCount`: so many of the first inputs are the same for all shards. */
@@ -47,7 +56,8 @@ export function openShardSum(
 ) {
   const ownCount = translation.inputCount - weightCount;
   const graph = createGraph([scalars, ...gradient], translation.program);
-  const { outputs, program } = replicate(graph, count, ({ index, shape }) =>
+  const isStacked = count <= countShardsWorthJoining(translation, gradient).stacked;
+  const { outputs, program } = (isStacked ? replicate : repeat)(graph, count, ({ index, shape }) =>
     index < weightCount
       ? undefined
       : Array.from({ length: count }, (_, shard) => input(index + shard * ownCount, shape)),

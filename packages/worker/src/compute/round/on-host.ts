@@ -50,6 +50,8 @@ export function openOnHost(
   const isPrivate = clipping?.covers(phase) === true;
   const outcomes: ShardOutcome[] = [];
   const held: LazySum[] = [];
+  /** The halves of shards that can be joined are not joined: that would compile a plan for a few rounds. */
+  let lastTried = -1;
 
   function readRows(shard: number): ShardRows {
     const declared = random.take(round.round, shard, recipe.phases[phase]!.inputs);
@@ -76,9 +78,10 @@ export function openOnHost(
   return {
     outcomes,
     sumAtOnce(shards) {
-      const joined = isPrivate
-        ? undefined
-        : joinShards(runner, stages, round, shards, readRows, offerFor(shards[0]!));
+      if (isPrivate || shards[0]! <= lastTried || !canJoin(runner, round, shards, readRows))
+        return undefined;
+      lastTried = shards.at(-1)!;
+      const joined = joinShards(runner, stages, round, shards, readRows, offerFor(shards[0]!));
       outcomes.push(...(joined?.outcomes ?? []));
       return joined?.flat;
     },
@@ -124,7 +127,21 @@ export function openOnHost(
   };
 }
 
-/** Computes several shards in one pass, if that is faster. */
+/** Whether some shards are computed faster in one pass. */
+function canJoin(
+  runner: ComputeContext['runner'],
+  { phase, sizes, rounded, weights, isRegular }: Round,
+  shards: readonly number[],
+  readRows: (shard: number) => ShardRows,
+): boolean {
+  const count = sizes[shards[0]!]!;
+  // `--wire` rounds each gradient and each sum. Another size of batch is seldom worth compiling for.
+  if (shards.length < 2 || rounded.count > 0 || !isRegular) return false;
+  const { mostShards } = runner.compiledFor(phase, count, weights, () => readRows(shards[0]!).rows);
+  return shards.length <= mostShards() && shards.every((shard) => sizes[shard] === count);
+}
+
+/** Computes several shards in one pass, once that has proved usual. */
 function joinShards(
   runner: ComputeContext['runner'],
   stages: StageCache,
@@ -133,13 +150,8 @@ function joinShards(
   readRows: (shard: number) => ShardRows,
   offered: Offer,
 ): { readonly flat: Float32Array; readonly outcomes: ShardOutcome[] } | undefined {
-  const { phase, sizes, rounded, weights, random } = round;
+  const { phase, sizes, weights, random } = round;
   const count = sizes[shards[0]!]!;
-  // `--wire` rounds each gradient and each sum. Another size of batch is seldom worth compiling for.
-  if (shards.length < 2 || rounded.count > 0 || !round.isRegular) return undefined;
-  const { mostShards } = runner.compiledFor(phase, count, weights, () => readRows(shards[0]!).rows);
-  if (shards.length > mostShards() || shards.some((shard) => sizes[shard] !== count))
-    return undefined;
   const sum = stages.onceUsual(`${phase} ${count} ${shards.length}`, () => {
     const drawn: Float32Array[] = [];
     const given = shards.map((shard) => ({
