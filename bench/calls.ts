@@ -15,7 +15,7 @@ import { planRun } from '../packages/coordinator/src/planning/plan-run.ts';
 import type { Backend } from '../packages/tensorflow/src/index.ts';
 import { loadJit } from '../packages/tensorflow/src/jit/backend.ts';
 import { createCompute } from '../packages/worker/src/compute/compute.ts';
-import { fixedSamples } from '../packages/worker/src/compute/inputs/fixed-rows.ts';
+import { unitSamples } from '../packages/worker/src/compute/inputs/fixed-rows.ts';
 import { temporaryDirectory } from './coordinator.ts';
 import type { Options } from './options.ts';
 import { flagsOf } from './processes.ts';
@@ -92,7 +92,7 @@ export async function openStep(flags: readonly string[], backend: Backend) {
   const batches = recipe.phases.map((phase) => {
     const blocks = sampleBlocks(dataInputsOf(recipe, phase), run.batchSize);
     const samples = new Uint8Array(sampleBytes(blocks));
-    for (const block of blocks) samples.set(fixedSamples(block.input, run.batchSize), block.start);
+    for (const block of blocks) samples.set(unitSamples(block.input, run.batchSize), block.start);
     return samples;
   });
   return {

@@ -13,6 +13,7 @@ import { fit } from './fit.ts';
 import { gpu, gpuLlama } from './gpu.ts';
 import { kernels } from './kernels.ts';
 import { large } from './large.ts';
+import { layers } from './layers.ts';
 import { describeMachine, machineLine, untilQuiet } from './machine.ts';
 import { links } from './links.ts';
 import { models } from './models.ts';
@@ -41,6 +42,10 @@ const benchmarks: Readonly<Record<string, { readonly about: string; readonly run
   calls: {
     about: 'each call of generated code in a step of --recipe or --rows: time, GFLOP/s and GB/s',
     run: calls,
+  },
+  layers: {
+    about: 'a step of each layer and element-wise operation, on jit and on tensorflow',
+    run: layers,
   },
   privacy: { about: 'images/s of DP-SGD (--epsilon) in Lockstep and in Opacus', run: privacy },
   fit: { about: "samples/s of a script with Lockstep's fit and with model.fit", run: fit },
@@ -83,7 +88,7 @@ ${Object.entries(benchmarks)
   --slowdown F       gpu predicts for a host that is so many times as fast as this one [1]
   --speeds N,N,...   megabits a second of the links [100,1000]
   --rows NAMES       rows of links [star,star-fp8,mesh,mesh-bf16,mesh-fp8,zeromq,gloo,computing,ddp,ddp-16] or
-                     large [star,checkpoints,mesh], or the models of models, calls, gpu and fit
+                     large [star,checkpoints,mesh], or the models of models, calls, layers, gpu and fit
   --recipe NAME      what training and calls train: conv-gan, gan-seed, dcgan, pictures-32, captions-32,
                      pictures-64, stylegan or llama [conv-gan]
   --backends NAMES   Lockstep's backends to measure; tensorflow-eager is tensorflow with --execution eager,
