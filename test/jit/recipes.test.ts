@@ -200,9 +200,12 @@ describe('a recipe of its own on jit', () => {
       run: planOf(recipe, 4, 1).plan.run,
     });
     t.after(compute.dispose);
-    // Each launch takes a millisecond.
+    // The kernel takes 100 ms, and all else a few.
     let nowMs = 0;
     t.mock.method(performance, 'now', () => (nowMs += 1));
+    const kernel = tf.getKernel('TopK', 'wasm');
+    const { kernelFunc } = kernel;
+    t.mock.method(kernel, 'kernelFunc', (given: never) => ((nowMs += 100), kernelFunc(given)));
     let remark = '';
     await compute.fingerprint(({ reason }) => (remark = reason));
     assert.match(

@@ -5,7 +5,7 @@ import { describe, it } from 'node:test';
 import * as c from '@lockstep/compiler';
 import { loadPlan } from '../../packages/tensorflow/src/jit/runtime/executable.ts';
 import { findProcessors } from '../../packages/tensorflow/src/jit/runtime/processor.ts';
-import { findMissedIndices } from './random-graphs.ts';
+import { findDifference, findMissedIndices, runCompiled } from './random-graphs.ts';
 
 const processors = findProcessors();
 const { calls, target } = processors[0]!;
@@ -66,6 +66,18 @@ describe('a plan', () => {
     assert.equal(mapped.size, 2, 'the code and the scratch memory');
     close();
     assert.equal(mapped.size, 0);
+  });
+
+  it('is computed by the first thread alone if no other is started', () => {
+    const given = { graph, inputs: [new Int32Array(size).map((_, at) => 0x3f_00_00_00 + at)] };
+    let refusals = 0;
+    const startThread = () => void (refusals += 1);
+    const alone = { ...processors[0]!, calls: { ...calls, startThread } };
+    const options = { target, threads: 16, leastCycles: 100 };
+    const wanted = runCompiled(given, processors[0]!, { target });
+    assert.equal(findDifference(runCompiled(given, alone, options), wanted), undefined);
+    assert.equal(refusals, 15);
+    assert.equal(findDifference(runCompiled(given, processors[0]!, options), wanted), undefined);
   });
 
   it('is refused with the reason where memory cannot become executable', () => {

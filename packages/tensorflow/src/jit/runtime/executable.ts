@@ -13,6 +13,7 @@ import { free } from '@lockstep/shared';
 import { mapCode, reserveScratch } from './memory.ts';
 import { refuseExecutableMemory } from './processor.ts';
 import type { SystemCalls } from './system-calls.ts';
+import { createThreadChoice } from './thread-choice.ts';
 
 /** Memory that the caller provides. Its address is asked for again after each turn of the caller. */
 export interface Bound {
@@ -51,30 +52,16 @@ export interface Executable {
 
 export function loadPlan(calls: SystemCalls, plan: Plan): Executable {
   const code = mapCode(calls, plan.code) ?? refuseExecutableMemory();
-  const enter = calls.functionAt(code.address + plan.entry);
+  const address = code.address + plan.entry;
+  const entry = { address, call: calls.functionAt(address), frameBytes: plan.frameBytes };
   const own = createOwnMemory(calls, plan);
   const scratch = reserveScratch(calls, plan.scratchBytes);
-  const tables = new Map(
-    plan.launches.flatMap((each) => ('table' in each ? [[each, indexTable(each)]] : [])),
+  const runners = new Map<Launch, RunLists>(
+    plan.launches.flatMap((each) =>
+      'table' in each ? [[each, openLists(calls, each, own, entry)]] : [],
+    ),
   );
   let isClosed = false;
-
-  function runLists(lists: Lists, baseOf: (region: Region) => number): void {
-    tables.get(lists as never)!(own.table.words, baseOf);
-    own.barrier.words.fill(0, 0, lists.barrierBytes / 4);
-    const [first, ...others] = lists.starts.map((start, thread) => {
-      writeAddress(own.frames.words, (thread * plan.frameBytes) / 4, own.table.address + start);
-      return own.frames.address + thread * plan.frameBytes;
-    });
-    // The first thread does the parts of one that could not be started.
-    const joins = others.map((frame) => calls.startThread(code.address + plan.entry, frame));
-    enter(first!);
-    for (const join of joins) join?.();
-    const [height = 0, index, isScatter] = own.report.words;
-    if (height === 0) return;
-    own.report.words.fill(0);
-    throw new IndexOutOfRange(isScatter === 1 ? 'scatterAdd' : 'gather', index!, height);
-  }
 
   function begin(bindings: Bindings): Run {
     const bound = checkBindings(plan, bindings);
@@ -102,7 +89,7 @@ export function loadPlan(calls: SystemCalls, plan: Plan): Executable {
         while (next < plan.launches.length && !completed.has(output)) {
           const launch = plan.launches[next++]!;
           const startMs = performance.now();
-          if ('table' in launch) runLists(launch, baseOf);
+          if ('table' in launch) runners.get(launch)!(baseOf);
           else callExternal(launch);
           bindings.onLaunch?.(launch, performance.now() - startMs);
           for (const each of launch.completes) completed.add(each);
@@ -125,6 +112,45 @@ export function loadPlan(calls: SystemCalls, plan: Plan): Executable {
       scratch.close();
       own.release();
     },
+  };
+}
+
+type RunLists = (baseOf: (region: Region) => number) => void;
+
+/** The function that each thread calls with its frame. */
+interface Entry {
+  readonly address: number;
+  readonly call: (frame: number) => void;
+  readonly frameBytes: number;
+}
+
+/** Returns the function that runs a launch on its threads. */
+function openLists(
+  calls: SystemCalls,
+  lists: Lists,
+  own: ReturnType<typeof createOwnMemory>,
+  entry: Entry,
+): RunLists {
+  const writeTable = indexTable(lists);
+  const choice = createThreadChoice(lists.starts.length);
+  return (baseOf) => {
+    writeTable(own.table.words, baseOf);
+    own.barrier.words.fill(0, 0, lists.barrierBytes / 4);
+    const [first, ...others] = lists.starts.map((start, thread) => {
+      writeAddress(own.frames.words, (thread * entry.frameBytes) / 4, own.table.address + start);
+      return own.frames.address + thread * entry.frameBytes;
+    });
+    const startMs = performance.now();
+    // The first thread does the parts of any that is not started.
+    const started = choice.startsThreads() ? others : [];
+    const joins = started.map((frame) => calls.startThread(entry.address, frame));
+    entry.call(first!);
+    for (const join of joins) join?.();
+    choice.note(performance.now() - startMs);
+    const [height = 0, index, isScatter] = own.report.words;
+    if (height === 0) return;
+    own.report.words.fill(0);
+    throw new IndexOutOfRange(isScatter === 1 ? 'scatterAdd' : 'gather', index!, height);
   };
 }
 
