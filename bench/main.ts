@@ -9,6 +9,7 @@ import { readFile, writeFile } from 'node:fs/promises';
 import { runProgram } from '@lockstep/shared';
 import { calls } from './calls.ts';
 import { hasBlock, replaceBlock } from './document.ts';
+import { firstStep } from './first-step.ts';
 import { fit } from './fit.ts';
 import { gpu, gpuLlama } from './gpu.ts';
 import { kernels } from './kernels.ts';
@@ -46,6 +47,10 @@ const benchmarks: Readonly<Record<string, { readonly about: string; readonly run
   layers: {
     about: 'a step of each layer and element-wise operation, on jit and on tensorflow',
     run: layers,
+  },
+  'first-step': {
+    about: 'time to the end of the second step, and memory, of four large models, beside PyTorch',
+    run: firstStep,
   },
   privacy: { about: 'images/s of DP-SGD (--epsilon) in Lockstep and in Opacus', run: privacy },
   fit: { about: "samples/s of a script with Lockstep's fit and with model.fit", run: fit },
@@ -88,7 +93,7 @@ ${Object.entries(benchmarks)
   --slowdown F       gpu predicts for a host that is so many times as fast as this one [1]
   --speeds N,N,...   megabits a second of the links [100,1000]
   --rows NAMES       rows of links [star,star-fp8,mesh,mesh-bf16,mesh-fp8,zeromq,gloo,computing,ddp,ddp-16] or
-                     large [star,checkpoints,mesh], or the models of models, calls, layers, gpu and fit
+                     large [star,checkpoints,mesh], or the models of models, calls, layers, first-step, gpu and fit
   --recipe NAME      what training and calls train: conv-gan, gan-seed, dcgan, pictures-32, captions-32,
                      pictures-64, stylegan or llama [conv-gan]
   --backends NAMES   Lockstep's backends to measure; tensorflow-eager is tensorflow with --execution eager,
@@ -96,7 +101,8 @@ ${Object.entries(benchmarks)
   --carriers NAMES   ways for tensors to travel [shm,inline-ipc,inline-tcp]
   --python PATH      an interpreter that has PyTorch [python3]
   --no-torch-compile leave out PyTorch's own compiler
-  --processor-time   main-job, training and models count processor time, and do not wait for an idle machine
+  --processor-time   main-job, training and models count processor time, and do not wait for an idle machine;
+                     first-step always counts it
   --json FILE        write every sample
   --markdown FILE    put the tables between the markers of this file
 

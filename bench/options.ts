@@ -83,10 +83,11 @@ export function parseOptions(args: readonly string[], known: readonly string[]):
     );
   const processorTime = values['processor-time'] ?? false;
   const countsProcessorTime = (name: string): boolean =>
-    ['main-job', 'models'].includes(name) || (name === 'training' && values.recipe !== 'llama');
+    ['main-job', 'models', 'first-step'].includes(name) ||
+    (name === 'training' && values.recipe !== 'llama');
   if (processorTime && !(positionals.length > 0 && positionals.every(countsProcessorTime)))
     throw usage(
-      '--processor-time needs the name main-job or models, or training without --recipe llama.',
+      '--processor-time needs the name main-job, models or first-step, or training without --recipe llama.',
     );
   if (processorTime && !system.isLinux) throw usage('--processor-time needs Linux.');
   const quick = values.quick ?? false;
