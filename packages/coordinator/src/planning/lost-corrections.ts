@@ -58,6 +58,7 @@ function describeFaults({
     compilesMoreKernels: false,
     avoidsNansInFingerprint: false,
     bandsGradients: false,
+    skipsTrialCalls: false,
     usesOneDnn: false,
     shortensGradients: false,
     composesLayerNorm: false,

@@ -128,6 +128,11 @@ const firstVersions = {
    * read only the elements that matter. Before, their memory grew with the square of the length.
    */
   bandsGradients: 12,
+  /**
+   * On jit, the fingerprint does not try a recipe's functions on two samples first, which took a
+   * compilation. Only a recipe that counts its calls gets other weights.
+   */
+  skipsTrialCalls: 12,
 } as const;
 
 export type ArithmeticSwitch = keyof typeof firstVersions;

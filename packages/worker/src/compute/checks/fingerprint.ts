@@ -144,8 +144,10 @@ async function fingerprintOf(
   // With a pretrained language model, each pass takes seconds: only those that decide the bits of
   // a step are made.
   const isThorough = textGenerator(recipe)?.decode === undefined;
-  // A script has run its model already, and on `jit` each further shape is compiled.
-  const isTried = recipe.isFromScript === true && backend.compilingChangesBits === true;
+  // On `jit`, tracing is such a try: it fails before anything is computed. No script counts its calls.
+  const isTried =
+    backend.dryRun !== undefined &&
+    (recipe.isFromScript === true || arithmeticHas(context.arithmetic, 'skipsTrialCalls'));
   if (isThorough && !isTried) await tryFunctions(context, weights, all, sizes[0]!, samplesOf);
   for (const {
     what,
