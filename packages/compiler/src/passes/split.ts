@@ -3,8 +3,8 @@ import { range, sumOf } from '../graph/shape.ts';
 import { type TiledOp, tileSizeOf } from '../ir/tiling.ts';
 import { foldsIn, footprintOf } from './cycles.ts';
 
-/** With so many parts for each thread, a core that is several times slower still saves the others time. */
-const mostPartsEach = 5;
+/** Each part makes the lists of calls longer. */
+const mostPartsEach = 16;
 
 /**
  * Returns the parts that each thread begins with (`dispatch.ts`). For a share of less than
@@ -16,7 +16,11 @@ export function split(op: TiledOp, threads: number, leastCycles: number): TiledO
   const wanted = Math.min(threads, Math.floor(cycles / leastCycles));
   // Two rows may have the same index.
   if (wanted < 2 || laneLoop === -1 || nest.rows !== undefined) return [[op]];
-  const mostParts = Math.min(mostPartsEach, Math.ceil(cycles / wanted / (4 * leastCycles)));
+  // Twice the parts halve the wait for the last one of a slow core, and double the cost of taking them.
+  const mostParts = Math.min(
+    mostPartsEach,
+    Math.ceil(Math.sqrt(cycles / wanted / leastCycles / 2)),
+  );
   const all = [...nest.loops, ...foldsIn(nest).flatMap(({ depth }) => depth)];
   const footprints = places.map((_, pointer) => footprintOf(pointer, all));
 
@@ -37,7 +41,7 @@ export function split(op: TiledOp, threads: number, leastCycles: number): TiledO
           footprints.map((each, pointer) => each * (steps[pointer] ? share : parts)),
         );
         // The others may have to wait for one part of a slow core.
-        return { loop, size, cycles: cycles * (share + size / count / 2) + read / 4 };
+        return { loop, size, cycles: cycles * (share + size / count) + read / 4 };
       })
       .reduce((best, each) => (each.cycles < best.cycles ? each : best));
   });
