@@ -62,7 +62,8 @@ function joinFlags(
   { backend = 'auto' }: Flags,
   values: Readonly<Record<string, string | number | undefined>>,
 ): string {
-  return Object.entries({ ...values, backend: backend === 'auto' ? undefined : backend })
+  const all: typeof values = { ...values, backend: backend === 'auto' ? undefined : backend };
+  return Object.entries(all)
     .flatMap(([name, value]) =>
       value === undefined ? [] : [`--${name} ${shellWord(String(value))}`],
     )
