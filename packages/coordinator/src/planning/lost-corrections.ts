@@ -59,6 +59,7 @@ function describeFaults({
     avoidsNansInFingerprint: false,
     bandsGradients: false,
     skipsTrialCalls: false,
+    hastensLargeFingerprints: false,
     usesOneDnn: false,
     shortensGradients: false,
     composesLayerNorm: false,

@@ -133,6 +133,11 @@ const firstVersions = {
    * compilation. Only a recipe that counts its calls gets other weights.
    */
   skipsTrialCalls: 12,
+  /**
+   * The fingerprint's large weights repeat their random numbers, and large results are hashed by their
+   * checksums. No weight depends on that.
+   */
+  hastensLargeFingerprints: 12,
 } as const;
 
 export type ArithmeticSwitch = keyof typeof firstVersions;

@@ -172,16 +172,17 @@ export function compileFunction<Call>(
     return session;
   };
 
-  let hasRunEagerly = false;
+  /** A recorder that computes has met the same kernels as an eager run. */
+  let isExplained = recorder.withPlaceholders === undefined;
   /** An eager run can fail where the compiled one would not, so why it is eager comes first. */
   const runEagerly: TensorFunction = (inputs) => {
     try {
       const results = eager(inputs);
-      hasRunEagerly = true;
+      isExplained = true;
       return results;
     } catch (error) {
       const isOfKernel = error instanceof Error && !(error instanceof LockstepError);
-      if (isOfKernel && !hasRunEagerly && error.message !== obstacle)
+      if (isOfKernel && !isExplained && error.message !== obstacle)
         error.message = `${obstacle!.replace(/\.?$/, '.')} So it ran uncompiled, which failed too: ${error.message}`;
       throw error;
     }

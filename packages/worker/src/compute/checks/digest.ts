@@ -3,7 +3,7 @@
  * root of an amount. A NaN's bits differ between processors, and it hides what else differs.
  */
 import { createHash } from 'node:crypto';
-import { type Arithmetic, arithmeticHas, LockstepError } from '@lockstep/shared';
+import { type Arithmetic, arithmeticHas, createChecksum, LockstepError } from '@lockstep/shared';
 import type { fixedSamples } from '../inputs/fixed-rows.ts';
 
 export type NamedValues = readonly [name: string, values: Float32Array];
@@ -18,6 +18,21 @@ const quietNan = 0x7f_c0_00_00;
  */
 export const hasNans = (found: string, name = ''): boolean => found.startsWith(nanMark + name);
 
+/** SHA-256 would take a large gradient a second, so it gets the checksums of its blocks. */
+const [longestHashed, blockLength] = [2 ** 20, 2 ** 14];
+
+function checksumsOf(words: Uint32Array): Uint32Array {
+  return new Uint32Array(Math.ceil(words.length / blockLength)).map((_, index) => {
+    const { buffer, byteOffset, byteLength } = words.subarray(
+      index * blockLength,
+      (index + 1) * blockLength,
+    );
+    const checksum = createChecksum();
+    checksum.add(new Uint8Array(buffer, byteOffset, byteLength));
+    return checksum.value();
+  });
+}
+
 /** Hashes arrays, each with its name and length: no two lists of arrays hash alike by accident. */
 export function digest(arrays: readonly NamedValues[], arithmetic: Arithmetic): string {
   const hash = createHash('sha256');
@@ -29,7 +44,9 @@ export function digest(arrays: readonly NamedValues[], arithmetic: Arithmetic): 
       words = words.map((word, index) => (Number.isNaN(values[index]) ? quietNan : word));
     }
     hash.update(`${name} ${values.length}\n`);
-    hash.update(words);
+    const isLong =
+      words.length > longestHashed && arithmeticHas(arithmetic, 'hastensLargeFingerprints');
+    hash.update(isLong ? checksumsOf(words) : words);
   }
   return mark + hash.digest('hex');
 }

@@ -2,11 +2,13 @@ import assert from 'node:assert/strict';
 import { createRequire } from 'node:module';
 import { describe, test } from 'node:test';
 import type { Recipe, Tensor, Tf } from '@lockstep/shared';
-import { defineRecipe, LockstepError, msg, option } from '@lockstep/shared';
+import { defineRecipe, LockstepError, msg, newestArithmetic, option } from '@lockstep/shared';
 import type { Backend } from '@lockstep/tensorflow';
 import type { LocalCompute } from '../compute-interface.ts';
 import { createCompute } from '../compute.ts';
 import { describeNetworks } from './describe-networks.ts';
+import { digest } from './digest.ts';
+import { drawWeights } from './fixed-weights.ts';
 
 const tf = createRequire(import.meta.url)('@tensorflow/tfjs') as Tf;
 await tf.setBackend('cpu');
@@ -259,5 +261,32 @@ describe('a fingerprint whose made-up samples give NaNs', () => {
 
   test('hashes NaNs as they are for stored runs', async () => {
     assert.equal(await agrees(otherSign, always, 11), false);
+  });
+});
+
+describe('the fingerprint of a large model', () => {
+  test('repeats the first random numbers of a large parameter', () => {
+    const initializer = { kind: 'uniform', min: 1, max: 2 } as const;
+    const parameters = [
+      { name: 'kernel', shape: [2, 4], offset: 0, initializer },
+      { name: 'bias', shape: [2], offset: 8, initializer },
+    ];
+    const [all, cut] = [Infinity, 3].map((most) =>
+      drawWeights({ parameters, length: 10 }, 0, most),
+    );
+    assert.deepEqual(
+      [...cut!],
+      [0, 1, 2, 0, 1, 2, 0, 1, 8, 9].map((index) => all![index]),
+    );
+  });
+
+  test('depends on the last bit of any element of a large gradient', () => {
+    const length = 2 ** 20 + 3;
+    const digests = [-1, 0, 70_000, length - 1].map((changed) => {
+      const gradient = new Float32Array(length).fill(1);
+      if (changed >= 0) gradient[changed] = 1 + 2 ** -23;
+      return digest([['gradient', gradient]], newestArithmetic);
+    });
+    assert.equal(new Set(digests).size, digests.length);
   });
 });

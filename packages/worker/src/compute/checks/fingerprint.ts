@@ -16,13 +16,11 @@ import {
   type Arithmetic,
   arithmeticHas,
   conditionRows,
-  createArenaFor,
   dataInputs,
   formatsOf,
   free,
   gridColumns,
   gridPictures,
-  initialFlat,
   inputRows,
   LockstepError,
   msg,
@@ -41,6 +39,7 @@ import {
 import { drawsInInference, vocabularyOf } from '@lockstep/models/core';
 import { explainRefusal, gpuFailure } from '@lockstep/tensorflow';
 import { avoidingNans, digest, hasNans, type NamedValues } from './digest.ts';
+import { fixedWeights } from './fixed-weights.ts';
 import { explainFailure } from './explain-failure.ts';
 import { sourceLineOf, subjectOf } from '../../networks/subjects.ts';
 import type { ComputeContext } from '../compute-context.ts';
@@ -67,7 +66,6 @@ import { areMeansOfShards, type MeansOf } from '../recipe/shard-means.ts';
  * for weights and `fixed-rows.ts`.
  */
 const noiseStream = streams.fingerprint + 0x300;
-const stateStream = streams.fingerprint + 0x800;
 const tokenStream = streams.fingerprint + 0x900;
 
 interface MeasuredFunction {
@@ -365,35 +363,6 @@ function digestOfDevice(
       ['normals', device.noise.readNormals(uniforms)],
     ],
     arithmetic,
-  );
-}
-
-/**
- * Moves an array to memory that TensorFlow can read in place. Otherwise TensorFlow would make a
- * copy, whose memory its allocator never returns to the system.
- */
-function aligned(flat: Float32Array): Float32Array {
-  const copy = createArenaFor([flat.length])(flat.length);
-  copy.set(flat);
-  free(flat);
-  return copy;
-}
-
-function fixedWeights({ networks, backend: { tensorOver } }: ComputeContext): WeightsByNetwork {
-  return Object.fromEntries(
-    Object.entries(networks).map(([name, network], index) => {
-      const { manifest, frozen = [] } = network;
-      const flat = aligned(initialFlat(manifest, seed, streams.fingerprint + index));
-      const state = manifest.state && initialFlat(manifest.state, seed, stateStream + index);
-      return [
-        name,
-        [
-          ...frozen.map((tensor) => tensor.clone()),
-          ...network.split(flat, tensorOver),
-          ...(state === undefined ? [] : network.splitState(state)),
-        ],
-      ];
-    }),
   );
 }
 
