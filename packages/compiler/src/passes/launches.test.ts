@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import { external, input } from '../graph/node.ts';
+import { external, gather, input } from '../graph/node.ts';
 import { apply } from '../operators/elementwise.ts';
 import { linesAfter } from './testing.ts';
 
@@ -22,6 +22,16 @@ describe('launches', () => {
       '[8] exp',
       'launch, completes output1:',
       '[8] log',
+    ]);
+  });
+
+  it('returns to the host after the first lookup, whose index may be bad', () => {
+    const rows = gather(input(0, [1, 10, 8]), input(1, [1, 5]));
+    assert.deepEqual(linesAfter('launches', apply('exp', rows)), [
+      'launch:',
+      '[5x8] gather',
+      'launch, completes output0:',
+      '[40] exp',
     ]);
   });
 

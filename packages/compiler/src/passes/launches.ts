@@ -8,7 +8,8 @@ export type OpGroup = ({ readonly nests: TiledOp[] } | ExternalOp) & {
 
 /**
  * A launch ends before and after each external op, and once one of `pausesAfter`, outputs, is
- * complete. With `isEachAlone`, it ends after every op.
+ * complete. It also ends after the first lookup, usually an embedding's, so that the host learns of a
+ * bad index before all else is computed. With `isEachAlone`, it ends after every op.
  */
 export function groupLaunches(
   ops: readonly (TiledOp | ExternalOp)[],
@@ -19,6 +20,7 @@ export function groupLaunches(
   const outputOf = ({ places: [result] }: Op): number =>
     result!.buffer.kind === 'output' ? result!.buffer.index : -1;
   for (const op of ops) lastWrites.set(outputOf(op), op);
+  const firstLookup = ops.find((op) => 'nest' in op && op.nest.rows !== undefined);
   const groups: OpGroup[] = [];
   let open: Extract<OpGroup, { nests: unknown }> | undefined;
   for (const op of ops) {
@@ -30,9 +32,9 @@ export function groupLaunches(
     if (open === undefined || isEachAlone) groups.push((open = { nests: [], completes: [] }));
     open.nests.push(op);
     const output = outputOf(op);
-    if (output === -1 || lastWrites.get(output) !== op) continue;
-    open.completes.push(output);
-    if (pausesAfter.includes(output)) open = undefined;
+    const isComplete = output !== -1 && lastWrites.get(output) === op;
+    if (isComplete) open.completes.push(output);
+    if (op === firstLookup || (isComplete && pausesAfter.includes(output))) open = undefined;
   }
   return groups;
 }

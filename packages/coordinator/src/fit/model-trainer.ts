@@ -2,7 +2,7 @@
  * Trains one model of a script on batches, with a pool of workers. No result depends on what they
  * have computed before.
  */
-import type { LayersModel, Tf } from '@lockstep/shared';
+import { type LayersModel, optimizeLater, type Tf } from '@lockstep/shared';
 import { isLarge } from './check-budget.ts';
 import { compareLosses } from './compare-losses.ts';
 import { conform } from './conform.ts';
@@ -201,7 +201,11 @@ export class ModelTrainer {
     const { tf, known, steps } = this;
     const change = known && firstChange(known.description, now);
     if (known !== undefined && change === undefined) return;
-    if (isLarge(model, fields)) announce("Checking the model's layers and loss.");
+    if (isLarge(model, fields)) {
+      announce("Checking the model's layers and loss.");
+      // The checks run the compiler once, and optimizing it would take longer than they do.
+      optimizeLater();
+    }
     unwatched(() => refuseOwnState(tf, model, fields, batchSize));
     // The script's layers have been called, and may have filled caches.
     const description = describeModel(tf, model);

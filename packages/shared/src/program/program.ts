@@ -17,7 +17,7 @@ const examined: readonly ErrorCode[] = ['backend-unavailable', 'gpu-unavailable'
  * Has Node 20 wait longer before it optimizes a function, as later releases do by themselves. Most
  * functions run once in a round, and optimizing them takes the workers' cores for minutes.
  */
-function optimizeLater(): void {
+export function optimizeLater(): void {
   if (process.versions.node.startsWith('20.')) setFlagsFromString('--interrupt-budget=1000000');
 }
 
