@@ -4,6 +4,7 @@ import { describe, test } from 'node:test';
 import { newestArithmetic, type Recipe, type Tensor } from '@lockstep/shared';
 import { loadBackend, useArithmetic } from '@lockstep/tensorflow';
 import { recipeOf } from '../../bench/tutorial-models.ts';
+import { loadJit } from '../../packages/tensorflow/src/jit/backend.ts';
 import { createCompute } from '../../packages/worker/src/compute/compute.ts';
 
 const { backend } = await loadBackend('jit', undefined);
@@ -63,6 +64,12 @@ describe('tracing on jit', () => {
     );
   const loops: Record<string, Compute> = {
     'one for each time step': (x) => steps(40, (step) => tf.slice(x, [0, step], [-1, 1])),
+    'a column that is gathered in each step': (x) =>
+      steps(40, (step) => tf.gather(x, [(7 * step) % 30], 1)),
+    'gathered rows and columns, and slices': (x) =>
+      steps(60, (step) =>
+        step % 3 === 2 ? tf.slice(x, [0, step % 40], [-1, 1]) : tf.gather(x, [1, 0, 1], step % 3),
+      ),
     'frames that overlap, with a gap': (x) =>
       steps(17, (step) => tf.slice(x, [0, 2 * step + 1], [-1, 5])),
     'rows and columns, between uses of the whole': (x) =>
@@ -80,6 +87,20 @@ describe('tracing on jit', () => {
       const gradient = tf.grad((x: Tensor) => loss(tf.mul(x, 2)));
       const x = tf.reshape(tf.range(-40, 40), [2, 40]);
       assert.deepEqual([...compiled(gradient, x)], [...tf.tidy(() => gradient(x)).dataSync()]);
+    });
+
+  for (const [name, take] of Object.entries({
+    sliced: (x: Tensor, step: number) => tf.slice(x, [0, step], [-1, 1]),
+    gathered: (x: Tensor, step: number) => tf.gather(x, [step], 1),
+  }))
+    test(`a weight that is ${name} in each step has a gradient of linear cost`, async () => {
+      let bytes = 0;
+      const { replay } = await loadJit(undefined, ({ summary }) => void (bytes += summary!.bytes));
+      const gradient = tf.grad((x: Tensor) => steps(100, (step) => take(x, step)));
+      const { run, close } = replay!(({ inputs }) => [gradient(inputs['x']!)]);
+      tf.tidy(() => void run({ weights: {}, inputs: { x: tf.ones([64, 100]) } }));
+      close();
+      assert.ok(bytes < 30 * 4 * 64 * 100, `${bytes} bytes`);
     });
 
   test('the gradient of many slices takes no copy of the whole for each', () => {

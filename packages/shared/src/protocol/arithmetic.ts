@@ -124,7 +124,7 @@ const firstVersions = {
    */
   avoidsNansInFingerprint: 12,
   /**
-   * The gradients of mirror padding, of resizing a long axis and, on jit, of many slices of one tensor
+   * The gradients of mirror padding, of resizing a long axis and, on jit, of many slices or gathers of one tensor
    * read only the elements that matter. Before, their memory grew with the square of the length.
    */
   bandsGradients: 12,

@@ -1,7 +1,8 @@
 /**
  * The gradient of a tensor from which a loop takes many slices, such as one for each time step. TF.js
  * pads the gradient of each slice to the whole tensor and adds them all, which takes the square of the
- * length in time and memory. Here they are put side by side, and added only where they overlap. Pure.
+ * length in time and memory. Here they are put side by side, and added only where they overlap. The
+ * same goes for rows that a loop gathers, whose gradients become one scatter. Pure.
  */
 import {
   apply,
@@ -10,6 +11,7 @@ import {
   narrow,
   type Node,
   reshape,
+  scatterAdd,
   withoutReshape,
 } from '@lockstep/compiler';
 import type { TranslateKernel } from './kernels/index.ts';
@@ -39,8 +41,40 @@ interface Padding {
 
 const isSlice = (term: Slice | Node): term is Slice => 'node' in term;
 
+/** A node, and the reshapes and views that it is made of, down to the node that computes its elements. */
+const chainOf = (node: Node): Node[] =>
+  node.kind === 'reshape' || node.kind === 'view' ? [node, ...chainOf(node.operands[0]!)] : [node];
+
+/** Whether a term is the gradient of a gather, which TF.js may have transposed. */
+const isScatter = (node: Node): boolean => chainOf(node).at(-1)!.kind === 'scatterAdd';
+
+/** Makes one scatter of all that are reshaped and viewed alike. */
+function joinScatters(terms: readonly Node[]): Node[] {
+  const groups = new Map<string, Node[][]>();
+  for (const chain of terms.map(chainOf)) {
+    const key = JSON.stringify(chain.map(({ operands: _, origin: __, ...rest }) => rest));
+    (groups.get(key) ?? groups.set(key, []).get(key)!).push(chain);
+  }
+  return [...groups.values()].map((chains) => {
+    const joined = (operand: number): Node =>
+      concat(
+        chains.map((chain) => chain.at(-1)!.operands[operand]!),
+        1,
+      );
+    const [first] = chains as [Node[]];
+    const scatter = scatterAdd(joined(0), joined(1), first.at(-1)!.shape[1]!);
+    return first
+      .slice(0, -1)
+      .reduceRight((source, node) => ({ ...node, operands: [source] }), scatter);
+  });
+}
+
 function extend(earlier: Sum | undefined, term: Slice | Node): Sum {
-  return { term, earlier, sliceCount: (earlier?.sliceCount ?? 0) + Number(isSlice(term)) };
+  return {
+    term,
+    earlier,
+    sliceCount: (earlier?.sliceCount ?? 0) + Number(isSlice(term) || isScatter(term)),
+  };
 }
 
 function asSlice(node: Node, { paddings, constantValue }: Padding): Slice | undefined {
@@ -78,7 +112,9 @@ function addUp(last: Sum, shape: readonly number[]): Node {
       shape,
     ),
   );
-  return [...terms.flatMap((term) => (isSlice(term) ? [] : term)), ...joined].reduce(add);
+  const others = terms.flatMap((term) => (isSlice(term) ? [] : term));
+  const scatters = joinScatters(others.toReversed().filter(isScatter));
+  return [...others.filter((term) => !isScatter(term)), ...scatters, ...joined].reduce(add);
 }
 
 /** Wraps the translator of one recording. Sums of padded slices are rewritten when they are used. */
@@ -102,7 +138,8 @@ export function joiningSlices(translate: TranslateKernel): TranslateKernel {
   /** The sum that an addition continues. */
   function continueSum(left: Typed, right: Typed): Sum | undefined {
     const [earlier, next] = [sums.get(left.node), sums.get(right.node)];
-    if (!(earlier ?? next) || left.node.shape.join() !== right.node.shape.join()) return undefined;
+    const isWorthListing = (earlier ?? next) !== undefined || isScatter(right.node);
+    if (!isWorthListing || left.node.shape.join() !== right.node.shape.join()) return undefined;
     const term = next !== undefined && next.earlier === undefined ? next.term : resolve(right).node;
     return extend(earlier ?? extend(undefined, resolve(left).node), term);
   }

@@ -62,6 +62,12 @@ export function translate(
     return { node: isMade ? reshape(nodes.get(slot)!, shape) : input(slot, shape), dtype };
   }
 
+  /** An output is a use too, which the translator has to see: it may have put off a sum. */
+  function finish(output: Typed): Typed {
+    const call = { names: ['x'], attributes: { dtype: output.dtype } };
+    return translateKernel('Cast', call, [output])?.[0] ?? output;
+  }
+
   function resultsOf({
     name,
     call,
@@ -116,7 +122,7 @@ export function translate(
   return {
     inputCount: recording.inputCount,
     program: [...nodes.values()],
-    outputs: recording.outputs.map(typed),
+    outputs: recording.outputs.map(typed).map(finish),
     uncovered,
   };
 }
