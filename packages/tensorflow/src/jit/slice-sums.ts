@@ -52,7 +52,7 @@ const isScatter = (node: Node): boolean => chainOf(node).at(-1)!.kind === 'scatt
 function joinScatters(terms: readonly Node[]): Node[] {
   const groups = new Map<string, Node[][]>();
   for (const chain of terms.map(chainOf)) {
-    const key = JSON.stringify(chain.map(({ operands: _, origin: __, ...rest }) => rest));
+    const key = JSON.stringify(chain.map((node) => ({ ...node, operands: [], origin: undefined })));
     (groups.get(key) ?? groups.set(key, []).get(key)!).push(chain);
   }
   return [...groups.values()].map((chains) => {
