@@ -604,6 +604,19 @@ export {
   leastSegmentBytes,
   leastSharedSegmentBytes,
 } from './numbers/tensor/slices.ts';
+export type { MakeDense } from './numbers/tensor/dense-gradient.ts';
+export { createMakeDense } from './numbers/tensor/dense-gradient.ts';
+export { createGradientSum } from './numbers/tensor/gradient-sum.ts';
+export type { Gradient, Ranges } from './numbers/tensor/sparse-flat.ts';
+export {
+  addSparse,
+  emptySparse,
+  isSparse,
+  isWorthPacking,
+  packGradient,
+  unpackGradient,
+  writeDense,
+} from './numbers/tensor/sparse-flat.ts';
 export { flushTiny, smallestAddend, sumInParts, sumInto } from './numbers/tensor/sum.ts';
 export { canBeOrthogonal } from './numbers/tensor/orthogonal.ts';
 export type { TreeNode } from './numbers/tensor/tree.ts';

@@ -97,6 +97,7 @@ function createCoordinator() {
       state,
       carriers,
       trainer: {
+        takesSparse: () => true,
         answerLengths: (_: string, nodes: number) => Array<number>(nodes).fill(parameters),
         allocate: (length: number) => new Float32Array(length),
         release: () => {},

@@ -11,6 +11,8 @@ import {
 import { inParts, partLength, type Chunked } from '../numbers/chunked.ts';
 import { oneThread, type Threads } from '../numbers/share.ts';
 import { type Manifest, movedLength } from '../numbers/tensor/manifest.ts';
+import { type Ranges, rangesWithin } from '../numbers/tensor/sparse-flat.ts';
+import { squaredNormOfRanges } from '../numbers/tensor/sparse-norm.ts';
 import type { Recipe } from '../recipe/recipe.ts';
 import { constrain } from './constraints.ts';
 import { clipScale, type Optimizer } from './optimizer.ts';
@@ -59,6 +61,8 @@ export interface ApplyOptions {
 
 interface HostOptions<Network> extends ApplyOptions {
   readonly threads?: Threads | undefined;
+  /** If given, the gradient is +0 outside these ranges, and stays so. */
+  readonly ranges?: Ranges | undefined;
   /** Called before a network's weights change. It may replace them by a copy. */
   readonly beforeChange?: (network: Network) => Chunked<void>;
 }
@@ -76,6 +80,7 @@ export function* applySummedGradient<Network extends TrainedNetwork>(
     isMeasured = false,
     isNormInBlocks = false,
     threads = oneThread,
+    ranges,
     beforeChange,
   }: HostOptions<Network>,
 ): Chunked<UpdatedNetwork[] | undefined> {
@@ -85,14 +90,13 @@ export function* applySummedGradient<Network extends TrainedNetwork>(
   const updates: { network: Network; own: Float32Array; gradientNorm: number }[] = [];
   for (const network of networks) {
     const own = gradient.subarray(start, (start += network.manifest.length));
-    if (factor !== 1) yield* multiplyFlat(own, factor);
-    updates.push({
-      network,
-      own,
-      gradientNorm: Math.sqrt(
-        yield* (isNormInBlocks ? squaredNormInBlocks : squaredNormInParts)(own),
-      ),
-    });
+    const used = ranges && rangesWithin(ranges, start - own.length, start);
+    if (factor !== 1) yield* multiplyFlat(own, factor, used);
+    const squares =
+      used === undefined
+        ? yield* (isNormInBlocks ? squaredNormInBlocks : squaredNormInParts)(own)
+        : squaredNormOfRanges(own, used, isNormInBlocks);
+    updates.push({ network, own, gradientNorm: Math.sqrt(squares) });
   }
   const states = networks.flatMap(({ manifest, state }) => {
     if (manifest.state === undefined) return [];
@@ -140,11 +144,18 @@ export function applyGradients<Network extends TrainedNetwork>(
   return applySummedGradient(networks, gradient, options);
 }
 
-/** Multiplies in float64, and rounds once. */
-export function* multiplyFlat(flat: Float32Array, factor: number): Chunked<void> {
-  yield* inParts(flat.length, (start, end) => {
-    for (let index = start; index < end; index += 1) flat[index]! *= factor;
-  });
+/** Multiplies in float64, and rounds once. With `ranges`, it multiplies only their elements. */
+export function* multiplyFlat(
+  flat: Float32Array,
+  factor: number,
+  ranges: Ranges = Uint32Array.of(0, flat.length),
+): Chunked<void> {
+  for (let at = 0; at < ranges.length; at += 2) {
+    const first = ranges[at]!;
+    yield* inParts(ranges[at + 1]! - first, (start, end) => {
+      for (let index = first + start; index < first + end; index += 1) flat[index]! *= factor;
+    });
+  }
 }
 
 /**

@@ -89,6 +89,8 @@ export const work = z.object({
     .exactOptional(),
   /** For a `gradient`: the rounds that the worker is likely to get next, each by a START. */
   ahead: roundsAhead.exactOptional(),
+  /** For a `gradient`: whether RESULT may have sparse sums. */
+  takesSparse: flag,
   /** Whether RESULT is to say when this WORK was received, computed and answered. */
   timed: flag,
   payload,
@@ -110,6 +112,7 @@ export const start = work
     sampleBytes: true,
     batchSize: true,
     poisson: true,
+    takesSparse: true,
     timed: true,
     payload: true,
   })
@@ -149,7 +152,8 @@ export type WorkTimes = Readonly<z.infer<typeof workTimes>>;
 
 /**
  * RESULT, a worker's answer to WORK. Its payload depends on the task:
- * - `gradient`: one sum of gradients for each of `nodes`.
+ * - `gradient`: one sum of gradients for each of `nodes`. After `takesSparse`, an array that is
+ *   shorter than the gradient is a packed sparse one (`sparse-flat.ts`).
  * - `generate`: the samples.
  * - `evaluate`: nothing, or for `quality` the features of each of `outcomes`.
  * - `return`: nothing. The RESULT follows the last MODEL.

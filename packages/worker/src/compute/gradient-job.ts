@@ -21,6 +21,8 @@ export interface GradientJob
   readonly next?: RoundAhead | undefined;
   /** Whether the answer may come before the last shard's backward pass, which is then `pending`. */
   readonly inBuckets?: boolean | undefined;
+  /** Whether the answer's sums may be sparse. Not together with `inBuckets`. */
+  readonly takesSparse?: boolean | undefined;
 }
 
 /**
@@ -37,7 +39,7 @@ export interface GradientAnswer {
   readonly nodes: TreeNode[];
   /**
    * Sums of gradients and batch statistics, already weighted by n_shard / n_batch or the outcomes'
-   * weights. The caller frees them.
+   * weights. A sparse one is packed (`packGradient`). The caller frees them.
    */
   readonly flats: Float32Array[];
   /** Mean loss and metrics of each shard, unweighted, in ascending shard order. */

@@ -105,7 +105,8 @@ export async function createTeamReplica(
       const answers = await together(holders, ({ ask, pack }, index) =>
         ask<'round'>({
           ...asked,
-          job: { ...job, shards: shares[index]!, sampled },
+          // The processes all-reduce dense sums, also if their team is a loan's only member.
+          job: { ...job, shards: shares[index]!, sampled, takesSparse: false },
           ...pack(flats),
         }),
       );

@@ -143,7 +143,11 @@ function createTeamCompute(team: PreparedTeam): Compute {
       const inputs = inputsOf({ samples });
       const sampled = ascending(shards);
       const ask = (member: Member, share: readonly number[]) =>
-        member.compute({ task: 'gradient', ...job, shards: share, sampled }, inputs);
+        // A team adds the sums of its processes as dense arrays.
+        member.compute(
+          { task: 'gradient', ...job, shards: share, sampled, takesSparse: false },
+          inputs,
+        );
       const answer = await computeShards(team, shards, run.shardCount, ask, rounded[job.phase]);
       shards.forEach(() => shardDone?.());
       return answer;

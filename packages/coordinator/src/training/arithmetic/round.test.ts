@@ -1,6 +1,13 @@
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
-import { atOnce, createArena, createFlatPool, type Recipe, shardSizes } from '@lockstep/shared';
+import {
+  atOnce,
+  createArena,
+  createFlatPool,
+  createMakeDense,
+  type Recipe,
+  shardSizes,
+} from '@lockstep/shared';
 import { startOfRun } from '../core/cursor.ts';
 import type { Batches } from '../data/batches.ts';
 import { createModel } from './model.ts';
@@ -35,6 +42,7 @@ function commit(samples: readonly number[]): { loss: number; gradient: number } 
       model,
       sampleMemory: new Uint8Array(0),
       pool: createFlatPool(run.shardCount, createArena(run.shardCount, 1), 1),
+      makeDense: createMakeDense(),
       nowMs: () => 0,
     },
     startOfRun,

@@ -7,8 +7,11 @@ import {
   applySummedGradient,
   type ApplyOptions,
   batchStats,
-  createTreeSum,
+  createGradientSum,
   type FlatPool,
+  free,
+  isSparse,
+  type MakeDense,
   multiplyFlat,
   oneThread,
   type Chunked,
@@ -20,6 +23,7 @@ import {
   shardStarts,
   type Threads,
   type TreeNode,
+  unpackGradient,
   type UpdatedNetwork,
   updatedNetworks,
 } from '@lockstep/shared';
@@ -54,6 +58,7 @@ export interface RoundOptions {
   readonly model: Model;
   readonly sampleMemory: Uint8Array;
   readonly pool: FlatPool;
+  readonly makeDense: MakeDense;
   readonly threads?: Threads;
   readonly nowMs: () => number;
 }
@@ -66,7 +71,7 @@ interface CommitOptions extends Pick<ApplyOptions, 'isMeasured' | 'isNormInBlock
 export type Round = ReturnType<typeof beginRound>;
 
 export function beginRound(options: RoundOptions, cursor: Cursor) {
-  const { recipe, model, sampleMemory, pool, threads = oneThread, nowMs } = options;
+  const { recipe, model, sampleMemory, pool, makeDense, threads = oneThread, nowMs } = options;
   const { batchSize, shardCount, wire } = options.run;
   const phase = recipe.phases[cursor.phase]!;
   const networks = updatedNetworks(phase).map((name) => model.get(name)!);
@@ -78,7 +83,8 @@ export function beginRound(options: RoundOptions, cursor: Cursor) {
   if (options.run.privacy !== undefined && batch !== undefined && poisson === undefined)
     throw new Error('a private run has no sampler');
   const sizes = shardSizes(poisson?.ids.length ?? batch?.size ?? batchSize, shardCount);
-  const sum = createTreeSum(shardCount, pool, roundedPart(wire, manifests), threads);
+  const rounded = roundedPart(wire, manifests);
+  const sum = createGradientSum(shardCount, pool, rounded, threads);
   const outcomes: ShardOutcome[] = Array.from({ length: shardCount });
   let reduceMs = 0;
 
@@ -88,6 +94,8 @@ export function beginRound(options: RoundOptions, cursor: Cursor) {
      * statistics.
      */
     length,
+    /** Whether answers may be sparse. Rounding works on dense blocks, and privacy noise fills all zeros. */
+    takesSparse: rounded.count === 0 && poisson === undefined,
     /** The number of samples in the batch, if it is not the usual one. */
     batchSize: batch?.size,
     /** The facts about a private run's batch that workers get. */
@@ -108,7 +116,8 @@ export function beginRound(options: RoundOptions, cursor: Cursor) {
       results: readonly ShardOutcome[],
     ): Chunked<void> {
       const startMs = nowMs();
-      for (const [index, node] of nodes.entries()) yield* sum.add(node, flats[index]!);
+      for (const [index, node] of nodes.entries())
+        yield* sum.add(node, unpackGradient(flats[index]!, length)!);
       for (const outcome of results) outcomes[outcome.shard] = outcome;
       reduceMs += nowMs() - startMs;
     },
@@ -122,11 +131,15 @@ export function beginRound(options: RoundOptions, cursor: Cursor) {
      * the gradient.
      */
     *commit({ isBeingSent, ...how }: CommitOptions): Chunked<CommittedRound | NotFinite> {
+      const sumStartMs = nowMs();
+      const total = yield* sum.total();
+      const { flat: gradient, ranges } = makeDense(total);
+      if (isSparse(total)) free(total.packed);
       const startMs = nowMs();
+      reduceMs += startMs - sumStartMs;
       const { factor, ...stats } = batchStats(outcomes, sizes);
-      const gradient = sum.total()!;
       // Workers have divided gradients and batch statistics by the run's batch size.
-      if (batch?.size !== undefined) yield* multiplyFlat(gradient, batchSize / batch.size);
+      if (batch?.size !== undefined) yield* multiplyFlat(gradient, batchSize / batch.size, ranges);
       if (poisson !== undefined) yield* poisson.privatize(gradient.subarray(0, trainedLength));
       const beforeChange = (network: Network): Chunked<void> =>
         prepareToChange(network, isBeingSent, threads);
@@ -135,6 +148,7 @@ export function beginRound(options: RoundOptions, cursor: Cursor) {
         step: cursor.step,
         factor: poisson === undefined ? factor : 1,
         threads,
+        ranges,
         beforeChange,
       };
       // A private run must not branch on the loss, which has no privacy noise.

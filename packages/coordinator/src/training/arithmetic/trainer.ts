@@ -7,6 +7,7 @@ import {
   type Clock,
   createArena,
   createFlatPool,
+  createMakeDense,
   type FlatPool,
   type GenerateRequest,
   type Manifests,
@@ -64,6 +65,7 @@ export function createTrainer(options: TrainerOptions) {
   /** The training round under way. Undefined for other tasks than `gradient`, and in a loan. */
   let round: Round | undefined;
   let pool: FlatPool | undefined;
+  const makeDense = createMakeDense();
   const segments: { lend?: ModelSegment[]; return?: ModelSegment[] } = {};
   /** The buffer in which the samples of each WORK are gathered in turn. */
   const sampleMemory = new Uint8Array(Math.max(batches.bytes, heldOut?.bytes ?? 0));
@@ -93,6 +95,7 @@ export function createTrainer(options: TrainerOptions) {
           model: model!,
           sampleMemory,
           pool,
+          makeDense,
           threads,
           nowMs: clock.nowMs,
         },
@@ -103,6 +106,7 @@ export function createTrainer(options: TrainerOptions) {
     request: (): GenerateRequest => request,
     batchSize: () => round?.batchSize,
     poisson: () => round?.poisson,
+    takesSparse: (): boolean => round?.takesSparse === true,
     /** The samples that a WORK carries. */
     samplesOf({ task, shards, hasData }: Do<'assign'>): Uint8Array {
       if (task === 'return' || hasData) return noSamples;

@@ -6,6 +6,7 @@ import {
   type Carriers,
   cut,
   decode,
+  emptySparse,
   encode,
   type Fetch,
   type Frames,
@@ -28,7 +29,7 @@ import { eventOf, type InboundContext } from './inbound.ts';
 import { createReturns } from './returns.ts';
 
 /** A run of four shards whose only worker has WORK to answer. */
-function begin(length: number, carrier: Carrier = inlineCarrier) {
+function begin(length: number, carrier: Carrier = inlineCarrier, takesSparse = false) {
   const state = create({ workersWanted: 1 });
   join(state, 'a');
   const asked: Fetch[] = [];
@@ -43,6 +44,7 @@ function begin(length: number, carrier: Carrier = inlineCarrier) {
     state,
     carriers: { of: () => carrier } as unknown as Carriers,
     trainer: {
+      takesSparse: () => takesSparse,
       answerLengths: (_, nodes) => Array<number>(nodes).fill(length),
       allocate: (count) => new Float32Array(count),
       release,
@@ -86,6 +88,17 @@ describe('receiving worker results', () => {
       hear(answerOf(state, { workId: id, payload: { carrier: 'shm', slots: [] } }))!.type,
       'malformed',
     );
+  });
+
+  test('takes a sparse gradient only if it is valid and was allowed', () => {
+    const typeOf = (ranges: readonly number[], takesSparse: boolean): string => {
+      const { state, hear } = begin(100, inlineCarrier, takesSparse);
+      const { payload, frames } = pack(emptySparse(Uint32Array.from(ranges), 100).packed);
+      return hear(answerOf(state, { payload }), frames)!.type;
+    };
+    assert.equal(typeOf([3, 7, 98, 100], true), 'result');
+    assert.equal(typeOf([3, 7, 98, 100], false), 'malformed');
+    assert.equal(typeOf([3, 7, 98, 101], true), 'malformed');
   });
 
   test('reads a long result in chunks into the provided buffer', () => {

@@ -6,9 +6,11 @@ import {
   type Carriers,
   decode,
   deviceKindOf,
+  type Gradient,
   hashOfAnswer,
   type Hello,
   isConsistent,
+  isSparse,
   lengthsOf,
   manifestFault,
   type ModelMessage,
@@ -22,8 +24,10 @@ import {
   splitFence,
   type ToCoordinator,
   toCoordinator,
+  unpackGradient,
   unpackInPlace,
   version,
+  writeDense,
 } from '@lockstep/shared';
 import { manifestKeyOf } from '../arithmetic/manifest-key.ts';
 import type { Trainer } from '../arithmetic/trainer.ts';
@@ -39,7 +43,7 @@ import type { Returns } from './returns.ts';
 /** The state that a worker's answer is checked against, and the memory for its tensors. */
 export interface InboundContext {
   readonly state: State;
-  readonly trainer: Pick<Trainer, 'answerLengths' | 'allocate' | 'release'>;
+  readonly trainer: Pick<Trainer, 'answerLengths' | 'takesSparse' | 'allocate' | 'release'>;
   readonly carriers: Carriers;
   readonly fetches: Fetches;
   readonly returns: Returns;
@@ -210,21 +214,35 @@ function* resultEvent(
     return damagedEvent(event);
   }
   if (flats === undefined) return misfit;
+  const lengths = trainer.answerLengths(task, result.nodes.length, outcomes);
+  const arrays = flats.map((flat, index) => unpackGradient(flat, lengths[index]!));
+  if (!arrays.every((array) => array !== undefined)) {
+    flats.forEach(memory.give);
+    return misfit;
+  }
   expected.shared(sharedBytes(payload));
   return {
     ...event,
-    ...(isAudited ? { hash: yield* hashOfAnswer(flats, outcomes) } : {}),
+    ...(isAudited ? { hash: yield* hashOfAnswer(arrays.map(denseOf), outcomes) } : {}),
     payload: task === 'generate' ? flats[0] : flats,
   };
 }
+
+/** Audits compare dense gradients, since of two workers only one may send its gradient sparse. */
+const denseOf = (gradient: Gradient): Float32Array =>
+  isSparse(gradient) ? writeDense(new Float32Array(gradient.length), gradient) : gradient;
 
 /** Whether a worker's answer has as many arrays as its task asks for, of the right lengths. */
 function fits(
   { task, nodes, outcomes, payload }: Result,
   trainer: InboundContext['trainer'],
 ): boolean {
+  const found = lengthsOf(payload);
+  const expected = trainer.answerLengths(task, nodes.length, outcomes);
+  const mayBeShorter = task === 'gradient' && trainer.takesSparse();
   return (
     isConsistent(payload) &&
-    lengthsOf(payload).join() === trainer.answerLengths(task, nodes.length, outcomes).join()
+    found.length === expected.length &&
+    expected.every((length, at) => (mayBeShorter ? found[at]! <= length : found[at] === length))
   );
 }

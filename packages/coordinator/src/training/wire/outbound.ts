@@ -30,7 +30,7 @@ import { weightFormat } from '../core/versions.ts';
  */
 interface Load extends Pick<
   Draft<Work>,
-  'states' | 'averages' | 'sampleBytes' | 'batchSize' | 'poisson'
+  'states' | 'averages' | 'sampleBytes' | 'batchSize' | 'poisson' | 'takesSparse'
 > {
   readonly flats: readonly KeyedFlat[];
   /** What a `generate` task asks for. */
@@ -89,6 +89,7 @@ export function* load(
     sampleBytes: samples.length,
     batchSize: trainer.batchSize(),
     poisson: trainer.poisson(),
+    takesSparse: trainer.takesSparse() || undefined,
     request: trainer.request(),
   };
 }

@@ -1,9 +1,16 @@
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
-import { foldSums, sumInto, type Tensor } from '@lockstep/shared';
+import { foldSums, isSparse, notRounded, sumInto, type Tensor } from '@lockstep/shared';
 import type { GradientSegment } from '@lockstep/tensorflow';
 import fc from 'fast-check';
-import { addLazily, holdGradient, toFlat } from './lazy-sum.ts';
+import {
+  addGradients,
+  addLazily,
+  holdGradient,
+  holdShardSum,
+  toFlat,
+  toGradient,
+} from './lazy-sum.ts';
 
 /** What a lazy sum needs of a tensor. */
 function tensorOf(data: Float32Array | Int32Array, shape: readonly number[]): Tensor {
@@ -84,5 +91,47 @@ describe('lazy sums', () => {
       assertSameSum(shards, wholes);
     });
     fc.assert(property, { numRuns: 25 });
+  });
+
+  test('sparse sums give the bits of dense ones, however they are added', () => {
+    const [before, height, width, after] = [5, 90, 3, 2];
+    const length = before + height * width + after;
+    const lookups = fc.array(fc.integer({ min: -1, max: height - 1 }), {
+      minLength: 1,
+      maxLength: 6,
+    });
+    const forms = new Set<boolean>();
+    const property = fc.property(fc.array(lookups, { minLength: 1, maxLength: 9 }), (all) => {
+      const dense = (shard: number, size: number): GradientSegment => ({
+        size,
+        values: tensorOf(numbersOf(shard, size), [size]),
+      });
+      const shards = all.map((rows, shard) => [
+        dense(shard, before),
+        {
+          size: height * width,
+          values: tensorOf(numbersOf(shard, rows.length * width), [rows.length, width]),
+          rows: tensorOf(Int32Array.from(rows), [rows.length]),
+        },
+        dense(shard, after),
+      ]);
+      const held = shards.map((segments) => holdGradient(segments, readerOf));
+      const expected = foldShards(
+        held.map(toFlat),
+        (left, right) => (sumInto(left, [left, right]), left),
+      );
+      const flat = expected.slice().fill(NaN, before, length - after);
+      const tables = [{ start: before, addends: shards.map(([, table]) => table!) }];
+      for (const sum of [
+        toGradient(foldShards(held, (left, right) => addLazily(left, right)!)),
+        foldShards(held.map(toGradient), (left, right) => addGradients(left, right, notRounded)),
+        toGradient(holdShardSum({ flat, tables }, readerOf)),
+      ]) {
+        forms.add(isSparse(sum));
+        assert.deepEqual(toFlat(sum), expected);
+      }
+    });
+    fc.assert(property, { numRuns: 100, seed: 1 });
+    assert.equal(forms.size, 2, 'all sums were sparse, or none');
   });
 });

@@ -4,23 +4,24 @@
  * rows that were used are read. The bits are those of `sumInto` on whole arrays, in the same tree.
  */
 import {
+  addSparse,
   createArenaFor,
   elementCount,
   emptyFlat,
+  emptySparse,
   foldSums,
-  openRowSums,
+  free,
+  type Gradient,
+  isSparse,
+  isWorthPacking,
+  type Ranges,
+  type Rounded,
   sumInto,
+  writeDense,
 } from '@lockstep/shared';
-import type { Backend, GradientSegment } from '@lockstep/tensorflow';
+import type { Backend, GradientSegment, ShardSum } from '@lockstep/tensorflow';
 import type { Offer } from '../inputs/tensors.ts';
-
-/** A `GradientSegment` of one shard. */
-interface Addend {
-  readonly read: (into: Float32Array, start: number) => void;
-  readonly rows: Int32Array | undefined;
-}
-
-type Tree = Addend | { readonly left: Tree; readonly right: Tree };
+import { findUsedRows, sumRows, type Tree, type UsedRows } from './row-sum.ts';
 
 interface Segment {
   readonly size: number;
@@ -38,9 +39,15 @@ export interface LazySum {
   readonly release: () => void;
 }
 
-export type HostSum = Float32Array | LazySum;
+export type HostSum = Gradient | LazySum;
 
-export const isLazy = (sum: HostSum): sum is LazySum => !ArrayBuffer.isView(sum);
+/** Where the sum of some shards is written, and whether `toFlat` or `toGradient` completes it. */
+export interface Destination {
+  readonly offered: Offer;
+  readonly complete: (sum: HostSum) => Gradient;
+}
+
+export const isLazy = (sum: HostSum): sum is LazySum => 'segments' in sum;
 
 /** Takes over the tensors of a shard's gradient. */
 export function holdGradient(
@@ -62,6 +69,41 @@ export function holdGradient(
         rows?.dispose();
       }
     },
+  };
+}
+
+/** Takes over the tensors of a sum of shards whose tables are still to be added. */
+export function holdShardSum(
+  { flat, tables }: Pick<ShardSum, 'flat' | 'tables'>,
+  readerOf: NonNullable<Backend['readerOf']>,
+): HostSum {
+  if (tables.length === 0) return flat;
+  const held = tables.map(({ addends }) => {
+    const leaves = addends.map((addend, index) => ({
+      node: { level: 0, index },
+      flat: holdGradient([addend], readerOf),
+    }));
+    return foldSums(leaves, leaves.length, (left, right) => addLazily(left, right)!);
+  });
+  const segments: Segment[] = [];
+  let end = 0;
+  function addDenseUntil(until: number): void {
+    const part = flat.subarray(end, until);
+    const read = (into: Float32Array, start: number): void =>
+      into.set(part.subarray(start, start + into.length));
+    segments.push({ size: part.length, width: undefined, tree: { read, rows: undefined } });
+  }
+  for (const [index, { start, addends }] of tables.entries()) {
+    addDenseUntil(start);
+    segments.push(...held[index]!.segments);
+    end = start + addends[0]!.size;
+  }
+  addDenseUntil(flat.length);
+  return {
+    segments,
+    heldElements: held.reduce((sum, { heldElements }) => sum + heldElements, 0),
+    offered: () => flat,
+    release: () => held.forEach(({ release }) => release()),
   };
 }
 
@@ -87,39 +129,78 @@ export function addLazily(left: HostSum, right: HostSum): LazySum | undefined {
   };
 }
 
-/** Computes a sum if it is lazy, and frees its tensors. */
+/** Adds and rounds as `sumInto` does. Neither argument may be used afterwards. */
+export function addGradients(left: Gradient, right: Gradient, rounded: Rounded): Gradient {
+  if (isSparse(left) && isSparse(right)) {
+    const sum = addSparse(left, right);
+    return isWorthPacking(sum.ranges, sum.length) ? sum : toFlat(sum);
+  }
+  const [sum, addend] = [toFlat(left), toFlat(right)];
+  sumInto(sum, [sum, addend], rounded);
+  free(addend);
+  return sum;
+}
+
+/** Returns a sum as a dense array, and frees its tensors or its sparse form. */
 export function toFlat(sum: HostSum): Float32Array {
-  if (!isLazy(sum)) return sum;
+  const gradient = isLazy(sum) ? compute(sum, false) : sum;
+  if (!isSparse(gradient)) return gradient;
+  const flat = writeDense(emptyFlat(gradient.length), gradient);
+  free(gradient.packed);
+  return flat;
+}
+
+/** Computes a sum if it is lazy, and frees its tensors. The result is sparse if few rows were used. */
+export const toGradient = (sum: HostSum): Gradient => (isLazy(sum) ? compute(sum, true) : sum);
+
+function compute({ segments, offered, release }: LazySum, mayBeSparse: boolean): Gradient {
   try {
-    const length = sum.segments.reduce((total, { size }) => total + size, 0);
-    const flat = sum.offered?.(length) ?? emptyFlat(length);
+    const length = segments.reduce((total, { size }) => total + size, 0);
+    const usedRows = segments.map(({ size, width, tree }) =>
+      width === undefined ? undefined : findUsedRows(tree, size / width, width),
+    );
+    const ranges = mayBeSparse ? rangesOf(segments, usedRows) : undefined;
+    const sparse =
+      ranges && isWorthPacking(ranges, length) ? emptySparse(ranges, length) : undefined;
+    const flat = sparse?.values ?? offered?.(length) ?? emptyFlat(length);
     let end = 0;
-    for (const { size, width, tree } of sum.segments) {
-      const target = flat.subarray(end, (end += size));
-      if (width !== undefined) writeRows(target, tree, width);
-      else if ('read' in tree) tree.read(target, 0);
-      else
-        for (let start = 0; start < size; start += blockLength)
-          target.set(sumBlock(tree, start, Math.min(blockLength, size - start), 0), start);
+    for (const [index, { size, width, tree }] of segments.entries()) {
+      const used = usedRows[index];
+      const target = flat.subarray(end, (end += sparse && used ? used.count * width! : size));
+      if (width === undefined) writeSum(target, tree);
+      else {
+        const values = sumRows(tree, size / width, width, used);
+        if (values.length === target.length) target.set(values);
+        else writeDense(target, { ranges: used!.ranges, values });
+      }
     }
-    return flat;
+    return sparse ?? flat;
   } finally {
-    sum.release();
+    release();
   }
 }
 
-/** Writes the sum of the sparse gradients of some shards, from the start of `target` on, and frees their tensors. */
-export function writeTable(
-  target: Float32Array,
-  addends: readonly GradientSegment[],
-  readerOf: NonNullable<Backend['readerOf']>,
-): void {
-  const offered: Offer = (length) => target.subarray(0, length);
-  const leaves = addends.map((addend, index) => ({
-    node: { level: 0, index },
-    flat: holdGradient([addend], readerOf, offered),
-  }));
-  toFlat(foldSums(leaves, leaves.length, (left, right) => addLazily(left, right)!));
+/** The ranges of a whole gradient, outside which it is +0. */
+function rangesOf(
+  segments: readonly Segment[],
+  usedRows: readonly (UsedRows | undefined)[],
+): Ranges {
+  const lists = segments.map(
+    ({ size }, index) => usedRows[index]?.ranges ?? Uint32Array.of(0, size),
+  );
+  const ranges = new Uint32Array(lists.reduce((total, { length }) => total + length, 0));
+  let [count, start] = [0, 0];
+  for (const [index, list] of lists.entries()) {
+    for (let at = 0; at < list.length; at += 1) ranges[count++] = start + list[at]!;
+    start += segments[index]!.size;
+  }
+  return ranges;
+}
+
+function writeSum(target: Float32Array, tree: Tree): void {
+  if ('read' in tree) return tree.read(target, 0);
+  for (let start = 0; start < target.length; start += blockLength)
+    target.set(sumBlock(tree, start, Math.min(blockLength, target.length - start), 0), start);
 }
 
 /** Few enough elements for the processor's cache. */
@@ -138,62 +219,4 @@ function sumBlock(tree: Tree, start: number, length: number, depth: number): Flo
   const sum = sumBlock(tree.left, start, length, depth);
   sumInto(sum, [sum, sumBlock(tree.right, start, length, depth + 1)]);
   return sum;
-}
-
-const addendsOf = (tree: Tree): Addend[] =>
-  'read' in tree ? [tree] : [...addendsOf(tree.left), ...addendsOf(tree.right)];
-
-/** Writes the sum of sparse addends as a whole table. If they use few rows, they are added in tables of those. */
-function writeRows(table: Float32Array, tree: Tree, width: number): void {
-  const addends = addendsOf(tree);
-  const height = table.length / width;
-  const places = markUsedRows(addends, height);
-  const isDense = addends.reduce((count, { rows }) => count + rows!.length, 0) >= height;
-  const used = isDense ? undefined : numberUsedRows(places);
-  // A tree needs a table for each binary digit of its number of leaves.
-  const sums = openRowSums(32 - Math.clz32(addends.length), used?.length ?? height, width);
-  function sum(node: Tree, depth: number): void {
-    if ('read' in node)
-      return sums.scatter(depth, isDense ? node.rows! : lookUp(places, node.rows!), node.read);
-    sum(node.left, depth);
-    sum(node.right, depth + 1);
-    sums.add(depth, depth + 1);
-  }
-  sum(tree, 0);
-  const values = sums.valuesOf(0);
-  if (used === undefined) return table.set(values);
-  // Filling bytes is faster than filling floats.
-  new Uint8Array(table.buffer, table.byteOffset, table.byteLength).fill(0);
-  // Neighbouring rows are copied together.
-  for (let start = 0, end = 1; end <= used.length; end += 1) {
-    if (end < used.length && used[end] === used[end - 1]! + 1) continue;
-    table.set(values.subarray(start * width, end * width), used[start]! * width);
-    start = end;
-  }
-}
-
-/** Returns 1 for each row that is used. Throws for an index outside the table. */
-function markUsedRows(addends: readonly Addend[], height: number): Int32Array {
-  const places = new Int32Array(height);
-  for (const { rows } of addends)
-    for (let index = 0; index < rows!.length; index += 1) {
-      const row = rows![index]!;
-      if (row >= height) throw new Error(`the index ${row} is outside a table of ${height} rows`);
-      if (row >= 0) places[row] = 1;
-    }
-  return places;
-}
-
-/** Returns the marked rows in ascending order, and replaces each mark by its place in that list. */
-function numberUsedRows(places: Int32Array): number[] {
-  const used: number[] = [];
-  for (let row = 0; row < places.length; row += 1)
-    if (places[row] === 1) places[row] = used.push(row) - 1;
-  return used;
-}
-
-function lookUp(places: Int32Array, rows: Int32Array): Int32Array {
-  const found = new Int32Array(rows.length);
-  for (let index = 0; index < rows.length; index += 1) found[index] = places[rows[index]!] ?? -1;
-  return found;
 }

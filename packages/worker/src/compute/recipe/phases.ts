@@ -1,7 +1,15 @@
 /**
  * The phases of a recipe as functions of plain arrays: the gradient, loss and metrics of one shard.
  */
-import { emptyFlat, free, LockstepError, msg, type Phase, updatedNetworks } from '@lockstep/shared';
+import {
+  emptyFlat,
+  free,
+  type Gradient,
+  LockstepError,
+  msg,
+  type Phase,
+  updatedNetworks,
+} from '@lockstep/shared';
 import type {
   Backend,
   PhaseFunction,
@@ -13,7 +21,7 @@ import type {
 } from '@lockstep/tensorflow';
 import type { Pass } from '../../networks/pass.ts';
 import { eagerPhase } from './differentiate.ts';
-import { holdGradient, type HostSum, toFlat, writeTable } from './lazy-sum.ts';
+import { type Destination, holdGradient, holdShardSum, type HostSum, toFlat } from './lazy-sum.ts';
 import { type DrawNoise, findNoise, type LayerNoise, noiseInputs } from './phase-pass.ts';
 import {
   applyAll,
@@ -41,6 +49,10 @@ export interface PhaseStats<Flat = Float32Array> extends Stats {
    */
   readonly flat: Flat;
   readonly loss: number;
+}
+
+export interface JoinedShards extends Pick<ShardSum, 'metricNames' | 'scalars'> {
+  readonly sum: Gradient;
 }
 
 /**
@@ -112,10 +124,10 @@ export function createPhases(
     count: number,
     weights: WeightsByNetwork,
     shards: readonly { readonly readRows: () => Rows; readonly drawNoise: DrawNoise }[],
-    offered: Offer,
-  ): Omit<ShardSum, 'tables'> {
+    { offered, complete }: Destination,
+  ): JoinedShards {
     const compiled = compiledFor(phase, count, weights, shards[0]!.readRows);
-    let sum!: ShardSum;
+    let joined!: JoinedShards;
     tf.tidy(() => {
       const given = shards.map(({ readRows, drawNoise }) => {
         const drawn = compiled.noise.map(({ spec }, index) => drawNoise(spec, index));
@@ -124,11 +136,11 @@ export function createPhases(
         drawn.forEach(free);
         return { weights, inputs };
       });
-      sum = compiled.sumShards(given, (length) => offered(length) ?? emptyFlat(length));
-      for (const { start, addends } of sum.tables)
-        writeTable(sum.flat.subarray(start), addends, backend.readerOf!);
+      const found = compiled.sumShards(given, (length) => offered(length) ?? emptyFlat(length));
+      joined = { ...found, sum: complete(holdShardSum(found, backend.readerOf!)) };
+      if (joined.sum !== found.flat) free(found.flat);
     });
-    return sum;
+    return joined;
   }
 
   return {

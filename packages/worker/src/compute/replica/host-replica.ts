@@ -3,10 +3,12 @@
  * with every backend.
  */
 import {
+  answerLength,
   applySummedGradient,
   type Chunked,
   type Clock,
   createArenaFor,
+  createMakeDense,
   createOptimizer,
   formatsOf,
   free,
@@ -16,6 +18,7 @@ import {
   type RunSettings,
   squaredNormInBlocks,
   type TrainedNetwork,
+  unpackGradient,
 } from '@lockstep/shared';
 import type { Compute } from '../compute-interface.ts';
 import { createScratch, sumsOnHost } from './host-sums.ts';
@@ -105,6 +108,7 @@ export async function createHostReplica(
 /** Creates the functions that update the networks, and hand their weights to `compute`. */
 function createUpdater(compute: Compute, run: Run, networks: ReadonlyMap<string, Network>) {
   const { weight: format } = formatsOf(run.wire);
+  const makeDense = createMakeDense();
   let version = 0;
 
   /** Has the worker compute with a network's present weights, and this much of its state. */
@@ -117,15 +121,16 @@ function createUpdater(compute: Compute, run: Run, networks: ReadonlyMap<string,
   }
 
   function* update(
-    gradient: Float32Array,
+    packed: Float32Array,
     { networks: names, ...options }: Update,
   ): Chunked<NetworkUpdate[] | undefined> {
     const changed = names.map((name) => networks.get(name)!);
-    const updated: NetworkUpdate[] | undefined = yield* applySummedGradient(
-      changed,
-      gradient,
-      options,
-    );
+    const length = answerLength(changed.map(({ manifest }) => manifest));
+    const { flat, ranges } = makeDense(unpackGradient(packed, length)!);
+    const updated: NetworkUpdate[] | undefined = yield* applySummedGradient(changed, flat, {
+      ...options,
+      ranges,
+    });
     for (const [index, network] of updated === undefined ? [] : changed.entries()) {
       yield* publish(network, movedState(network));
       if (options.isMeasured)

@@ -151,6 +151,8 @@ async function trainRound(
     table,
     shardDone,
     inBuckets: group?.hasBuckets(phase),
+    // An all-reduce exchanges slices of dense sums.
+    takesSparse: group === undefined,
     ...(samplePosition === undefined ? {} : { samplePosition }),
   });
   let isSending = true;

@@ -7,6 +7,8 @@ import {
   emptyFlat,
   flushTiny,
   free,
+  type Gradient,
+  packGradient,
   roundedInSlice,
   roundFlat,
   type ShardOutcome,
@@ -15,7 +17,16 @@ import {
 } from '@lockstep/shared';
 import type { ComputeContext } from '../compute-context.ts';
 import type { SumMemory } from '../gradient-job.ts';
-import { addLazily, type HostSum, isLazy, type LazySum, toFlat } from '../recipe/lazy-sum.ts';
+import {
+  addGradients,
+  addLazily,
+  type Destination,
+  type HostSum,
+  isLazy,
+  type LazySum,
+  toFlat,
+  toGradient,
+} from '../recipe/lazy-sum.ts';
 import { noiseInputs } from '../recipe/phase-pass.ts';
 import type { DataRows } from '../inputs/rows.ts';
 import { createInputTensors, type Offer, type Rows } from '../inputs/tensors.ts';
@@ -26,6 +37,8 @@ import type { StageCache } from './stage-cache.ts';
 export interface HostRound extends RoundDevice<HostSum> {
   /** The losses and metrics of the shards computed so far. */
   readonly outcomes: ShardOutcome[];
+  /** Completes a sum, and returns it as the array of an answer. */
+  readonly pack: (sum: HostSum) => Float32Array;
   /** Frees the gradients that have not been read. */
   close(): void;
 }
@@ -69,21 +82,24 @@ export function openOnHost(
       return sum === -1 ? undefined : memory?.(sum, length);
     };
 
-  /** A lazy sum does not round for `--wire`. */
+  /** Lazy and sparse sums neither round for `--wire` nor flush as a GPU does. */
+  const isPlain = rounded.count === 0 && device === undefined;
   const mayWait = ({ heldElements }: LazySum): boolean =>
-    rounded.count === 0 &&
-    device === undefined &&
-    heldElements * round.shards.length <= mostHeldElements;
+    isPlain && heldElements * round.shards.length <= mostHeldElements;
+  const mayBeSparse = isPlain && round.takesSparse === true;
+  const complete: (sum: HostSum) => Gradient = mayBeSparse ? toGradient : toFlat;
 
   return {
     outcomes,
+    pack: (sum) => packGradient(complete(sum)),
     sumAtOnce(shards) {
       if (isPrivate || shards[0]! <= lastTried || !canJoin(runner, round, shards, readRows))
         return undefined;
       lastTried = shards.at(-1)!;
-      const joined = joinShards(runner, stages, round, shards, readRows, offerFor(shards[0]!));
+      const destination = { offered: offerFor(shards[0]!), complete };
+      const joined = joinShards(runner, stages, round, shards, readRows, destination);
       outcomes.push(...(joined?.outcomes ?? []));
-      return joined?.flat;
+      return joined?.sum;
     },
     close: () => held.forEach(({ release }) => release()),
     async gradient(shard) {
@@ -104,19 +120,14 @@ export function openOnHost(
         held.push(gradient);
         return gradient;
       }
+      if (mayBeSparse) return toGradient(gradient);
       const flat = toFlat(gradient);
       if (device !== undefined) flushTiny(flat);
       atOnce(roundFlat(flat, rounded));
       return flat;
     },
-    add(left, right) {
-      const lazy = addLazily(left, right);
-      if (lazy !== undefined) return lazy;
-      const [sum, addend] = [toFlat(left), toFlat(right)];
-      sumInto(sum, [sum, addend], rounded);
-      free(addend);
-      return sum;
-    },
+    add: (left, right) =>
+      addLazily(left, right) ?? addGradients(complete(left), complete(right), rounded),
     beginBuckets(shard, earlier) {
       if (!stages.allows(round, 'buckets')) return undefined;
       const pass = beginBackward(context, stages, round, shard, readRows(shard));
@@ -148,11 +159,11 @@ function joinShards(
   round: Round,
   shards: readonly number[],
   readRows: (shard: number) => ShardRows,
-  offered: Offer,
-): { readonly flat: Float32Array; readonly outcomes: ShardOutcome[] } | undefined {
+  destination: Destination,
+): { readonly sum: HostSum; readonly outcomes: ShardOutcome[] } | undefined {
   const { phase, sizes, weights, random } = round;
   const count = sizes[shards[0]!]!;
-  const sum = stages.onceUsual(`${phase} ${count} ${shards.length}`, () => {
+  const joined = stages.onceUsual(`${phase} ${count} ${shards.length}`, () => {
     const drawn: Float32Array[] = [];
     const given = shards.map((shard) => ({
       readRows() {
@@ -162,15 +173,15 @@ function joinShards(
       },
       drawNoise: random.noiseOf(round.round, shard),
     }));
-    const found = runner.sumShards(phase, count, weights, given, offered);
+    const found = runner.sumShards(phase, count, weights, given, destination);
     drawn.forEach(free);
     return found;
   });
-  if (sum === undefined) return undefined;
-  const { flat, metricNames, scalars } = sum;
+  if (joined === undefined) return undefined;
+  const { sum, metricNames, scalars } = joined;
   const outcomes = shards.map((shard, index) => readOutcome(shard, metricNames, scalars[index]!));
   // A shard whose samples are all masked out has to be left out of the sum.
-  return outcomes.every(hasCounted) ? { flat, outcomes } : undefined;
+  return outcomes.every(hasCounted) ? { sum, outcomes } : undefined;
 }
 
 /** Adds each bucket of the last shard's gradient to its siblings in the tree, once it is computed. */

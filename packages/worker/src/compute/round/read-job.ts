@@ -41,6 +41,7 @@ export function createJobReader(
       samplePosition: job.samplePosition,
       table: job.table,
       inBuckets: job.inBuckets,
+      takesSparse: job.takesSparse,
       shardDone: job.shardDone,
       fieldsOf:
         tableReader.fieldsOf(job) ??

@@ -8,7 +8,7 @@ import type { FieldBytes } from '../inputs/tensors.ts';
 /** The shards of one job in ascending order, with all that their gradients are computed from. */
 export interface Round extends Pick<
   GradientJob,
-  'phase' | 'round' | 'shards' | 'shardDone' | 'table' | 'inBuckets'
+  'phase' | 'round' | 'shards' | 'shardDone' | 'table' | 'inBuckets' | 'takesSparse'
 > {
   readonly samplePosition: number | undefined;
   /** The fewest subtrees of the summation tree that cover the shards. */

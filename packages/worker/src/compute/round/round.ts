@@ -11,7 +11,6 @@ import { childrenOf, foldTree, type Rounded, shardsUnder, type TreeNode } from '
 import type { ComputeContext } from '../compute-context.ts';
 import type { GradientAnswer, GradientJob, KeptAnswer, SumMemory } from '../gradient-job.ts';
 import { createDataRows, createDeclaredInputs } from '../inputs/rows.ts';
-import { toFlat } from '../recipe/lazy-sum.ts';
 import { createLookahead } from './ahead.ts';
 import { createAnswering } from './answer-job.ts';
 import { openOnGpu } from './on-gpu.ts';
@@ -86,7 +85,7 @@ export function createRounds(context: ComputeContext, roundedIn: readonly Rounde
     const hasBuckets = backend.readInto !== undefined;
     try {
       const { sums, pending } = await sumShards(host, round, hasBuckets && round.inBuckets);
-      return { sums: { flats: sums.map(toFlat), outcomes: host.outcomes }, pending, hasBuckets };
+      return { sums: { flats: sums.map(host.pack), outcomes: host.outcomes }, pending, hasBuckets };
     } finally {
       host.close();
     }
