@@ -16,7 +16,6 @@ import asc from 'assemblyscript/asc';
 const root = dirname(dirname(fileURLToPath(import.meta.url)));
 const sourceFiles = [
   'kernels',
-  'adam',
   'bfloat16',
   'eight-bits',
   'distances',
@@ -28,7 +27,6 @@ const sourceFiles = [
   'product',
   'copies',
   'quantize',
-  'more-optimizers',
 ].map((name) => `packages/shared/assembly/${name}.ts`);
 const targetFile = 'packages/shared/src/numbers/kernels/kernels.wasm.ts';
 // No runtime: the kernels allocate nothing, and the code that instantiates them provides the

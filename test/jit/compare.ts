@@ -1,5 +1,7 @@
 /** A program for another system: `node compare.mjs SEED COUNT` prints its instruction sets, and what they compute wrongly. */
+import { compareSweeps } from '../../packages/shared/src/numbers/kernels/testing/compare-sweeps.ts';
 import { findProcessors } from '../../packages/tensorflow/src/jit/runtime/processor.ts';
+import { sweepCompilerFor } from '../../packages/tensorflow/src/jit/runtime/sweeps.ts';
 import { comparePrimitives } from './primitives.ts';
 import { compareRandomGraphs, findMissedIndices } from './random-graphs.ts';
 
@@ -12,6 +14,7 @@ console.log(
       ...comparePrimitives(processors),
       ...compareRandomGraphs(processors, seed!, count!),
       ...findMissedIndices(processors),
+      ...compareSweeps(sweepCompilerFor(processors[0]!, true), seed!),
     ],
   }),
 );

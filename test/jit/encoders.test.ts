@@ -144,7 +144,8 @@ function scalarWrites({ scalar, jump, plain }: X64Encoder, code: Code): Write[] 
 /**
  * A and B are the first two registers, X a register or memory, M memory, V memory at a vector of
  * indices, and I an immediate. `k` allows a mask, `z` also zeroing, and `b` a broadcast. The number
- * is the size of X or M, unless that is a whole vector.
+ * is the size of X or M, unless that is a whole vector. G is a general register and H half a vector,
+ * in the place of A.
  */
 const vectorForms: Record<VectorName, [string, (128 | 256 | 512)[], string?, number?]> = {
   vmovups: ['vmovups A,X', [128, 256, 512], 'kz'],
@@ -180,6 +181,14 @@ const vectorForms: Record<VectorName, [string, (128 | 256 | 512)[], string?, num
   vextractps: ['vextractps M,A,I', [128], '', 32],
   vinsertf128: ['vinsertf128 A,B,X,I', [256], '', 128],
   vextractf128: ['vextractf128 X,A,I', [256], '', 128],
+  vpcmpgtd: ['vpcmpgtd A,B,X', [256]],
+  vmovmskps: ['vmovmskps G,C', [256]],
+  vcvtps2pd: ['vcvtps2pd A,X', [256], '', 128],
+  vcvtpd2ps: ['vcvtpd2ps H,C', [256]],
+  vaddpd: ['vaddpd A,B,X', [256]],
+  vmulpd: ['vmulpd A,B,X', [256]],
+  vdivpd: ['vdivpd A,B,X', [256]],
+  vsqrtpd: ['vsqrtpd A,X', [256]],
   vblendmps: ['vblendmps A,B,X', [512], 'k'],
   vgatherdps: ['vgatherdps A,V', [512], 'k', 32],
   vscatterdps: ['vscatterdps V,A', [512], 'k', 32],
@@ -234,6 +243,8 @@ function writeVector({ vector }: X64Encoder, code: Code, name: VectorName): () =
       A: isToMask ? `k${first}` : vectorName(first, name === 'vmovssStore' ? 128 : bits),
       B: vectorName(second, bits),
       D: vectorName(fourth, bits),
+      G: general(first, 32),
+      H: vectorName(first, 128),
       I: hex(value),
       SHIFT: first === 6 ? 'vpslld' : 'vpsrld',
       COMPARE: predicates[predicate],
@@ -286,6 +297,8 @@ const registerForms: Record<RegisterName, string> = {
   zip2: ofThree('zip2'),
   zip1Pairs: ofThree('zip1', '2d'),
   zip2Pairs: ofThree('zip2', '2d'),
+  fmlaPairs: ofThree('fmla', '2d'),
+  fcvtl: 'fcvtl vA.2d, vB.2s',
   ld1r: 'ld1r {vA.4s}, [xB]',
   add: 'add xA, xB, xC',
   sub: 'sub xA, xB, xC',

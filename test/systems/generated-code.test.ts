@@ -1,4 +1,4 @@
-/** Primitives and random graphs give the interpreter's bits also with the calls of Windows, and in NEON. */
+/** Primitives, random graphs and sweeps give their reference's bits also with the calls of Windows, and in NEON. */
 import assert from 'node:assert/strict';
 import { join } from 'node:path';
 import { test } from 'node:test';

@@ -13,6 +13,7 @@ import {
   haswell,
   macos,
   type PlayedSystem,
+  real,
   sandyBridge,
   startOn,
   timeoutMs,
@@ -88,6 +89,27 @@ test(
       { ...macos, first: ['--import', preload] },
       /a trial of generated code failed on macOS \(SIGKILL\)/,
     );
+  },
+);
+
+test(
+  'a coordinator that cannot run generated code says so once, and gives the same weights',
+  { skip: macos.skip },
+  async (t) => {
+    const preload = join(await temporaryDirectory(t), 'failing-trial.mjs');
+    await writeFile(preload, "process.execPath = '/bin/false';");
+    const options = `${macos.environment!['NODE_OPTIONS']} --import ${preload}`;
+    const [usual, refused] = await Promise.all(
+      [{}, { NODE_OPTIONS: options }].map(async (environment) => {
+        const args = [...quick, '--workers', '1', '--steps', '5', ...patient];
+        const run = await startRun(t, { args, environment, timeoutMs });
+        await startWorker(t, real, run, ['--recipe', tinyRecipe]);
+        const { weightsSha256 } = await run.completed();
+        return { weightsSha256, notices: run.output().match(/optimizers run in WebAssembly/g) };
+      }),
+    );
+    assert.deepEqual(refused!.weightsSha256, usual!.weightsSha256);
+    assert.deepEqual([usual!.notices, refused!.notices?.length], [null, 1]);
   },
 );
 

@@ -1,7 +1,8 @@
 /** The compiler: graphs, the operators that build them, their interpreter, and `compile`. All of it is pure. */
 export { compile, type CompileOptions, createKernelCache, type KernelCache } from './compile.ts';
+export { compileSweep } from './compile-sweep.ts';
 export { type Dump, passNames } from './dump.ts';
-export { reportFields } from './ir/kernel.ts';
+export { reportFields, type SweepBlock } from './ir/kernel.ts';
 export type { Address, ExternalCall, Launch, Lists, OpSummary, Plan, Region } from './ir/plan.ts';
 export { createGraph, type Graph } from './graph/graph.ts';
 export { IndexOutOfRange, interpret } from './graph/interpret.ts';

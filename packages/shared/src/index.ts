@@ -129,7 +129,9 @@ export {
   type Kernels,
   kernelsOver,
 } from './numbers/kernels/module.ts';
-export type { UpdateKernel } from './numbers/kernels/resident.ts';
+export { useSweepCompiler } from './numbers/kernels/machine-code.ts';
+export type { Sweep } from './numbers/kernels/sweep.ts';
+export type { UpdateKernel } from './numbers/kernels/updates.ts';
 export {
   normBlockLength,
   squaredNorm,

@@ -1,5 +1,5 @@
 /**
- * The arithmetic of a replica on an NVIDIA GPU, with the bits of shared/assembly. TensorFlow's own kernels lack them: they flush denormals
+ * The arithmetic of a replica on an NVIDIA GPU, with the bits of shared/src/numbers/kernels. TensorFlow's own kernels lack them: they flush denormals
  * to zero, and approximate square roots. `npm run ptx` compiles this file into src/cuda/kernels.ptx.ts, with every
  * operation rounded by itself.
  */
@@ -78,7 +78,7 @@ KERNEL(squares) {
 enum Rule { adam, rmsprop, rmspropWithMomentum, descend, descendWithMomentum, descendWithNesterov, adamax, adadelta };
 
 /**
- * flat: weights, gradient, two slots, and the average or null. number: the constants of the rule `kind`, as its WebAssembly kernel takes them;
+ * flat: weights, gradient, two slots, and the average or null. number: the constants of the rule `kind`, as `UpdateSettings` has them;
  * at 10 the bound of the gradient's elements, at 11 the average's share. With `factor` 1, the change of the weights replaces the gradient.
  */
 KERNEL(update) {

@@ -38,6 +38,7 @@ export { explainRefusal } from './cuda/refused-on-gpu.ts';
 export { useArithmetic } from './load/use-arithmetic.ts';
 export { staysInJavaScript, withCompiledKernels } from './jit/eager-kernels.ts';
 export { whyNoJit } from './jit/runtime/processor.ts';
+export { compileUpdates } from './jit/runtime/sweeps.ts';
 export { repairKernels } from './wasm/kernels/index.ts';
 export { dequantize, frozenTensor, keepsPacked, staysPacked, widen } from './native/frozen.ts';
 export {

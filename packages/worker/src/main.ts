@@ -21,7 +21,7 @@ import {
   reportToParent,
   version,
 } from '@lockstep/shared';
-import { createRestart } from '@lockstep/tensorflow';
+import { compileUpdates, createRestart } from '@lockstep/tensorflow';
 import type { Options } from './options/option-table.ts';
 import { openListener } from './mesh/listener.ts';
 import { createMesh } from './mesh/mesh.ts';
@@ -37,6 +37,7 @@ async function main(): Promise<number> {
   const key = options.key === undefined ? undefined : await readWorkerKey(options.key);
   const log = createLogger({ level: options.logLevel });
   for (const warning of warnings) log.warn(warning);
+  compileUpdates(log.info);
   const stopRequested = Promise.race([stopSignals(log), coordinatorProcessGone()]);
   const { identify, traits, pinsOnlyWritable, dataSha256, createCompute, close } =
     await openBackend(options, log);

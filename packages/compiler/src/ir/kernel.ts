@@ -54,5 +54,16 @@ export type Statement =
 
 export type Kernel = readonly Statement[];
 
+/**
+ * One pass over arrays, with denormals kept (`sweep.ts` of `@lockstep/shared`). The last pointer has
+ * the constants, or the eight float64 sums to which `squares` adds the squares of its one array.
+ */
+export type Sweep = 'squares' | SweepBlock;
+export interface SweepBlock {
+  readonly arrays: number;
+  readonly instructions: readonly (Instruction & { readonly guard?: number })[];
+  readonly guards: readonly { readonly array: number; readonly below: number }[];
+}
+
 /** What a kernel writes at the pointer `report`, for the first index that is out of range. */
 export const reportFields = ['height', 'index', 'isScatter'] as const;

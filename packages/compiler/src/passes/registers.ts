@@ -26,7 +26,7 @@ type Source = Extract<Instruction, { readonly op: 'word' | 'load' }>;
 /** Spilled values lie in the frame from here on, behind the totals of a nest's folds. */
 const firstSpill = 2048;
 
-function allocateBlock(
+export function allocateBlock(
   { instructions, totals, keepsTotals }: Block,
   machine: Machine,
 ): Instruction[] {

@@ -29,9 +29,11 @@ const registerOpcodes = {
   mulLanes: 0x4e_a0_9c_00,
   zip1: 0x4e_80_38_00,
   zip2: 0x4e_80_78_00,
-  /** These two take the vectors as two lanes of 64 bits. */
+  /** These four take the vectors as two lanes of 64 bits. */
   zip1Pairs: 0x4e_c0_38_00,
   zip2Pairs: 0x4e_c0_78_00,
+  fmlaPairs: 0x4e_60_cc_00,
+  fcvtl: 0x0e_61_78_00,
   ld1r: 0x4d_40_c8_00,
   add: 0x8b_00_00_00,
   sub: 0xcb_00_00_00,

@@ -16,7 +16,8 @@ import {
 import type { Code } from './code.ts';
 
 /** `counter` is that of the innermost loop, and `call` names the present call. */
-const [counter, spare, other, frame, call, link] = [12, 13, 14, 19, 20, 30];
+export const [counter, spare, frame] = [12, 13, 19];
+const [other, call, link] = [14, 20, 30];
 
 /** The bit of FPCR that flushes denormals, and the bit of FPSR that says that a result was flushed. */
 const [flushesBit, underflowBit] = [24, 3];
@@ -130,7 +131,8 @@ function writeLookup(
   for (const end of ends) end();
 }
 
-function writeEntry(code: Code, encoder: Arm64Encoder): Pick<Control, 'enter' | 'leave'> {
+/** Writes a function of C around a sweep, which finds the argument in `frame`, or else around a list. */
+export function writeEntry(code: Code, encoder: Arm64Encoder, writeSweep?: () => void) {
   const { registers, immediate, set } = encoder;
   const general = [frame, call, link];
   const vectors = [8, 9, 10, 11, 12, 13, 14, 15];
@@ -142,12 +144,13 @@ function writeEntry(code: Code, encoder: Arm64Encoder): Pick<Control, 'enter' | 
   vectors.forEach((each, index) => immediate('strD', each, sp, vectorsAt + 8 * index));
   registers('mrsFpcr', spare);
   immediate('strX', spare, sp, controlAt);
-  set(spare, 2 ** flushesBit);
+  set(spare, writeSweep ? 0 : 2 ** flushesBit);
   registers('msrFpcr', spare);
   registers('msrFpsr', zero);
   immediate('addImmediate', frame, 0);
   immediate('ldrX', call, frame, frameHeader.firstCall);
-  goOn(encoder);
+  if (writeSweep) writeSweep();
+  else goOn(encoder);
 
   const leave = code.position();
   immediate('ldrX', spare, sp, controlAt);

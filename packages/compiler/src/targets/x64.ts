@@ -28,13 +28,16 @@ import {
 } from './x64-encoder.ts';
 import { type AddressOf, avx2, avx512, createVectorWriter } from './x64-vectors.ts';
 
-const pointers = [rcx, rdx, rsi, rdi, 8, 9, 10, 11, 12, 13, 14, 15];
+export const pointers = [rcx, rdx, rsi, rdi, 8, 9, 10, 11, 12, 13, 14, 15];
 
-const at = (base: number, bytes = 0): Extract<Operand, { base: number }> => ({ base, bytes });
+export const at = (base: number, bytes = 0): Extract<Operand, { base: number }> => ({
+  base,
+  bytes,
+});
 const firstArgument = (convention: CallingConvention): number =>
   convention === 'win32' ? rcx : rdi;
 
-const addressOf: AddressOf = ({ pointer, offset, stride }, lane = 0) => {
+export const addressOf: AddressOf = ({ pointer, offset, stride }, lane = 0) => {
   const bytes = 4 * (offset + lane * stride);
   return pointer === framePointer
     ? at(rbp, frameHeader.bytes + bytes)
@@ -126,13 +129,15 @@ function createAssembler(
   };
 }
 
-/** Round to nearest, no exceptions, and denormals flushed among both operands and results. */
-const controlWord = 0x9f_c0;
+/** Control words that round to nearest, without exceptions. One flushes both operands and results. */
+const [flushesDenormals, keepsDenormals] = [0x9f_c0, 0x1f_80];
 
-function writeEntry(
+/** Writes a function of C around a sweep, which finds the argument in rbp, or else around a list. */
+export function writeEntry(
   code: Code,
   { scalar, vector, plain }: X64Encoder,
   convention: CallingConvention,
+  writeSweep?: () => void,
 ): Pick<Control, 'enter' | 'leave'> {
   // The registers that Windows wants kept include those of other systems. Below them on the stack lie
   // 32 bytes for a function that is called, and the stack stays aligned to 16.
@@ -147,11 +152,12 @@ function writeEntry(
     vector('vmovupsStore', 128, each, 0, at(rsp, vectorsAt + 16 * index)),
   );
   scalar('stmxcsr', 32, 0, at(rsp, controlAt));
-  scalar('movImmediate', 32, 0, at(rsp), controlWord);
+  scalar('movImmediate', 32, 0, at(rsp), writeSweep ? keepsDenormals : flushesDenormals);
   scalar('ldmxcsr', 32, 0, at(rsp));
   scalar('load', 64, rbp, firstArgument(convention));
   scalar('load', 64, rax, at(rbp, frameHeader.firstCall));
-  scalar('jmp', 32, 0, at(rax));
+  if (writeSweep) writeSweep();
+  else scalar('jmp', 32, 0, at(rax));
 
   const leave = code.position();
   plain('vzeroupper');

@@ -17,6 +17,7 @@ import {
   systemClock,
   threadsBeside,
 } from '@lockstep/shared';
+import { compileUpdates } from '@lockstep/tensorflow';
 import type { Options } from '../options/option-table.ts';
 import type { WorkerTimes } from '../reporting/worker-times.ts';
 import { acquireLock } from '../storage/disk/lock.ts';
@@ -83,6 +84,7 @@ export function createHost(
   const { log, whenNeeded, onWorkersLost } = program;
   const isInBackground = whenNeeded !== undefined;
   const clock = isInBackground ? backgroundClock : systemClock;
+  compileUpdates(log.info);
   return {
     clock,
     log,

@@ -2,7 +2,7 @@
  * Element-wise work on flats that several threads can share. They cut it between parts, which
  * changes no bit.
  */
-import type { UpdateKernel } from './kernels/resident.ts';
+import type { UpdateSettings } from './kernels/updates.ts';
 import { inParts, type Chunked } from './chunked.ts';
 import type { Rounded } from './wire-format.ts';
 
@@ -20,10 +20,10 @@ export type Task =
   | { readonly do: 'copy'; readonly flats: readonly [target: Float32Array, source: Float32Array] }
   | UpdateTask;
 
-export interface UpdateTask {
+export interface UpdateTask extends UpdateSettings {
   readonly do: 'update';
   /**
-   * Arrays of the update. `slots`: the optimizer's state, in the order of the kernel's arguments,
+   * Arrays of the update. `slots`: the optimizer's state, in the order of the kernel's formula,
    * then the weights' average, if any.
    */
   readonly flats: readonly [
@@ -31,15 +31,6 @@ export interface UpdateTask {
     gradient: Float32Array,
     ...slots: Float32Array[],
   ];
-  readonly kernel: UpdateKernel;
-  /** The optimizer's constants: the kernel's parameters after the number of elements. */
-  readonly constants: readonly number[];
-  /**
-   * Clipping: the gradient's elements are limited to [-limit, limit] first. Undefined: no clipping.
-   */
-  readonly limit: number | undefined;
-  /** How far the moving average of the weights moves towards them, as a share of the difference. */
-  readonly averageShare?: number;
 }
 
 export interface Threads {

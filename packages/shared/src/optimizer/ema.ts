@@ -3,17 +3,14 @@
  * 1992; for the images of GANs: Yazıcı et al., "The unusual effectiveness of averaging in GAN
  * training", ICLR 2019).
  *
- * Order of operations after every update, each one rounded to float32 (`f`):
- *
- *     c = f(1 - decay), or with `warmup` after s completed steps f(max(1 - decay, 9 / (10 + s)))
- *     at the start           average = the initial weights
- *     for each element       average = f(average + f(c * f(w - average)))
+ * The average starts as the initial weights. In the pass of every update (`kernels/updates.ts`), it
+ * moves towards them by the share 1 - decay, or with `warmup` after s completed steps by
+ * max(1 - decay, 9 / (10 + s)).
  *
  * State: that of the optimizer, and the slot `average`.
  */
-import { moveAverage } from '../numbers/kernels/resident.ts';
 import type { AverageSpec } from '../recipe/optimizers.ts';
-import { type Optimizer, refuseState } from './optimizer.ts';
+import { type Optimizer, refuseState, updateBy } from './optimizer.ts';
 
 /**
  * Makes an optimizer keep a moving average of the weights too. `average`: a copy of the weights,
@@ -31,15 +28,8 @@ export function averaging(
       const share = Math.fround(
         Math.max(1 - decay, warmup === true ? 9 / (10 + (options?.step ?? 0)) : 0),
       );
-      const { task, part, complete } = optimizer.begin(weights, gradient, options);
-      return {
-        task: { ...task, flats: [...task.flats, average], averageShare: share },
-        part(start, end) {
-          part(start, end);
-          moveAverage(average.subarray(start, end), weights.subarray(start, end), share);
-        },
-        complete,
-      };
+      const { task, complete } = optimizer.begin(weights, gradient, options);
+      return updateBy({ ...task, flats: [...task.flats, average], averageShare: share }, complete);
     },
     state() {
       const { slots, scalars } = optimizer.state();

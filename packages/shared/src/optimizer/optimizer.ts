@@ -3,7 +3,7 @@
  * knowing the optimizer. Every operation is rounded to float32, in the order that each update rule
  * gives: resuming gives the bits of a run that never stopped.
  */
-import { kernelCall, type ResidentFlats, type UpdateKernel } from '../numbers/kernels/resident.ts';
+import { prepareUpdate, type UpdateKernel } from '../numbers/kernels/updates.ts';
 import type { UpdateTask } from '../numbers/share.ts';
 import { LockstepError } from '../program/errors.ts';
 import type { OptimizerKind, OptimizerSpec } from '../recipe/optimizers.ts';
@@ -62,10 +62,7 @@ export interface UpdateOptions {
 }
 
 export interface Update {
-  /**
-   * Updates the weights from element `start`, a multiple of `blockLength`, to `end`. Each is to be
-   * updated once, in any order.
-   */
+  /** Updates the weights from element `start` to `end`. Each is to be updated once, in any order. */
   part(start: number, end: number): void;
   /** The update as a task for another thread, which does the same work as `part`. */
   readonly task: UpdateTask;
@@ -94,19 +91,17 @@ export function clipScale(norm: number, limit: number | undefined): number {
 }
 
 /**
- * Creates an optimizer from the arithmetic of its kind. `resident` and `scalars` are the state at
+ * Creates an optimizer from the arithmetic of its kind. `slots` and `scalars` are the state at
  * the start, which updates change.
  */
 export function optimizerFrom(
   spec: OptimizerSpec,
-  resident: ResidentFlats<string>,
+  slots: Readonly<Record<string, Float32Array>>,
   scalars: Record<string, number>,
   rule: Rule,
 ): Optimizer {
   const { kind, schedule, reduceOnPlateau, clipValue: limit } = spec;
   const settings = { ...spec };
-  const { flats: slots } = resident;
-  const addresses = Object.values(resident.addresses);
   const plateau = reduceOnPlateau && createPlateau(reduceOnPlateau, scalars);
   const rateAt = (step: number): number =>
     settings.learningRate *
@@ -124,19 +119,8 @@ export function optimizerFrom(
     ...(schedule === undefined && plateau === undefined ? {} : { rateAt }),
     ...(plateau === undefined ? {} : { plateau }),
     begin(weights, gradient, { scale = 1, step = 0 } = {}) {
-      const { kernel, constants } = rule.step(scale, rateAt(step));
-      const update = kernelCall(kernel, addresses, constants);
-      return {
-        part: (start, end) => resident.update(weights, gradient, update, limit, start, end),
-        task: {
-          do: 'update',
-          flats: [weights, gradient, ...Object.values(slots)],
-          kernel,
-          constants,
-          limit,
-        },
-        complete,
-      };
+      const flats = [weights, gradient, ...Object.values(slots)] as const;
+      return updateBy({ do: 'update', flats, ...rule.step(scale, rateAt(step)), limit }, complete);
     },
     state: () => ({ slots, scalars: { ...scalars } }),
     restore(saved) {
@@ -144,6 +128,16 @@ export function optimizerFrom(
       for (const [name, flat] of Object.entries(slots)) flat.set(saved.slots[name]!);
       Object.assign(scalars, saved.scalars);
     },
+  };
+}
+
+export function updateBy(task: UpdateTask, complete: () => void): Update {
+  let part: Update['part'] | undefined;
+  // An update that a GPU carries out needs no code here.
+  return {
+    part: (start, end) => (part ??= prepareUpdate(task, task.flats))(start, end),
+    task,
+    complete,
   };
 }
 

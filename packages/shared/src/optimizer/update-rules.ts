@@ -1,9 +1,10 @@
 /**
- * The arithmetic of every optimizer, by kind. Settings are checked already
- * (`recipe/optimizers.ts`). Clipping is the caller's part (`apply-gradients.ts`), which reports the
- * norm before it.
+ * The state and the constants of every optimizer, by kind. What happens to each element is in
+ * `numbers/kernels/updates.ts`. Constants are rounded to float32 once (`f`), differences after a
+ * float64 subtraction. Settings are checked already (`recipe/optimizers.ts`). Clipping is the
+ * caller's part (`apply-gradients.ts`), which reports the norm before it.
  */
-import { createResidentFlats, type ResidentFlats } from '../numbers/kernels/resident.ts';
+import { createArenaFor } from '../numbers/kernels/workspace.ts';
 import type { Chunked } from '../numbers/chunked.ts';
 import { copyInParts } from '../numbers/share.ts';
 import type { OptimizerKind, OptimizerSpec } from '../recipe/optimizers.ts';
@@ -45,28 +46,25 @@ export function* createOptimizer(
 
 const f = Math.fround;
 
-const stateFor = (weights: Float32Array, slots: readonly string[]): ResidentFlats<string> =>
-  createResidentFlats(weights.length, slots, weights);
+/** An arena's arrays begin at cache lines, so that no vector lies across two. */
+function stateFor(
+  { length }: Float32Array,
+  slots: readonly string[],
+): Record<string, Float32Array> {
+  const content = `The optimizer of a network of ${length} parameters (${slots.join(', ')})`;
+  const allocate = createArenaFor(
+    slots.map(() => length),
+    content,
+  );
+  return Object.fromEntries(slots.map((name) => [name, allocate(length)]));
+}
 
 /**
  * Adam (Kingma & Ba, "Adam: a method for stochastic optimization", ICLR 2015, algorithm 1) as TF.js
  * 4.22 has it: epsilon outside the square root, beta^t by repeated multiplication, defaults beta1
  * 0.9, beta2 0.999, epsilon 1e-7.
  *
- * Order of operations, each one rounded to float32 (`f` below); constants are rounded once, the
- * differences after a float64 subtraction. TF.js's `cpu` backend computes in the same order and
- * gives the same bits.
- *
- *     b1 = f(beta1)  b2 = f(beta2)  c1 = f(1 - beta1)  c2 = f(1 - beta2)  e = f(epsilon)
- *     at the start           accBeta1 = b1, accBeta2 = b2, m = v = 0
- *     once an update         lr = f(rate), r1 = f(1 - accBeta1), r2 = f(1 - accBeta2)
- *     for each element       g = f(g * scale), which is g with scale 1
- *                            m = f(f(m * b1) + f(g * c1))
- *                            v = f(f(v * b2) + f(f(g * g) * c2))
- *                            w = f(f(f(f(m / r1) / f(f(sqrt(f(v / r2))) + e)) * -lr) + f(w * keep))
- *     once an update         accBeta1 = f(accBeta1 * b1), accBeta2 = f(accBeta2 * b2)
- *
- * `keep` is 1, which changes no bit. State: slots `m`, `v`; scalars `accBeta1`, `accBeta2`.
+ * TF.js's `cpu` backend gives the same bits. State: slots `m`, `v`; scalars `accBeta1`, `accBeta2`.
  */
 function adam(spec: SpecOf<'adam'>, weights: Float32Array): Optimizer {
   return adamWith(spec, weights, () => 1);
@@ -114,14 +112,6 @@ function adamWith(
  * Adamax (Kingma & Ba 2015, algorithm 2) as TF.js 4.22 has it, with its order of operations and
  * Adam's constants and defaults.
  *
- *     at the start           accBeta1 = b1, m = u = 0
- *     once an update         lr = f(f(rate) / f(1 - accBeta1))
- *     for each element       g = f(g * scale), which is g with scale 1
- *                            m = f(f(m * b1) + f(g * c1))
- *                            u = max(f(u * b2), |g|)
- *                            w = f(f(-lr * f(m / f(u + e))) + w)
- *     once an update         accBeta1 = f(accBeta1 * b1)
- *
  * State: slots `m`, `u`; scalar `accBeta1`.
  */
 function adamax(spec: SpecOf<'adamax'>, weights: Float32Array): Optimizer {
@@ -145,33 +135,25 @@ function adamax(spec: SpecOf<'adamax'>, weights: Float32Array): Optimizer {
 /**
  * Adagrad (Duchi, Hazan & Singer, "Adaptive subgradient methods for online learning and stochastic
  * optimization", JMLR 2011) with TF.js's defaults. It is RMSProp whose squared gradients are summed
- * rather than averaged, so it takes that kernel with d = c = 1. TF.js multiplies by the rate after
+ * rather than averaged, so it takes that kernel with both factors 1. TF.js multiplies by the rate after
  * the division, which gives other last bits.
  *
  * State: slot `v`, which starts at `initialAccumulatorValue`; no scalars.
  */
 function adagrad(spec: SpecOf<'adagrad'>, weights: Float32Array): Optimizer {
   const { initialAccumulatorValue = 0.1, epsilon = 1e-7 } = spec;
-  const resident = stateFor(weights, ['v']);
-  resident.flats['v']!.fill(initialAccumulatorValue);
+  const slots = stateFor(weights, ['v']);
+  slots['v']!.fill(initialAccumulatorValue);
   const step: Rule['step'] = (scale, rate) => ({
     kernel: 'rmsprop',
     constants: [scale, 1, 1, f(epsilon), f(rate)],
   });
-  return optimizerFrom(spec, resident, {}, { step });
+  return optimizerFrom(spec, slots, {}, { step });
 }
 
 /**
  * Adadelta (Zeiler, "ADADELTA: an adaptive learning rate method", 2012) as TF.js 4.22 has it, with
  * its order of operations. Unlike the paper, it divides by the average before this gradient.
- *
- *     r = f(rho)  c = f(1 - rho)  e = f(epsilon)
- *     once an update         lr = f(rate)
- *     for each element       g = f(g * scale), which is g with scale 1
- *                            d = f(f(f(sqrt(f(u + e))) / f(sqrt(f(v + e)))) * g)
- *                            v = f(f(v * r) + f(f(g * g) * c))
- *                            u = f(f(u * r) + f(f(d * d) * c))
- *                            w = f(f(d * -lr) + w)
  *
  * State: slots `v`, `u`; no scalars.
  */
@@ -187,18 +169,7 @@ function adadelta(spec: SpecOf<'adadelta'>, weights: Float32Array): Optimizer {
 /**
  * RMSProp (Tieleman & Hinton, "Neural networks for machine learning", lecture 6.5, 2012) as TF.js
  * 4.22 has it: epsilon inside the square root, the rate inside the velocity, defaults decay 0.9,
- * momentum 0, epsilon 1e-7.
- *
- * Order of operations, each one rounded to float32 (`f`); TF.js's `cpu` backend computes in the
- * same order and gives the same bits.
- *
- *     d = f(decay)  c = f(1 - decay)  e = f(epsilon)  mu = f(momentum)
- *     once an update         lr = f(rate)
- *     for each element       g = f(g * scale), which is g with scale 1
- *                            v = f(f(v * d) + f(f(g * g) * c))
- *                            change = f(f(g * lr) / f(sqrt(f(v + e))))
- *     without momentum       w = f(w - change)
- *     with momentum          velocity = f(f(velocity * mu) + change);  w = f(w - velocity)
+ * momentum 0, epsilon 1e-7. TF.js's `cpu` backend gives the same bits.
  *
  * State: slot `v`, and `velocity` with momentum; no scalars.
  */
@@ -208,27 +179,17 @@ function rmsprop(spec: SpecOf<'rmsprop'>, weights: Float32Array): Optimizer {
   const c = f(1 - decay);
   const e = f(epsilon);
   const mu = f(momentum);
-  const resident = stateFor(weights, mu === 0 ? ['v'] : ['v', 'velocity']);
+  const slots = stateFor(weights, mu === 0 ? ['v'] : ['v', 'velocity']);
   const step: Rule['step'] = (scale, rate) =>
     mu === 0
       ? { kernel: 'rmsprop', constants: [scale, d, c, e, f(rate)] }
       : { kernel: 'rmspropWithMomentum', constants: [scale, d, c, e, mu, f(rate)] };
-  return optimizerFrom(spec, resident, {}, { step });
+  return optimizerFrom(spec, slots, {}, { step });
 }
 
 /**
  * Plain gradient descent, with classical momentum when asked for, as TF.js 4.22 has both
- * (`tf.train.sgd`, `tf.train.momentum`).
- *
- * Order of operations, each one rounded to float32 (`f`); TF.js's `cpu` backend computes in the
- * same order and gives the same bits.
- *
- *     mu = f(momentum)
- *     once an update         lr = f(rate)
- *     for each element       g = f(g * scale), which is g with scale 1
- *     without momentum       w = f(f(-lr * g) + w)
- *     with momentum          velocity = f(f(mu * velocity) + g);  w = f(f(-lr * velocity) + w)
- *     with Nesterov's        the same velocity;  w = f(f(-lr * f(g + f(velocity * mu))) + w)
+ * (`tf.train.sgd`, `tf.train.momentum`). TF.js's `cpu` backend gives the same bits.
  *
  * State: slot `velocity` with momentum, nothing without; no scalars.
  */
@@ -236,10 +197,10 @@ function sgd(spec: SpecOf<'sgd'>, weights: Float32Array): Optimizer {
   const { momentum = 0, nesterov = false } = spec;
   const kernel = nesterov ? 'descendWithNesterov' : 'descendWithMomentum';
   const mu = f(momentum);
-  const resident = stateFor(weights, mu === 0 ? [] : ['velocity']);
+  const slots = stateFor(weights, mu === 0 ? [] : ['velocity']);
   const step: Rule['step'] = (scale, rate) =>
     mu === 0
       ? { kernel: 'descend', constants: [scale, -f(rate)] }
       : { kernel, constants: [scale, mu, -f(rate)] };
-  return optimizerFrom(spec, resident, {}, { step });
+  return optimizerFrom(spec, slots, {}, { step });
 }

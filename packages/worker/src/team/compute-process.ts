@@ -1,8 +1,10 @@
 /** The program of each process of a team: answers its worker's requests over Node's IPC channel. */
-import { LockstepError, stackOf } from '@lockstep/shared';
+import { createLogger, LockstepError, stackOf } from '@lockstep/shared';
+import { compileUpdates } from '@lockstep/tensorflow';
 import { createAnswering } from './answering.ts';
 import type { TeamRequest, Reply } from './messages.ts';
 
+compileUpdates(createLogger({ level: 'warn' }).warn);
 const answer = createAnswering();
 const send = (reply: Reply): void => void process.send!(reply);
 

@@ -7,8 +7,9 @@ import { LockstepError } from '../../program/errors.ts';
 import { sumInto } from '../tensor/sum.ts';
 import { compileKernels, createKernels } from './module.ts';
 import { drawRows } from './noise.ts';
-import { createResidentFlats } from './resident.ts';
 import { squaredNorm } from './sums.ts';
+import { prepareUpdate } from './updates.ts';
+import { createArenaFor } from './workspace.ts';
 
 const fails =
   (code: string, pattern: RegExp) =>
@@ -41,9 +42,13 @@ function countingMemories<T>(run: () => T): { made: T; count: number } {
 describe('wasm kernel memory', () => {
   test('does not grow over a thousand rounds, so views stay valid', () => {
     const length = 3 * 8192 + 5;
-    const resident = createResidentFlats(length, ['velocity']);
+    const velocity = createArenaFor([length])(length);
     const weights = new Float32Array(length);
-    const { velocity } = resident.flats;
+    const descent = {
+      kernel: 'descendWithMomentum',
+      constants: [1, 0, -1],
+      limit: undefined,
+    } as const;
     const { buffer, byteLength } = {
       buffer: velocity.buffer,
       byteLength: velocity.buffer.byteLength,
@@ -57,14 +62,12 @@ describe('wasm kernel memory', () => {
         sumInto(gradients[0], [gradients[0], gradients[1]]);
         assert.ok(squaredNorm(gradients[0]) > 0);
         drawRows(rows, 'normal', 1500, { key: [0, 0], counter: [round, 0, 0] });
-        resident.update(weights, gradients[0], (kernels, own, gradient, _, elements) =>
-          kernels.descend(own, gradient, elements, 1, -1),
-        );
+        prepareUpdate(descent, [weights, gradients[0], velocity])(0, length);
       }
-      return createResidentFlats(1, ['velocity']);
+      return createArenaFor([1])(1);
     });
     assert.equal(count, 1, 'only the one made on purpose, which shows that memories are counted');
-    assert.equal(made.flats.velocity.length, 1);
+    assert.equal(made.length, 1);
     assert.equal(velocity.buffer, buffer);
     assert.equal(buffer.byteLength, byteLength);
     assert.ok(byteLength >= length * 4 && byteLength < length * 4 + 2 * 65_536);
@@ -73,17 +76,16 @@ describe('wasm kernel memory', () => {
   });
 
   test('rejects more than 4 GiB and names the purpose', () => {
-    const pattern =
-      /^The optimizer of a network of 400000000 parameters \(a, m, v\) takes 4\.5 GiB, more than the limit of 4 GiB\. Make/;
     assert.throws(
-      () => createResidentFlats(400_000_000, ['a', 'm', 'v']),
-      fails('recipe-invalid', pattern),
+      () => createKernels(4.5 * 2 ** 30, 'A test'),
+      fails('recipe-invalid', /^A test takes 4\.5 GiB, more than the limit of 4 GiB\. Make/),
     );
   });
 
   test('fits the largest allowed network with three optimizer slots', needsAddresses, () => {
-    const { flats } = createResidentFlats(2 ** 28, ['a', 'm', 'v']);
-    assert.equal(flats.v.length, 2 ** 28);
+    const lengths = Array<number>(3).fill(2 ** 28);
+    const flats = lengths.map(createArenaFor(lengths));
+    assert.equal(new Set(flats.map(({ buffer }) => buffer)).size, 1);
   });
 
   test('kernels can address the last bytes of 4 GiB', needsAddresses, () => {

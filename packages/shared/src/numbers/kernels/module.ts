@@ -43,7 +43,7 @@ export function createKernels(byteLength: number, content: string) {
   const pages = Math.ceil(byteLength / pageBytes);
   try {
     const memory = new (engine().Memory)({ initial: pages, maximum: pages });
-    return { kernels: kernelsOver(memory), buffer: memory.buffer };
+    return { kernels: kernelsOver(memory), memory, buffer: memory.buffer };
   } catch (cause) {
     if (!(cause instanceof RangeError)) throw cause;
     const advice =

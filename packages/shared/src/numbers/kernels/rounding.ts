@@ -14,7 +14,7 @@ const kernelNames = {
 } as const;
 
 /** The number of elements that the kernels of any format work on, for `count` that are wanted. */
-export const wholeBlocks = (count: number): number => Math.ceil(count / scaledBlock) * scaledBlock;
+const wholeBlocks = (count: number): number => Math.ceil(count / scaledBlock) * scaledBlock;
 
 /**
  * Rounds `count` elements that lie in the kernels' memory, and overwrites the elements after them

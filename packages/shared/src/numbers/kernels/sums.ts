@@ -1,8 +1,11 @@
 /** Sums over flats, wherever they lie (`workspace.ts`). */
 import { atOnce, inParts, type Chunked } from '../chunked.ts';
 import type { Rounded } from '../wire-format.ts';
+import { runMachineCode } from './machine-code.ts';
 import { lanes, wholeLanes } from './module.ts';
-import { roundInPlace, wholeBlocks } from './rounding.ts';
+import { roundInPlace } from './rounding.ts';
+import { runSweep } from './run-sweep.ts';
+import { add, defineSweep, maximumArrays, subtract, type Sweep } from './sweep.ts';
 import { blockLength, reaches, scratch, workspaceOf } from './workspace.ts';
 
 /**
@@ -11,34 +14,49 @@ import { blockLength, reaches, scratch, workspaceOf } from './workspace.ts';
  * `rounded` says. `start` is where a block of that format begins.
  */
 export function sumPart(
-  input: Float32Array,
+  target: Float32Array,
   sources: readonly Float32Array[],
   rounded: Rounded,
   start: number,
   end: number,
 ): void {
-  const workspace = workspaceOf(input);
-  const target = workspace.view(input);
-  const { kernels, source } = workspace;
-  const [first, ...others] = sources
-    .map((flat) => (flat === input ? target : workspace.view(flat)))
-    .map((flat) => ({ flat, isReached: reaches(workspace, flat) }));
-  // Block by block, so that the target's block stays in the cache for all sources.
-  for (let from = start, to = start; from < end; from = to) {
-    const isRounded = from < rounded.count;
-    to = Math.min(end, from + blockLength, isRounded ? rounded.count : end);
-    // The last block may not fill its lanes. What the kernels compute beyond the end of a copy is
-    // never read.
-    const isInPlace = reaches(workspace, target) && wholeBlocks(to - from) === to - from;
-    const sum = isInPlace ? target.subarray(from, to) : workspace.target.subarray(0, to - from);
-    if (!isInPlace || first!.flat !== target) sum.set(first!.flat.subarray(from, to));
-    for (const { flat, isReached } of others) {
-      if (!isReached || !isInPlace) source.set(flat.subarray(from, to));
-      const addend = isReached && isInPlace ? flat.byteOffset + from * 4 : source.byteOffset;
-      kernels.add(sum.byteOffset, addend, wholeLanes(to - from));
-      if (isRounded) roundInPlace(kernels, sum, { format: rounded.format, count: to - from });
+  const middle = Math.max(start, Math.min(end, rounded.count));
+  if (start < middle) sumRounded(target, sources, rounded, start, middle);
+  for (let left = sources; ; left = [target, ...left.slice(mostAddends)]) {
+    const addends = left.slice(0, mostAddends);
+    runSweep(sumSweep(addends.length), [target, ...addends], noConstants, middle, end);
+    if (left.length <= mostAddends) return;
+  }
+}
+
+const mostAddends = maximumArrays - 1;
+const noConstants = new Float32Array(0);
+
+const sumSweep = (addends: number): Sweep =>
+  defineSweep(`sum of ${addends}`, { arrays: 1 + addends }, ([, ...sources]) => [
+    sources.reduce((sum, each) => add(sum, each)),
+  ]);
+
+/** Adds block by block, so that a sum stays in the cache while it is rounded. */
+function sumRounded(
+  target: Float32Array,
+  [first, ...others]: readonly Float32Array[],
+  { format }: Rounded,
+  start: number,
+  end: number,
+): void {
+  const { kernels, target: block } = scratch();
+  for (let from = start; from < end; from += blockLength) {
+    const count = Math.min(blockLength, end - from);
+    const sum = block.subarray(0, count);
+    let addend = first!.subarray(from, from + count);
+    for (const flat of others) {
+      const flats = [sum, addend, flat.subarray(from, from + count)];
+      runSweep(sumSweep(2), flats, noConstants, 0, count);
+      roundInPlace(kernels, sum, { format, count });
+      addend = sum;
     }
-    if (!isInPlace) target.set(sum, from);
+    target.set(addend, from);
   }
 }
 
@@ -55,9 +73,8 @@ export function squaredNorm(flat: Float32Array): number {
 }
 
 export function* squaredNormInParts(flat: Float32Array): Chunked<number> {
-  const seen = scratch().view(flat);
   const laneSums = new Float64Array(lanes);
-  yield* inParts(flat.length, (start, end) => addSquares(seen.subarray(start, end), laneSums));
+  yield* inParts(flat.length, (start, end) => addSquares(flat.subarray(start, end), laneSums));
   return sumOfLanes(laneSums);
 }
 
@@ -69,12 +86,11 @@ export const normBlockLength = 8192;
  * once, where eight long sums would take seconds.
  */
 export function* squaredNormInBlocks(flat: Float32Array): Chunked<number> {
-  const seen = scratch().view(flat);
   const laneSums = new Float64Array(lanes);
   let sum = 0;
   yield* inParts(flat.length, (from, to) => {
     for (let start = from; start < to; start += normBlockLength) {
-      addSquares(seen.subarray(start, start + normBlockLength), laneSums.fill(0));
+      addSquares(flat.subarray(start, start + normBlockLength), laneSums.fill(0));
       sum += sumOfLanes(laneSums);
     }
   });
@@ -83,19 +99,15 @@ export function* squaredNormInBlocks(flat: Float32Array): Chunked<number> {
 
 /** The `squaredNorm` of the difference of two arrays, which is rounded to float32. */
 export function squaredDifference(left: Float32Array, right: Float32Array): number {
-  const { kernels, sums, target, source } = scratch();
-  sums.fill(0);
+  const sweep = defineSweep('difference', { arrays: 3 }, ([, a, b]) => [subtract(a!, b!)]);
+  const laneSums = new Float64Array(lanes);
   for (let start = 0; start < left.length; start += blockLength) {
-    const length = Math.min(blockLength, left.length - start);
-    const count = wholeLanes(length);
-    target.set(left.subarray(start, start + length));
-    source.set(right.subarray(start, start + length));
-    // A step of gradient descent at the rate 1 subtracts.
-    kernels.descend(target.byteOffset, source.byteOffset, count, 1, -1);
-    target.fill(0, length, count);
-    kernels.addSquares(sums.byteOffset, target.byteOffset, count);
+    const operands = [left, right].map((flat) => flat.subarray(start, start + blockLength));
+    const difference = scratch().target.subarray(0, operands[0]!.length);
+    runSweep(sweep, [difference, ...operands], noConstants, 0, difference.length);
+    addSquares(difference, laneSums);
   }
-  return sumOfLanes(sums);
+  return sumOfLanes(laneSums);
 }
 
 /** Adds the eight sums of `squaredNorm`, which begin at index `at`. */
@@ -113,10 +125,12 @@ export function sumOfLanes(sums: Float64Array, at = 0): number {
  * belongs to lane 0.
  */
 function addSquares(flat: Float32Array, laneSums: Float64Array): void {
+  const done = runMachineCode('squares', [flat], laneSums, 0, flat.length);
+  if (done === flat.length) return;
   const workspace = workspaceOf(flat);
   const { kernels, sums, source } = workspace;
   sums.set(laneSums);
-  for (let start = 0; start < flat.length; start += blockLength) {
+  for (let start = done; start < flat.length; start += blockLength) {
     const end = Math.min(flat.length, start + blockLength);
     const count = wholeLanes(end - start);
     const isInPlace = reaches(workspace, flat) && count === end - start;

@@ -5,7 +5,7 @@
  * TensorFlow flushes denormals to zero, where V8 and WebAssembly follow IEEE 754. A GPU gives the
  * same bits only after `flushTiny`.
  *
- * WebAssembly's `f32x4.add` gives the bits of a plain JavaScript loop, which adds in float64 and
+ * An addition in float32 gives the bits of a plain JavaScript loop, which adds in float64 and
  * rounds to float32 when it stores: rounding twice is innocuous here (Figueroa, "When is double
  * rounding innocuous?", 1995), since 53 >= 2 * 24 + 2 bits, for +, -, *, / and square root,
  * denormals and overflow included. Only the payload bits of a NaN are unspecified; totals that are

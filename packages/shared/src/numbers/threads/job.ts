@@ -2,6 +2,7 @@
  * The state that the threads of one process share: who takes which part of a job, and which threads
  * are working.
  */
+import type { Routines } from '../kernels/machine-code.ts';
 import type { Place } from './memory.ts';
 import type { Task } from '../share.ts';
 
@@ -15,6 +16,7 @@ export interface Job {
   /** The arithmetic to do, with addresses in place of the arrays. */
   readonly task: Omit<Task, 'flats'> & { readonly flats: readonly Place[] };
   readonly length: number;
+  readonly routines: Routines;
   /** How many parts of the arrays the threads have taken, and how many are done. */
   readonly counts: Int32Array;
 }

@@ -3,6 +3,7 @@
  * exits while a thread is inside it.
  */
 import { parentPort, workerData } from 'node:worker_threads';
+import { adoptRoutines } from '../kernels/machine-code.ts';
 import { type Board, type Job, mayWork, rest, takeParts, wake } from './job.ts';
 import { canFindFlats, flatAt } from './memory.ts';
 import type { Task } from '../share.ts';
@@ -23,7 +24,8 @@ parentPort!.on('message', (job: Job) => {
   rest(board, thread);
 });
 
-function work({ task, length, counts }: Job): void {
+function work({ task, length, routines, counts }: Job): void {
+  adoptRoutines(routines);
   const own = { ...task, flats: task.flats.map(flatAt) } as unknown as Task;
   const parts = takeParts(counts, length, (start, end) => carryOut(own, start, end));
   while (mayWork(board) && parts.next().done !== true);

@@ -1,5 +1,3 @@
-import type { MapAgain } from '../../numbers/kernels/windows.ts';
-
 /**
  * The handle by which another process opens a region of shared memory: whose it is, and a token
  * that only that region holds.
@@ -32,8 +30,6 @@ export interface MemoryCalls {
   /** Maps the first bytes of a file, and returns their address. */
   readonly map: (descriptor: number, bytes: number, isWritable: boolean) => bigint | undefined;
   readonly unmap: (address: bigint, bytes: number) => void;
-  /** Absent where memory that is in use cannot be replaced. */
-  readonly mapAgain?: MapAgain;
   /** Returns the two ends of a new pipe. Absent where other processes could not open it. */
   readonly createPipe?: () => Pipe | undefined;
 }

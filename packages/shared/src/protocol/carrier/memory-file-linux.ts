@@ -16,11 +16,6 @@ const MFD_NOEXEC_SEAL = 8;
 const PROT_READ = 1;
 const PROT_WRITE = 2;
 const MAP_SHARED = 1;
-const MAP_PRIVATE = 2;
-const MAP_FIXED = 0x10;
-const MAP_ANONYMOUS = 0x20;
-const MREMAP_MAYMOVE = 1;
-const MREMAP_FIXED = 2;
 const F_ADD_SEALS = 1033;
 const F_GET_SEALS = 1034;
 const F_SEAL_SHRINK = 2;
@@ -41,11 +36,10 @@ export function linuxCalls(ffi: typeof koffi): MemoryCalls {
     ...argument: ['int', number] | []
   ) => number;
   const mmap = library.func('void *mmap(void *, size_t, int, int, int, long)') as (
-    address: Uint8Array | null,
+    address: null,
     ...numbers: number[]
   ) => bigint;
   const munmap = library.func('int munmap(void *, size_t)');
-  const mremap = library.func('void *mremap(void *, size_t, size_t, int, void *)');
   const pipe2 = library.func('int pipe2(int *, int)');
   /** The result of mmap on failure: (void *) -1. */
   const mapFailed = 2n ** BigInt(8 * ffi.sizeof('void *')) - 1n;
@@ -80,15 +74,6 @@ export function linuxCalls(ffi: typeof koffi): MemoryCalls {
       return address === mapFailed ? undefined : address;
     },
     unmap: (address, bytes) => void munmap(address, bytes),
-    mapAgain(target, source) {
-      const privately = MAP_PRIVATE | MAP_FIXED | MAP_ANONYMOUS;
-      const address: unknown =
-        source === undefined
-          ? mmap(target, target.length, PROT_READ | PROT_WRITE, privately, -1, 0)
-          : // An old size of 0 leaves the first mapping as it is.
-            mremap(source, 0, source.length, MREMAP_MAYMOVE | MREMAP_FIXED, target);
-      return address !== mapFailed;
-    },
     createPipe() {
       const ends = new Int32Array(2);
       if (pipe2(ends, O_NONBLOCK | O_CLOEXEC) !== 0) return undefined;

@@ -8,7 +8,6 @@
  */
 import { closeSync, fstatSync, writeSync } from 'node:fs';
 import { type Chunked, partLength } from '../../numbers/chunked.ts';
-import { allowWindows } from '../../numbers/kernels/windows.ts';
 import { loadKoffi } from '../../program/koffi.ts';
 import { system } from '../../program/system.ts';
 import type { MemoryCalls, Pipe, RegionOffer } from './memory-calls.ts';
@@ -124,7 +123,6 @@ export function viewMemoryFile(descriptor: number, access: Access): Views | unde
     if (address === undefined) return;
     memory = calls.view(address, bytes);
     accessOfBuffers.set(memory, access);
-    if (access === 'write' && calls.mapAgain !== undefined) allowWindows(memory, calls.mapAgain);
     mapped.register(memory, { address, bytes });
   };
   return (offset, length) => {

@@ -146,7 +146,7 @@ function createUpdater(compute: Compute, run: Run, networks: ReadonlyMap<string,
 }
 
 /**
- * One memory for weights, their rounded copy, optimizers and a gradient: kernels and TensorFlow
+ * One memory for weights, their rounded copy and a gradient: kernels and TensorFlow
  * work there without copying.
  */
 function arenaFor(
@@ -154,8 +154,8 @@ function arenaFor(
   lent: readonly LentNetwork[],
   isRounded: boolean,
 ): (length: number) => Float32Array {
-  const lengths = lent.flatMap(({ name, slots }) =>
-    Array<number>((isRounded ? 2 : 1) + slots.length).fill(manifests[name]!.length),
+  const lengths = lent.flatMap(({ name }) =>
+    Array<number>(isRounded ? 2 : 1).fill(manifests[name]!.length),
   );
   return createArenaFor([...lengths, longestGradient]);
 }

@@ -166,6 +166,51 @@ export function descendReference(
   }
 }
 
+export function nesterovReference(
+  [weights, gradient, velocity]: readonly Float32Array[],
+  [scale = 0, momentum = 0, negativeRate = 0]: readonly number[],
+): void {
+  for (let index = 0; index < weights!.length; index += 1) {
+    const g = f(gradient![index]! * scale);
+    velocity![index] = f(momentum * velocity![index]!) + g;
+    weights![index]! += f(negativeRate * f(g + f(velocity![index]! * momentum)));
+  }
+}
+
+export function adamaxReference(
+  [weights, gradient, m, u]: readonly Float32Array[],
+  [scale = 0, b1 = 0, b2 = 0, c1 = 0, e = 0, negativeRate = 0]: readonly number[],
+): void {
+  for (let index = 0; index < weights!.length; index += 1) {
+    const g = f(gradient![index]! * scale);
+    m![index] = f(m![index]! * b1) + f(g * c1);
+    u![index] = Math.max(f(u![index]! * b2), Math.abs(g));
+    weights![index]! += f(negativeRate * f(m![index]! / f(u![index]! + e)));
+  }
+}
+
+export function adadeltaReference(
+  [weights, gradient, v, u]: readonly Float32Array[],
+  [scale = 0, rho = 0, c = 0, e = 0, negativeRate = 0]: readonly number[],
+): void {
+  for (let index = 0; index < weights!.length; index += 1) {
+    const g = f(gradient![index]! * scale);
+    const d = f(f(f(Math.sqrt(f(u![index]! + e))) / f(Math.sqrt(f(v![index]! + e)))) * g);
+    v![index] = f(v![index]! * rho) + f(f(g * g) * c);
+    u![index] = f(u![index]! * rho) + f(f(d * d) * c);
+    weights![index]! += f(d * negativeRate);
+  }
+}
+
+export function averageReference(
+  average: Float32Array,
+  weights: Float32Array,
+  share: number,
+): void {
+  for (let index = 0; index < average.length; index += 1)
+    average[index]! += f(share * f(weights[index]! - average[index]!));
+}
+
 /**
  * The four random words that the generator Philox4x32-10 gives for one counter, as its authors
  * define it.
