@@ -1,6 +1,10 @@
 /** Random graphs of the compiler's operators, on numbers of every kind, and their comparison with the interpreter. */
 import * as c from '@lockstep/compiler';
 import { elementCount, sequence } from '@lockstep/shared';
+import {
+  convolveByWinograd,
+  filterGradientByWinograd,
+} from '../../packages/compiler/src/operators/convolution/winograd.ts';
 import { formulas } from '../../packages/compiler/src/operators/elementwise.ts';
 import { loadPlan } from '../../packages/tensorflow/src/jit/runtime/executable.ts';
 import type { Processor } from '../../packages/tensorflow/src/jit/runtime/processor.ts';
@@ -42,6 +46,12 @@ function createRandom(seed: number, index: number) {
     real: () => next() / 2 ** 31 - 1,
   };
 }
+
+const winograd = {
+  ...c.fastConvolutions,
+  convolve: convolveByWinograd,
+  filterGradient: filterGradientByWinograd,
+};
 
 /** The most elements that a node may work on, since the interpreter is slow. */
 const mostWork = 60_000;
@@ -132,10 +142,17 @@ export function randomCase(seed: number, index: number): Case {
     const slides = slidesOver(image.shape.slice(1, -1));
     const filter = () => ofShape([...slides.map(({ taps }) => taps), groups, ins, outs]);
     const dy = () => ofShape([x.shape[0]!, ...positionsOf(slides), groups, outs]);
+    // At these sizes, Winograd's algorithm would never be chosen.
+    const suitsWinograd = groups === 1 && slides.every(({ dilation }) => dilation === 1);
+    const { convolve, filterGradient, inputGradient } = pick([
+      c,
+      c.fastConvolutions,
+      suitsWinograd ? winograd : c,
+    ]);
     return pick([
-      () => c.convolve(x, filter(), slides),
-      () => c.filterGradient(x, dy(), slides),
-      () => c.inputGradient(dy(), filter(), slides),
+      () => convolve(x, filter(), slides),
+      () => filterGradient(x, dy(), slides),
+      () => inputGradient(dy(), filter(), slides),
     ])();
   }
   function pooling(given: c.Node) {

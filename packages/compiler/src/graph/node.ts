@@ -135,6 +135,10 @@ export const withoutReshape = (node: Node): Node =>
 
 export const along = (source: number, size: number, step = 1): ViewAxis => ({ size, source, step });
 export const repeated = (size: number): ViewAxis => ({ size, source: 0, step: 0 });
+export const axesOf = ({ shape }: Node): ViewAxis[] => shape.map((size, axis) => along(axis, size));
+/** The axes of one factor of a product, as another has them that does not depend on them. */
+export const ignoring = (...axes: readonly ViewAxis[]): ViewAxis[] =>
+  axes.map(({ size }) => repeated(size));
 
 /**
  * Rearranges a tensor, from the element at `start` on. Slices, transpositions, broadcasts and the

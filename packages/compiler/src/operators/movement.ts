@@ -57,6 +57,17 @@ export function stack(parts: readonly Node[], axis: number): Node {
   return concat(expanded, axis);
 }
 
+/** From [batch, ...sides, ...strides, channels] to an image whose sides are so many times as long. */
+export function interleave(x: Node): Node {
+  const sides = range(x.shape.length / 2 - 1).map((side) => [1 + side, x.shape.length / 2 + side]);
+  const sizes = sides.map(([side, stride]) => x.shape[side!]! * x.shape[stride!]!);
+  return reshape(transpose(x, [0, ...sides.flat(), x.shape.length - 1]), [
+    x.shape[0]!,
+    ...sizes,
+    x.shape.at(-1)!,
+  ]);
+}
+
 /** Repeats a whole tensor along each axis. */
 export function tile(x: Node, repetitions: Shape): Node {
   const axes = x.shape.flatMap((size, axis) => [repeated(repetitions[axis]!), along(axis, size)]);

@@ -2,9 +2,9 @@
  * Sliding windows, from which convolutions and pooling are made. Images are [batch, ...sides,
  * ...channels], with any number of sides.
  */
-import { along, filled, type Node, reshape, view, type ViewAxis } from '../graph/node.ts';
+import { along, axesOf, filled, type Node, reshape, view, type ViewAxis } from '../graph/node.ts';
 import { range, type Shape } from '../graph/shape.ts';
-import { pad, slice, stack } from './movement.ts';
+import { pad, type Padding, slice, stack } from './movement.ts';
 
 /** How a window moves along one side. Its tap t at position p reads p * stride + t * dilation - before. */
 export interface Slide {
@@ -21,14 +21,12 @@ export interface Slide {
 /** A padded image, and the axes by which a view goes through its windows. */
 export interface Windows {
   readonly padded: Node;
+  readonly borders: Padding;
   readonly batch: ViewAxis;
   readonly positions: readonly ViewAxis[];
   readonly taps: readonly ViewAxis[];
   readonly channels: readonly ViewAxis[];
 }
-
-const channelsOf = ({ shape }: Node, sides: number): ViewAxis[] =>
-  shape.map((size, axis) => along(axis, size)).slice(1 + sides);
 
 export function windowsOf(x: Node, slides: readonly Slide[], padding = 0): Windows {
   const borders = slides.map(({ size, positions, taps, stride, dilation, before }) => {
@@ -37,10 +35,11 @@ export function windowsOf(x: Node, slides: readonly Slide[], padding = 0): Windo
   });
   return {
     padded: pad(x, [[0, 0], ...borders], padding),
+    borders: [[0, 0], ...borders],
     batch: along(0, x.shape[0]!),
     positions: slides.map(({ positions, stride }, side) => along(1 + side, positions, stride)),
     taps: slides.map(({ taps, dilation }, side) => along(1 + side, taps, dilation)),
-    channels: channelsOf(x, slides.length),
+    channels: axesOf(x).slice(1 + slides.length),
   };
 }
 
@@ -111,6 +110,7 @@ export function fromReadingWindows(
     const positions = [0, ...chosen.map(({ position }, at) => position + borders[at]![0])];
     const taps = chosen.map(({ tap }) => tap);
     return computePhase({
+      borders: [[0, 0], ...borders],
       batch: along(0, shape[0]!),
       positions: counts.map((count, at) => along(1 + at, count)),
       taps: chosen.map((phase, at) => along(1 + at, phase.taps, phase.positionStep)),

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { input, type Node } from '../graph/node.ts';
-import { convolve, filterGradient } from '../operators/convolution.ts';
+import { convolve, filterGradient } from '../operators/convolution/direct.ts';
 import { apply } from '../operators/elementwise.ts';
 import { matMul } from '../operators/mat-mul.ts';
 import { transpose } from '../operators/movement.ts';

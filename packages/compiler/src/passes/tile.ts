@@ -148,6 +148,7 @@ function chooseTile(nest: Nest, fold: Fold, laneLoop: number, machine: Machine):
         Math.min(count, most),
         evenPiece(count, most),
         evenPiece(count, Math.min(most, 7)),
+        range(most + 1).findLast((divisor) => count % divisor === 0)!,
       ]))
         consider(sizes.with(first, size), first);
       if (2 * count > most) continue;

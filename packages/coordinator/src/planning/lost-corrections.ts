@@ -60,6 +60,7 @@ function describeFaults({
     bandsGradients: false,
     skipsTrialCalls: false,
     hastensLargeFingerprints: false,
+    choosesConvolutions: false,
     usesOneDnn: false,
     shortensGradients: false,
     composesLayerNorm: false,

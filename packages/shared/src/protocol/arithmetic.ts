@@ -138,6 +138,11 @@ const firstVersions = {
    * checksums. No weight depends on that.
    */
   hastensLargeFingerprints: 12,
+  /**
+   * On jit, a convolution takes the algorithm that its shapes favour, such as Winograd's. Before, each
+   * result was one chain over all taps, with the zeros of the padding.
+   */
+  choosesConvolutions: 12,
 } as const;
 
 export type ArithmeticSwitch = keyof typeof firstVersions;

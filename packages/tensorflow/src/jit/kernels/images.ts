@@ -3,6 +3,7 @@ import {
   apply,
   averagePool,
   convolve,
+  fastConvolutions,
   filterGradient,
   inputGradient,
   maxPool,
@@ -15,7 +16,8 @@ import {
   type Slide,
   sumPoolGradient,
 } from '@lockstep/compiler';
-import { elementCount, type Tf } from '@lockstep/shared';
+import { arithmeticHas, elementCount, type Tf } from '@lockstep/shared';
+import { arithmeticOf } from '../../repairs/current-arithmetic.ts';
 import { finishFused, type Fused } from './reductions.ts';
 import { type Call, forFloats, type Rule, type Rules } from './rule.ts';
 
@@ -73,6 +75,10 @@ const sliding =
 
 /** The rules for a convolution and its two gradients. A depthwise one has a group for each channel. */
 function convolutions(tf: Tf, isDepthwise: boolean) {
+  const operators = (): typeof fastConvolutions =>
+    arithmeticHas(arithmeticOf(tf), 'choosesConvolutions')
+      ? fastConvolutions
+      : { convolve, filterGradient, inputGradient };
   const groupsOf = (filter: Shape): number => (isDepthwise ? filter.at(-2)! : 1);
   const grouped = (image: Node, filter: Shape): Node =>
     reshape(image, [
@@ -87,7 +93,7 @@ function convolutions(tf: Tf, isDepthwise: boolean) {
   return {
     forward: sliding((call) => {
       const { x, filter } = call.inputs as Record<'x' | 'filter', Node>;
-      const y = convolve(
+      const y = operators().convolve(
         grouped(x, filter.shape),
         groupedFilter(filter),
         slides(x.shape, filter.shape, call.attributes),
@@ -100,7 +106,7 @@ function convolutions(tf: Tf, isDepthwise: boolean) {
     ofFilter: sliding(({ inputs: { x, dy }, attributes }) => {
       const { filterShape: shape } = attributes;
       return reshape(
-        filterGradient(
+        operators().filterGradient(
           grouped(x!, shape),
           grouped(dy!, shape),
           slides(x!.shape, shape, attributes),
@@ -114,7 +120,7 @@ function convolutions(tf: Tf, isDepthwise: boolean) {
       // TF.js lets a transposed convolution have an input of any size.
       if (found.some(({ positions }, side) => positions !== dy!.shape[1 + side])) return undefined;
       return reshape(
-        inputGradient(grouped(dy!, filter!.shape), groupedFilter(filter!), found),
+        operators().inputGradient(grouped(dy!, filter!.shape), groupedFilter(filter!), found),
         shape,
       );
     }),
