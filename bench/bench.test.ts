@@ -114,7 +114,7 @@ describe('bench command', () => {
       [['--repeats', '0'], /--repeats takes whole numbers from 1 to 100, not '0'/],
       [
         ['--recipe', 'vae'],
-        /--recipe takes conv-gan, gan-seed, dcgan, pictures-32, captions-32, pictures-64, stylegan, llama, which the PyTorch peer has too, not 'vae'/,
+        /--recipe takes conv-gan, gan-seed, dcgan, pictures-32, captions-32, pictures-64, stylegan, gpt, llama, which the PyTorch peer has too, not 'vae'/,
       ],
       [['--backends', 'cuda'], /--backends takes jit, wasm, tensorflow, tensorflow-eager/],
       [['--carriers', 'pigeon'], /--carriers takes shm, inline-ipc, inline-tcp/],

@@ -60,6 +60,7 @@ export const onCore = (host: Host, core: number): Host => ({
 export function trainingOn(
   { hosts }: Hosts,
   workers: number,
+  backend: string,
 ): NonNullable<ScalingSetting['training']> {
   let file: string;
   return {
@@ -69,7 +70,7 @@ export function trainingOn(
       return { recipe: file, data: mnist, 'batch-size': workers * batchPerWorker };
     },
     startWorker(connect, index) {
-      const flags = flagsOf({ connect, recipe: file, data: mnist, backend: 'tensorflow' });
+      const flags = flagsOf({ connect, recipe: file, data: mnist, backend });
       const [program, ...args] = [
         ...onCore(hosts[index + 1]!, index).enter,
         process.execPath,

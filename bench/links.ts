@@ -20,7 +20,7 @@ import { build } from './coordinator.ts';
 import { batchPerWorker, onCore, trainingOn, widths } from './links-training.ts';
 import { forkFile, type Forked, root } from './processes.ts';
 import { type AllReduce, allReduceContestant, findPyTorch, type PyTorch } from './pytorch.ts';
-import type { Options } from './options.ts';
+import { backendArgs, type Options } from './options.ts';
 import type { Report, Table } from './report.ts';
 import { measureScaling } from './scaling-run.ts';
 import { spreadOf, withRange } from './statistics.ts';
@@ -192,7 +192,9 @@ function contestantOf(
       sleepMs: stepMs / phases,
       network,
       program,
-      ...(trains && { training: trainingOn(network, workers) }),
+      ...(trains && {
+        training: trainingOn(network, workers, backendArgs[options.backends[0]!][1]),
+      }),
     };
     const measure = async (): Promise<Sample> => {
       const sample = await measureScaling({

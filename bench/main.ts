@@ -17,7 +17,7 @@ import { large } from './large.ts';
 import { layers } from './layers.ts';
 import { describeMachine, machineLine, untilQuiet } from './machine.ts';
 import { links } from './links.ts';
-import { models } from './models.ts';
+import { models, recipes } from './models.ts';
 import { type Options, parseOptions } from './options.ts';
 import { markdownOf, type Report, textOf } from './report.ts';
 import { privacy } from './privacy.ts';
@@ -39,6 +39,10 @@ const benchmarks: Readonly<Record<string, { readonly about: string; readonly run
   models: {
     about: 'samples/s of ten models from tutorials, in Lockstep and in PyTorch',
     run: models,
+  },
+  recipes: {
+    about: 'samples/s of one worker for the other built-in recipes, in Lockstep and in PyTorch',
+    run: recipes,
   },
   calls: {
     about: 'each call of generated code in a step of --recipe or --rows: time, GFLOP/s and GB/s',
@@ -93,9 +97,9 @@ ${Object.entries(benchmarks)
   --slowdown F       gpu predicts for a host that is so many times as fast as this one [1]
   --speeds N,N,...   megabits a second of the links [100,1000]
   --rows NAMES       rows of links [star,star-fp8,mesh,mesh-bf16,mesh-fp8,zeromq,gloo,computing,ddp,ddp-16] or
-                     large [star,checkpoints,mesh], or the models of models, calls, layers, first-step, gpu and fit
+                     large [star,checkpoints,mesh], or the models of models, recipes, calls, layers, first-step, gpu and fit
   --recipe NAME      what training and calls train: conv-gan, gan-seed, dcgan, pictures-32, captions-32,
-                     pictures-64, stylegan or llama [conv-gan]
+                     pictures-64, stylegan, gpt or llama [conv-gan]
   --backends NAMES   Lockstep's backends to measure; tensorflow-eager is tensorflow with --execution eager,
                      tensorflow-star and tensorflow-mesh with that --topology [jit]
   --carriers NAMES   ways for tensors to travel [shm,inline-ipc,inline-tcp]
@@ -103,11 +107,20 @@ ${Object.entries(benchmarks)
   --no-torch-compile leave out PyTorch's own compiler
   --processor-time   main-job, training and models count processor time, and do not wait for an idle machine;
                      first-step always counts it
+  --avx2             leave AVX-512 unused, in jit and in PyTorch
   --json FILE        write every sample
   --markdown FILE    put the tables between the markers of this file
 
 Each benchmark waits until no other program is busy. Without names everything runs, which takes hours; --quick takes minutes.
 `;
+
+/** For jit, and for PyTorch's own kernels and its two libraries. */
+const onlyAvx2 = {
+  LOCKSTEP_MAX_CPU_ISA: 'avx2',
+  ATEN_CPU_CAPABILITY: 'avx2',
+  ONEDNN_MAX_CPU_ISA: 'AVX2',
+  MKL_ENABLE_INSTRUCTIONS: 'AVX2',
+};
 
 async function main(): Promise<number> {
   const args = process.argv.slice(2);
@@ -116,6 +129,7 @@ async function main(): Promise<number> {
     process.stdout.write(help);
     return 0;
   }
+  if (options.avx2) Object.assign(process.env, onlyAvx2);
   const machine = describeMachine();
   const date = new Date().toISOString().slice(0, 10);
   process.stdout.write(`${machineLine(machine)}\n`);
@@ -137,10 +151,11 @@ async function main(): Promise<number> {
         `${JSON.stringify({ date, machine, args, options, reports }, null, 2)}\n`,
       );
     if (options.markdown !== undefined)
-      await publish(options.markdown, report, [
-        `${date}, ${machineLine(machine)}.`,
-        commandLine(name, args),
-      ]);
+      await publish(
+        options.markdown,
+        { ...report, name: report.name + (options.avx2 ? '-avx2' : '') },
+        [`${date}, ${machineLine(machine)}.`, commandLine(name, args)],
+      );
   }
   return 0;
 }

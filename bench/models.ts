@@ -1,92 +1,154 @@
-/** `models`: the models of `tutorial-models.ts` in Lockstep, and in PyTorch (`peers/pytorch_models.py`). */
+/**
+ * One worker beside PyTorch, with a row for each model. `models` has those of `tutorial-models.ts`
+ * (`peers/pytorch_models.py`), and `recipes` the built-in ones (`peers/pytorch_ddp.py`).
+ */
 import { backendFault, build, temporaryDirectory, train } from './coordinator.ts';
-import type { Options } from './options.ts';
+import { backendArgs, type Options, recipeNamed } from './options.ts';
 import { flagsOf, run } from './processes.ts';
 import { stepProcessorSeconds } from './processor-time.ts';
-import { findPyTorch, peer } from './pytorch.ts';
+import { findPyTorch, peer, trainWithDdp } from './pytorch.ts';
 import type { Report } from './report.ts';
 import { median, spreadOf, withRange } from './statistics.ts';
-import { findModel, type ModelSpec, tutorialModels, writeModel } from './tutorial-models.ts';
+import { batchPerWorkerOf, flagsFor, subjects } from './subjects.ts';
+import { findModel, tutorialModels, writeModel } from './tutorial-models.ts';
 
 /** Neither side measures its first steps. */
 const warmUpSteps = 10;
 const peerSeconds = 2;
+const recipeSteps = 20;
 
-/** Samples per second. */
-type Rates = Readonly<Record<'pyTorch' | 'lockstep', number>>;
+interface Row {
+  readonly name: string;
+  readonly batchSize: number;
+  /** Trains in PyTorch. Returns the samples per second, and the steps that Lockstep then takes too. */
+  measurePeer(): Promise<Record<'steps' | 'rate', number>>;
+  /** The coordinator's flags for this model, whose files may go into the directory. */
+  flagsIn(directory: string): Promise<readonly string[]>;
+}
 
-export async function models(options: Options, logLine: (line: string) => void): Promise<Report> {
-  const names = options.rows ?? Object.keys(tutorialModels);
-  const specs = names.map(findModel);
+export function models(options: Options, logLine: (line: string) => void): Promise<Report> {
+  const { python, processorTime } = options;
+  const rows = (options.rows ?? Object.keys(tutorialModels)).map((name): Row => {
+    const spec = findModel(name);
+    const job = JSON.stringify({ ...spec, warmUpSteps, seconds: peerSeconds, processorTime });
+    return {
+      name,
+      batchSize: spec.batchSize,
+      measurePeer: async () =>
+        JSON.parse(await run(python, [peer('pytorch_models.py'), job])) as Record<
+          'steps' | 'rate',
+          number
+        >,
+      flagsIn: async (directory) => writeModel(spec, directory),
+    };
+  });
+  const length = `as many as PyTorch does in ${peerSeconds} seconds`;
+  return compare({ name: 'models', length }, rows, options, logLine);
+}
+
+export function recipes(options: Options, logLine: (line: string) => void): Promise<Report> {
+  const names = options.rows ?? ['dcgan', 'pictures-32', 'stylegan', 'gpt'];
+  const rows = names.map(recipeNamed).map((name): Row => {
+    const batchSize = batchPerWorkerOf(name);
+    const job = { ...subjects[name].peer, workers: 1, batchPerWorker: batchSize, compile: false };
+    const given = flagsFor(name);
+    return {
+      name,
+      batchSize,
+      measurePeer: async () => ({
+        steps: recipeSteps,
+        rate: await trainWithDdp({ ...job, python: options.python, steps: recipeSteps }),
+      }),
+      flagsIn: async () => flagsOf({ ...(await given), 'batch-size': batchSize }),
+    };
+  });
+  return compare({ name: 'recipes', length: `${recipeSteps} more` }, rows, options, logLine);
+}
+
+/** `length`: the steps that are measured, in words. */
+async function compare(
+  { name, length }: Record<'name' | 'length', string>,
+  rows: readonly Row[],
+  options: Options,
+  logLine: (line: string) => void,
+): Promise<Report> {
+  const { backends, processorTime } = options;
   await build();
-  const about = {
-    name: 'models',
-    title:
-      'One worker on `jit` with the default shards, and eager PyTorch in one process. Each has one thread.',
-  };
+  const title =
+    'One worker with the default shards, and eager PyTorch in one process. Each has one thread.';
   const pyTorch = await findPyTorch(options.python);
   const skipped = (fault: string): Report => ({
-    ...about,
+    name,
+    title,
     tables: [],
     notes: [`Skipped. ${fault}`],
     results: [],
   });
   if (typeof pyTorch === 'string') return skipped(pyTorch);
-  const fault = await backendFault('jit');
-  if (fault !== undefined) return skipped(fault);
+  for (const choice of backends) {
+    const fault = await backendFault(backendArgs[choice][1]);
+    if (fault !== undefined) return skipped(fault);
+  }
 
-  const results = names.map((name) => ({ name, samples: [] as Rates[] }));
+  const sides = ['PyTorch', ...backends];
+  const results = rows.map((row) => ({ name: row.name, samples: [] as Record<string, number>[] }));
   for (let repeat = 0; repeat < options.repeats; repeat += 1)
-    for (const [index, { name, samples }] of results.entries()) {
-      samples.push(await measure(specs[index]!, options));
-      logLine(`${name}: ${JSON.stringify(samples.at(-1))}`);
+    for (const [index, row] of rows.entries()) {
+      const rates = await measure(row, options);
+      results[index]!.samples.push(rates);
+      logLine(`${row.name}: ${JSON.stringify(rates)}`);
     }
-  const ratios = results.map(
-    ({ samples }) =>
-      median(samples.map((each) => each.lockstep)) / median(samples.map((each) => each.pyTorch)),
+  const rates = results.map(({ samples }) =>
+    sides.map((side) => samples.map((each) => each[side]!)),
   );
+  const ratios = rates.map(([ofPeer, own]) => median(own!) / median(ofPeer!));
   const mean = ratios.reduce((product, ratio) => product * ratio) ** (1 / ratios.length);
-  const rows = results.map(({ name, samples }, index) => [
-    name,
-    ...(['pyTorch', 'lockstep'] as const).map((side) =>
-      withRange(spreadOf(samples.map((each) => each[side]))),
-    ),
-    ratios[index]!.toFixed(2),
-  ]);
   const table = {
-    caption: `Samples per second${options.processorTime ? ' of processor time' : ''}: median (range)`,
-    columns: ['model', 'PyTorch', 'Lockstep', 'ratio'],
-    rows: [...rows, ['geometric mean', '', '', mean.toFixed(2)]],
+    caption: `Samples per second${processorTime ? ' of processor time' : ''}: median (range)`,
+    columns: ['model', ...sides, `${backends[0]} / PyTorch`],
+    rows: [
+      ...rows.map((row, index) => [
+        row.name,
+        ...rates[index]!.map((samples) => withRange(spreadOf(samples))),
+        ratios[index]!.toFixed(2),
+      ]),
+      ['geometric mean', ...sides.map(() => ''), mean.toFixed(2)],
+    ],
   };
   const notes = [
-    `PyTorch ${pyTorch.version}. After ${warmUpSteps} steps, both train as many as PyTorch does in ${peerSeconds} seconds.`,
-    ...(options.processorTime
+    `PyTorch ${pyTorch.version}. After ${warmUpSteps} steps, all train ${length}.`,
+    ...(processorTime
       ? ["Other programs may have been running. Lockstep's time includes the coordinator's."]
       : []),
   ];
-  return { ...about, tables: [table], notes, results };
+  return { name, title, tables: [table], notes, results };
 }
 
-async function measure(spec: ModelSpec, { python, processorTime }: Options): Promise<Rates> {
-  const job = JSON.stringify({ ...spec, warmUpSteps, seconds: peerSeconds, processorTime });
-  const output = await run(python, [peer('pytorch_models.py'), job]);
-  const { steps, rate } = JSON.parse(output) as Record<'steps' | 'rate', number>;
+/** Returns the samples per second of PyTorch and of each backend. */
+async function measure(
+  row: Row,
+  { backends, processorTime }: Options,
+): Promise<Record<string, number>> {
+  const { steps, rate } = await row.measurePeer();
+  const rates: Record<string, number> = { PyTorch: rate };
   const directory = await temporaryDirectory();
   try {
-    const flags = [
-      '--spawn',
-      ...writeModel(spec, directory.path),
-      ...flagsOf({
-        backend: 'jit',
-        workers: 1,
-        'worker-threads': 1,
-        steps: processorTime ? 1e6 : warmUpSteps + steps,
-      }),
-    ];
-    const lockstep = processorTime
-      ? spec.batchSize / (await stepProcessorSeconds(flags, steps))
-      : (await train(flags)).imagesPerSecond;
-    return { pyTorch: rate, lockstep };
+    for (const choice of backends) {
+      const flags = [
+        '--spawn',
+        ...(await row.flagsIn(directory.path)),
+        ...backendArgs[choice],
+        ...flagsOf({
+          workers: 1,
+          'worker-threads': 1,
+          steps: processorTime ? 1e6 : warmUpSteps + steps,
+        }),
+      ];
+      rates[choice] = processorTime
+        ? row.batchSize / (await stepProcessorSeconds(flags, steps))
+        : (await train(flags)).imagesPerSecond;
+    }
+    return rates;
   } finally {
     await directory.remove();
   }

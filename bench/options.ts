@@ -42,6 +42,8 @@ export interface Options {
   readonly torchCompile: boolean;
   /** Whether `main-job` and `training` count processor time instead of elapsed time. */
   readonly processorTime: boolean;
+  /** Whether both sides leave AVX-512 unused, as on most laptops. */
+  readonly avx2: boolean;
   /** File for the results as JSON. */
   readonly json: string | undefined;
   /** File for the constants that `kernels` measured, as `coordinator plan` reads them. */
@@ -104,12 +106,13 @@ export function parseOptions(args: readonly string[], known: readonly string[]):
       .split(',')
       .map((each) => whole('--speeds', each, maximum.speed)),
     rows: values.rows?.split(','),
-    recipe: recipe(values.recipe ?? 'conv-gan'),
+    recipe: recipeNamed(values.recipe ?? 'conv-gan'),
     backends: (values.backends ?? 'jit').split(',').map(backend),
     carriers: values.carriers?.split(',').map(carrier) ?? carriers,
     python: values.python ?? 'python3',
     torchCompile: values['no-torch-compile'] !== true,
     processorTime,
+    avx2: values.avx2 ?? false,
     json: values.json,
     constants: values.constants,
     markdown: values.markdown,
@@ -135,6 +138,7 @@ function parse(args: readonly string[]) {
     python: text,
     'no-torch-compile': flag,
     'processor-time': flag,
+    avx2: flag,
     json: text,
     constants: text,
     markdown: text,
@@ -157,7 +161,7 @@ function factor(name: string, value: string): number {
   throw usage(`${name} takes a number above 0, such as 1.5, not '${value}'.`);
 }
 
-function recipe(name: string): SubjectName {
+export function recipeNamed(name: string): SubjectName {
   if (Object.hasOwn(subjects, name)) return name as SubjectName;
   throw usage(
     `--recipe takes ${Object.keys(subjects).join(', ')}, which the PyTorch peer has too, not '${name}'.`,

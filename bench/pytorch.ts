@@ -17,6 +17,9 @@ export function peer(name: string): string {
   return fileURLToPath(new URL(`peers/${name}`, import.meta.url));
 }
 
+/** What `gpt` learns. Its speed does not depend on the words. */
+export const sampleText = fileURLToPath(new URL('../LICENSE', import.meta.url));
+
 export interface PyTorch {
   readonly version: string;
   /** Number of GPUs that this PyTorch can use with NCCL. */
@@ -55,6 +58,7 @@ export interface DdpRun {
     | 'pictures'
     | 'captions'
     | 'stylegan'
+    | 'gpt'
     | 'llama';
   readonly width?: number;
   readonly side?: number;
@@ -101,7 +105,7 @@ export async function trainWithDdp(options: DdpRun): Promise<number> {
     threads,
     'batch-per-worker': batchPerWorker,
     steps,
-    data: images,
+    data: recipe === 'gpt' ? sampleText : images,
     ...(width === undefined ? {} : { width }),
     ...(side === undefined ? {} : { side }),
   });

@@ -1,16 +1,16 @@
 /** What `training` can train, in Lockstep and in PyTorch (`--recipe`). */
-import { writeFile } from 'node:fs/promises';
+import { readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { LockstepError } from '@lockstep/shared';
 import { PNG } from 'pngjs';
 import { writeTinyResNet } from '../packages/models/src/families/resnet/testing.ts';
 import { temporaryDirectory } from './coordinator.ts';
-import type { DdpRun } from './pytorch.ts';
+import { type DdpRun, sampleText } from './pytorch.ts';
 
 export interface Subject {
   readonly about: string;
   readonly peer: Pick<DdpRun, 'recipe' | 'side'>;
-  /** Images for each worker in `training`, if the recipe is made for fewer than usual. */
+  /** Samples for each worker in `training`, if the recipe is made for fewer than usual. */
   readonly batchPerWorker?: number;
 }
 
@@ -35,9 +35,15 @@ export const subjects = {
     peer: { recipe: 'stylegan', side: 64 },
     batchPerWorker: 8,
   },
+  gpt: { about: 'the small language model (gpt)', peer: { recipe: 'gpt' }, batchPerWorker: 32 },
   llama: { about: 'LoRA on SmolLM2-135M', peer: { recipe: 'llama' } },
 } as const satisfies Readonly<Record<string, Subject>>;
 export type SubjectName = keyof typeof subjects;
+
+export function batchPerWorkerOf(name: SubjectName): number {
+  const { batchPerWorker = 128 }: Subject = subjects[name];
+  return batchPerWorker;
+}
 
 const pictures = 2048;
 /**
@@ -56,8 +62,13 @@ export async function flagsFor(name: SubjectName): Promise<Readonly<Record<strin
   const { recipe, side }: Subject['peer'] = subjects[name].peer;
   if (recipe === 'llama')
     throw new LockstepError('usage', '--recipe llama is for the benchmark training alone.');
-  if (side === undefined) return { recipe };
+  if (side === undefined && recipe !== 'gpt') return { recipe };
   const { path } = await temporaryDirectory();
+  if (side === undefined) {
+    const data = join(path, 'text.txt');
+    await writeFile(data, (await readFile(sampleText, 'utf8')).repeat(20));
+    return { recipe, data };
+  }
   const pixels = Uint8Array.from(
     { length: pictures * side * side * 3 },
     (_, index) => (Math.imul(index, 0x9e3779b1) >>> 24) & 0xff,

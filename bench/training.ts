@@ -6,22 +6,19 @@
  * `training` gives each worker 128 images (weak scaling). Responsible for: contestants and tables.
  * Lockstep is measured from outside: the real coordinator with --spawn, read from summary.json.
  */
-import { cpus } from 'node:os';
 import { builtInRecipe, defaultRecipes } from '@lockstep/models';
 import { canRun, type Processes, rowName, withAllCores } from './all-cores.ts';
 import { backendFault, build, train } from './coordinator.ts';
-import { efficiency, efficiencyOnCores } from './efficiency.ts';
 import { lora } from './lora.ts';
 import { backendArgs, type BackendChoice, type Options } from './options.ts';
 import { findPyTorch, type PyTorch, trainWithDdp } from './pytorch.ts';
 import { flagsOf } from './processes.ts';
 import { stepProcessorSeconds } from './processor-time.ts';
 import type { Report, Table } from './report.ts';
-import { median, percent, spreadOf, withRange } from './statistics.ts';
-import { flagsFor, type Subject, subjects } from './subjects.ts';
+import { median, spreadOf, withRange } from './statistics.ts';
+import { batchPerWorkerOf, flagsFor, subjects } from './subjects.ts';
 import { type Contestant, type Measured, skipNotes, takeTurns } from './turns.ts';
 
-const usualBatchPerWorker = 128;
 /** The unmeasured first run only fills caches on disk. Each measured one warms up by itself. */
 const burnInSteps = 1;
 const peerName = 'PyTorch DDP';
@@ -43,7 +40,7 @@ const threadsOf = ({ processorTime }: Options): string =>
 
 export async function training(options: Options, logLine: (line: string) => void): Promise<Report> {
   if (options.recipe === 'llama') return lora(options, logLine);
-  const { batchPerWorker = usualBatchPerWorker }: Subject = subjects[options.recipe];
+  const batchPerWorker = batchPerWorkerOf(options.recipe);
   const settings = (options.workers ?? [1, 2, 4]).map((workers) => ({
     workers,
     batchSize: batchPerWorker * workers,
@@ -99,28 +96,15 @@ async function compare(
   );
   const { measured, skipped } = await takeTurns(contestants, options.repeats, logLine);
   const workers = settings.map((setting) => setting.workers);
-  const tables =
-    measured.length === 0
-      ? []
-      : [
-          rateTable(measured, workers, options),
-          ratioTable(measured, workers, peerNames),
-          efficiencyTable(
-            measured.filter(
-              (each) => peerNames.get(each.name) === peerName && !options.processorTime,
-            ),
-            workers,
-          ),
-        ];
   return {
-    // Each recipe's tables have a place of their own in the document.
+    // Each recipe's table has a place of its own in the document.
     name: [
       name,
       ...(options.recipe === 'conv-gan' ? [] : [options.recipe]),
       ...(options.processorTime ? ['processor-time'] : []),
     ].join('-'),
     title,
-    tables: tables.filter(({ rows }) => rows.length > 0),
+    tables: measured.length === 0 ? [] : [rateTable(measured, workers, peerNames, options)],
     notes: [
       ...(typeof pyTorch === 'string' ? [] : [`PyTorch ${pyTorch.version}.`]),
       ...skipNotes(skipped),
@@ -215,80 +199,33 @@ function pyTorchContestants(
   });
 }
 
-type Rates = readonly Measured<number>[];
-
-/** A table with one row for each contestant and one column for each number of workers. */
-function grid(
-  caption: string,
-  rates: Rates,
-  workers: readonly number[],
-  cell: (each: Measured<number>) => string,
-  first = '',
-): Table {
-  const names = [...new Set(rates.map(({ name }) => name))];
-  const cellOf = (name: string, count: number): string => {
-    const found = rates.find((each) => each.name === name && each.workers === count);
-    return found === undefined ? '-' : cell(found);
-  };
-  return {
-    caption,
-    columns: [first, ...workers.map((count) => (count === 1 ? '1 worker' : `${count} workers`))],
-    rows: names.map((name) => [name, ...workers.map((count) => cellOf(name, count))]),
-  };
-}
-
-function rateTable(rates: Rates, workers: readonly number[], options: Options): Table {
-  const { words, symbol } = unitOf(options);
-  return grid(
-    `${words}: median (range)`,
-    rates,
-    workers,
-    ({ samples }) => withRange(spreadOf(samples)),
-    symbol,
-  );
-}
-
 /**
- * A table of Lockstep's rates divided by those of PyTorch's plain step, without torch.compile: the
- * one that people run. `peerNames`: for each row, that of PyTorch with as many threads.
+ * Has a row for each contestant and a column for each number of workers. A ratio is to PyTorch's plain
+ * step, without torch.compile: the one that people run. `peerNames`: for each row, that of PyTorch with
+ * as many threads.
  */
-function ratioTable(
-  rates: Rates,
+function rateTable(
+  rates: readonly Measured<number>[],
   workers: readonly number[],
   peerNames: ReadonlyMap<string, string>,
+  options: Options,
 ): Table {
-  const peerOf = (own: Measured<number>): Measured<number> | undefined =>
-    rates.find(
-      (each) =>
-        each !== own && each.name === peerNames.get(own.name) && each.workers === own.workers,
-    );
-  const compared = rates.filter((each) => peerOf(each) !== undefined);
-  return grid(
-    'Times the rate of PyTorch DDP (medians)',
-    compared,
-    workers,
-    (each) => (median(each.samples) / median(peerOf(each)!.samples)).toFixed(2),
-    'ratio',
-  );
-}
-
-function efficiencyTable(rates: Rates, workers: readonly number[]): Table {
-  const cores = cpus().length;
-  const oneOf = (name: string): number | undefined => {
-    const one = rates.find((each) => each.name === name && each.workers === 1);
-    return one === undefined ? undefined : median(one.samples);
+  const find = (name: string | undefined, count: number): Measured<number> | undefined =>
+    rates.find((each) => each.name === name && each.workers === count);
+  function cellOf(name: string, count: number): string {
+    const [own, peer] = [find(name, count), find(peerNames.get(name), count)];
+    if (own === undefined) return '-';
+    const rate = withRange(spreadOf(own.samples));
+    if (peer === undefined || peer === own) return rate;
+    return `${rate}: ${(median(own.samples) / median(peer.samples)).toFixed(2)} x`;
+  }
+  const { words, symbol } = unitOf(options);
+  return {
+    caption: `${words}: median (range), and its ratio to PyTorch DDP`,
+    columns: [symbol, ...workers.map((count) => (count === 1 ? '1 worker' : `${count} workers`))],
+    rows: [...new Set(rates.map(({ name }) => name))].map((name) => [
+      name,
+      ...workers.map((count) => cellOf(name, count)),
+    ]),
   };
-  const comparable = rates.filter(({ name }) => oneOf(name) !== undefined);
-  const caption = `Scaling efficiency against one worker (in brackets: of what ${cores} cores allow)`;
-  return grid(
-    caption,
-    comparable,
-    workers,
-    ({ name, samples, workers: count }) => {
-      const rate = median(samples);
-      const one = oneOf(name)!;
-      return `${percent(efficiency(rate, one, count))} (${percent(efficiencyOnCores(rate, one, count, cores))})`;
-    },
-    'efficiency',
-  );
 }

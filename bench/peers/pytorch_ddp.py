@@ -2,7 +2,7 @@
 
 The same work as Lockstep's recipe `conv-gan`, `gan`, `gan-seed` or `dcgan`: architecture, losses (from logits, non-saturating), optimizer, 128 images a
 worker, one process a worker with one thread each (or `--threads`), MNIST drawn without replacement, fresh noise for each phase. `large` is the autoencoder of
-`large-recipe.ts`, and `pictures` and `captions` the recipe `pictures`, for random pixels of `--side` x `--side` in colour, with classes or captions; `stylegan` is that recipe, for 64 x 64. On CPUs gradients are summed by Gloo, in float32; with `--device cuda` by NCCL, one GPU for each worker, and products are
+`large-recipe.ts`, and `pictures` and `captions` the recipe `pictures`, for random pixels of `--side` x `--side` in colour, with classes or captions; `stylegan` is that recipe, for 64 x 64, and `gpt` that recipe on the bytes of `--data`. On CPUs gradients are summed by Gloo, in float32; with `--device cuda` by NCCL, one GPU for each worker, and products are
 in TF32, as Lockstep's are there unless a run says otherwise.
 
 Choices in PyTorch's favour, so that the comparison is not won by a slow script: no DataLoader (images lie in memory, a batch is one
@@ -33,6 +33,7 @@ from torch.nn.functional import mse_loss, softplus
 from torch.nn.parallel import DistributedDataParallel as DDP
 
 import conv_gan_network
+import gpt_network
 import pictures_network
 import stylegan_network
 
@@ -105,6 +106,7 @@ RECIPES = {
     "pictures": {"networks": lambda side: (pictures_network.Network(side),), "adam": {"lr": 3e-3, "betas": (0.9, 0.999)}, "shape": None},
     "captions": {"networks": lambda side: (pictures_network.Network(side, reads=True),), "adam": {"lr": 3e-3, "betas": (0.9, 0.999)}, "shape": None},
     "stylegan": {"networks": lambda: (stylegan_network.Networks(),), "adam": {"lr": 3e-3, "betas": (0.8, 0.99)}, "shape": None},
+    "gpt": {"networks": lambda: (gpt_network.Transformer(),), "adam": {"lr": 1e-3, "betas": (0.9, 0.99), "weight_decay": 0.1, "decoupled_weight_decay": True}, "shape": None},
 }
 
 
@@ -269,7 +271,22 @@ class StyleGan(Pictures):
         return (loss.detach(),)
 
 
-TRAINERS = {"conv-gan": ConvGan, "large": Autoencoder, "pictures": Pictures, "captions": Captions, "stylegan": StyleGan}
+class Gpt(Trainer):
+    def read(self, options):
+        with open(options.data, "rb") as file:
+            return torch.frombuffer(bytearray(file.read()), dtype=torch.uint8).long().unfold(0, gpt_network.CONTEXT + 1, 1)
+
+    def step(self):
+        windows = self.images[torch.randint(len(self.images), (self.batch,), device=self.device)]
+        self.adams[0].zero_grad(set_to_none=True)
+        loss = self.replicas[0](windows)
+        loss.backward()
+        nn.utils.clip_grad_norm_(self.plain[0].parameters(), 1)
+        self.adams[0].step()
+        return (loss.detach(),)
+
+
+TRAINERS = {"gpt": Gpt, "conv-gan": ConvGan, "large": Autoencoder, "pictures": Pictures, "captions": Captions, "stylegan": StyleGan}
 
 
 def work(rank, options, rendezvous):
@@ -331,7 +348,7 @@ def main():
     parser.add_argument("--seed", type=int, default=1)
     parser.add_argument("--adam", choices=["default", "fused"], default="fused")
     parser.add_argument("--compile", action="store_true")
-    parser.add_argument("--data", required=True, help="IDX file of the training images")
+    parser.add_argument("--data", required=True, help="IDX file of the training images, or a text for gpt")
     options = parser.parse_args()
     with tempfile.TemporaryDirectory() as directory:
         mp.spawn(work, args=(options, os.path.join(directory, "rendezvous")), nprocs=options.workers)
