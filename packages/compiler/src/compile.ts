@@ -55,6 +55,9 @@ export const createKernelCache = () => ({
   kernels: new Map<string, CompiledKernel>(),
 });
 
+/** Shapes that keep changing would fill a cache without end. */
+const mostCachedKernels = 4000;
+
 /** A launch has threads only if it takes so many times `leastCycles`, since they have to be started. */
 const partsWorthStarting = 200;
 
@@ -62,6 +65,7 @@ export function compile(given: Graph, options: CompileOptions): Plan {
   const { target, threads = 1, pausesAfter = [], leastCycles = 5000, isProfiled = false } = options;
   const after = createDumper(options.dump);
   const cache = options.cache ?? createKernelCache();
+  if (cache.kernels.size > mostCachedKernels) for (const each of Object.values(cache)) each.clear();
   const graph = after.hoist(hoist(after.cse(eliminateCommonSubexpressions(given))));
   const tiled = createTiler(target, cache);
   const fused = after.fuse(fuse(graph, target));

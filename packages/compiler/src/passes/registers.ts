@@ -108,7 +108,10 @@ export function allocateBlock(
         ? instruction.to
         : (freed.at(-1) ?? take(instruction.to, []));
       holders[to] = instruction.to;
-      allocated.push({ ...instruction, from, to });
+      // Most instructions are multiply-adds, and V8 is slow to spread objects of many kinds.
+      allocated.push(
+        instruction.op === 'fma' ? { op: 'fma', to, from } : { ...instruction, from, to },
+      );
     }
   }
   return allocated;

@@ -22,6 +22,6 @@ describe('unroll', () => {
   });
 
   it('keeps a loop around a long depth', () => {
-    assert.equal(countOf(linesAfter('unroll', denseLayer(6, 800, 16)), /^100 times, /), 1);
+    assert.equal(countOf(linesAfter('unroll', denseLayer(6, 800, 16)), /^200 times, /), 1);
   });
 });

@@ -87,7 +87,7 @@ function vectorsOf({ loops: given, offsets }: Part, laneLoop: number, lanes: num
 }
 
 /** About so many vectors are updated in an iteration of a fold's innermost loop. */
-const unrolledUpdates = 96;
+const unrolledUpdates = 48;
 
 /** By so many steps of the depth, a prefetch is ahead. */
 const prefetchDistance = 12;
@@ -140,9 +140,10 @@ function writeUpdates(
   prefetched: readonly number[],
 ): void {
   for (const step of iterations(steps)) {
-    const moving = vectors.map((vector) => ({
-      ...vector,
-      offsets: vector.offsets.map((offset, pointer) => offset + step[pointer]!),
+    const moving = vectors.map(({ offsets, strides, count }) => ({
+      offsets: offsets.map((offset, pointer) => offset + step[pointer]!),
+      strides,
+      count,
     }));
     for (const pointer of prefetched)
       writer.prefetch(pointer, moving, distanceAhead(fold.depth, pointer));

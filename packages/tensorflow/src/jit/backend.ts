@@ -2,6 +2,7 @@
  * Backend `jit`: `wasm`, whose phases, evaluations and networks are compiled to machine code
  * (`@lockstep/compiler`). It gives the same bits on every processor.
  */
+import { createKernelCache } from '@lockstep/compiler';
 import { arithmeticHas, type Tensor, type Tf } from '@lockstep/shared';
 import { findProcessor, instructionSetNames, type Processor } from './runtime/processor.ts';
 import type { Backend, DryRun, Replayed, TensorFunction } from '../backend/backend.ts';
@@ -38,6 +39,7 @@ function jitBackend(
 ): Backend {
   const debugging = { ...readDebugging(), isProfiled: profile !== undefined, onLaunch: profile };
   const heap = openHeap(tf, calls);
+  const cache = createKernelCache();
   const translateKernel = createKernelTranslator(tf);
   const { isTracing, ...tracer } = createTracer(tf, heap, translateKernel);
   const createTranslator = (): TranslateKernel =>
@@ -62,7 +64,7 @@ function jitBackend(
   };
 
   function configure(threads: number, isTrusting: boolean): Backend {
-    const engine = { tf, heap, target, threads, ...debugging };
+    const engine = { tf, heap, target, threads, cache, ...debugging };
     const recorderFor = (
       open: (engine: Engine, translation: Translation) => Session,
     ): Recorder<TracedCall> => ({

@@ -1,5 +1,5 @@
 /** The session of a phase. Its gradient comes whole, with the rows of embeddings apart, or in buckets. */
-import { apply, createKernelCache, type Node, reshape } from '@lockstep/compiler';
+import { apply, type Node, reshape } from '@lockstep/compiler';
 import { bucketsOf, type Tensor } from '@lockstep/shared';
 import type { Stages } from '../backend/backend.ts';
 import type { Session, SparseResults } from '../recording/session.ts';
@@ -23,7 +23,7 @@ import { timeUncovered } from './uncovered.ts';
 /** Each form is compiled when it is first asked for. */
 export function openPhase(given: Engine, translation: Translation): Session {
   const { onLaunch, slowKernels } = timeUncovered(translation.uncovered);
-  const engine = { ...given, cache: createKernelCache(), onLaunch: given.onLaunch ?? onLaunch };
+  const engine = { ...given, onLaunch: given.onLaunch ?? onLaunch };
   // The loss and the metrics are treated like the gradient, which does them no harm.
   const parts = translation.outputs.map(({ node, dtype }) =>
     dtype === 'float32' && sizeOf(node) > 0 ? addendsOf(node) : [],

@@ -24,7 +24,7 @@ export interface Engine extends Debugging, Pick<Bindings, 'onLaunch'> {
   readonly threads: number;
   /** Whether each nest is launched alone, so that `onLaunch` gets its time. */
   readonly isProfiled: boolean;
-  readonly cache?: KernelCache;
+  readonly cache: KernelCache;
 }
 
 /** One run, which has to be closed. */

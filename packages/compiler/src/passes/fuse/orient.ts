@@ -45,14 +45,15 @@ export function createOrienter(
   }
 
   return (node, expression) => {
+    // No copy pays for a sum, or for a product that takes less than a cycle for each vector.
+    if (expression.operands.length < 2) return expression;
     const { shape } = node;
     const result = temporary(shape);
     const cyclesOf = (each: Expression): number =>
       chooseLaneLoop(nestFor(result, shape, each).nest, machine).cycles;
     const plain = { expression, needed: [] as Transposed[], cycles: cyclesOf(expression) };
-    // No copy pays for a sum, or for a product that takes less than a cycle for each vector.
     const vectors = sizeOf(node.operands[0]!.shape) / machine.lanes;
-    if (expression.operands.length < 2 || plain.cycles < vectors) return expression;
+    if (plain.cycles < vectors) return expression;
 
     const candidates = range(shape.length).map((axis) => {
       const needed: Transposed[] = [];
