@@ -22,15 +22,15 @@ describe('quality table', () => {
     const table = tableOf([
       run('gan', 1, 200),
       run('gan', 2, 204),
-      run('vae', 1, 230.04, { evaluations: { elbo: -105.5 } }),
+      run('vae', 1, 230.04),
     ]).split('\n');
     assert.equal(table.length, 4);
-    assert.match(table[0]!, /^\| Recipe \| Seeds \| Images \| Parzen, nats \| .* \| test elbo \|$/);
+    assert.match(table[0]!, /^\| Recipe \| Seeds \| Images \| Parzen, nats \| .* \| SSIM of pairs \|$/);
     assert.match(
       table[2]!,
       /^\| gan \| 1, 2 \| 60,000 \| 202\.0 &plusmn; 2\.8 \|  \| .*25\.0 &plusmn; 0\.0 \| 75\.0 &plusmn; 0\.0 .* \|  \|$/,
     );
-    assert.match(table[3]!, /^\| vae \| 1 \| 60,000 \| 230\.0 \| .* \| -105\.5000 \|$/);
+    assert.match(table[3]!, /^\| vae \| 1 \| 60,000 \| 230\.0 \| /);
   });
 
   test('new scores replace old ones without reordering recipes', () => {

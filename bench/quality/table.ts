@@ -112,22 +112,13 @@ export function notesOf(runs: readonly Scored[]): string {
 export function tableOf(runs: readonly Scored[]): string {
   const byRecipe = new Map<string, Scored[]>();
   for (const run of runs) byRecipe.set(run.recipe, [...(byRecipe.get(run.recipe) ?? []), run]);
-  const names = [...new Set(runs.flatMap(({ evaluations }) => Object.keys(evaluations)))];
-  const all = [
-    ...columns,
-    ...names.map((name) => ({
-      title: `test ${name}`,
-      digits: 4,
-      value: ({ evaluations }: Scored) => evaluations[name],
-    })),
-  ];
-  const head = ['Recipe', 'Seeds', 'Images', ...all.map(({ title }) => title)];
+  const head = ['Recipe', 'Seeds', 'Images', ...columns.map(({ title }) => title)];
   const rows = [...byRecipe].map(([recipe, of]) => [
     recipe,
     ...(of[0]!.steps === 0
       ? ['', '']
       : [of.map(({ seed }) => seed).join(', '), of[0]!.images.toLocaleString('en-US')]),
-    ...all.map(({ value, digits }) => spread(of.map(value), digits)),
+    ...columns.map(({ value, digits }) => spread(of.map(value), digits)),
   ]);
   const line = (cells: readonly string[]): string => `| ${cells.join(' | ')} |`;
   return [line(head), line(head.map(() => '---')), ...rows.map(line)].join('\n');
