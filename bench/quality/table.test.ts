@@ -19,13 +19,14 @@ const run = (recipe: string, seed: number, parzen: number, more: Partial<Scored>
 
 describe('quality table', () => {
   test("shows each recipe's mean and deviation over its seeds", () => {
-    const table = tableOf([
-      run('gan', 1, 200),
-      run('gan', 2, 204),
-      run('vae', 1, 230.04),
-    ]).split('\n');
+    const table = tableOf([run('gan', 1, 200), run('gan', 2, 204), run('vae', 1, 230.04)]).split(
+      '\n',
+    );
     assert.equal(table.length, 4);
-    assert.match(table[0]!, /^\| Recipe \| Seeds \| Images \| Parzen, nats \| .* \| SSIM of pairs \|$/);
+    assert.match(
+      table[0]!,
+      /^\| Recipe \| Seeds \| Images \| Parzen, nats \| .* \| SSIM of pairs \|$/,
+    );
     assert.match(
       table[2]!,
       /^\| gan \| 1, 2 \| 60,000 \| 202\.0 &plusmn; 2\.8 \|  \| .*25\.0 &plusmn; 0\.0 \| 75\.0 &plusmn; 0\.0 .* \|  \|$/,
