@@ -14,4 +14,13 @@ describe('ignoreInGit', () => {
     for (const _ of [1, 2]) await ignoreInGit(directory, ['/a', gitPatternOf('#my [secret]')]);
     assert.equal(await readFile(path, 'utf8'), 'node_modules/\r\n/a\r\ndist\n/#my\\ \\[secret]\n');
   });
+
+  test('keeps the patterns of all callers that create the file at the same time', async (t) => {
+    const directory = await mkdtemp(join(tmpdir(), 'lockstep-'));
+    t.after(() => rm(directory, { recursive: true }));
+    const patterns = ['/cuda', '/tensorflow', '/webgpu'];
+    await Promise.all(patterns.map((pattern) => ignoreInGit(directory, [pattern])));
+    const lines = (await readFile(join(directory, '.gitignore'), 'utf8')).split('\n');
+    assert.deepEqual(lines.filter(Boolean).toSorted(), patterns);
+  });
 });

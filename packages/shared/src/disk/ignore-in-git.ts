@@ -1,6 +1,6 @@
 import { appendFile, readFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { ignoring, onDisk, writeFileAtomically } from './files.ts';
+import { ignoring, onDisk } from './files.ts';
 
 /**
  * Keeps `git add` from taking files of a directory, by adding patterns to its .gitignore. Lines that
@@ -13,8 +13,8 @@ export async function ignoreInGit(directory: string, patterns: readonly string[]
   const missing = patterns.filter((pattern) => !lines.includes(pattern));
   if (missing.length === 0 || lines.includes('*')) return;
   const added = `${lines.at(-1) === '' ? '' : '\n'}${missing.join('\n')}\n`;
-  if (text === undefined) await writeFileAtomically(path, added);
-  else await onDisk(path, () => appendFile(path, added));
+  // Appending loses nothing of another process that adds its patterns at the same time.
+  await onDisk(path, () => appendFile(path, added));
 }
 
 /** The pattern of .gitignore that matches exactly the file of this name. */
