@@ -1,4 +1,4 @@
-import { appendFile, readFile } from 'node:fs/promises';
+import { appendFile, readFile, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { ignoring, onDisk } from './files.ts';
 
@@ -13,8 +13,14 @@ export async function ignoreInGit(directory: string, patterns: readonly string[]
   const missing = patterns.filter((pattern) => !lines.includes(pattern));
   if (missing.length === 0 || lines.includes('*')) return;
   const added = `${lines.at(-1) === '' ? '' : '\n'}${missing.join('\n')}\n`;
-  // Appending loses nothing of another process that adds its patterns at the same time.
-  await onDisk(path, () => appendFile(path, added));
+  try {
+    // Appending loses nothing of another process that adds its patterns at the same time.
+    await onDisk(path, () => appendFile(path, added));
+  } catch (error) {
+    // On a full disk, the new file is there, and empty.
+    if (text === undefined) await ignoring(rm(path), 'ENOENT');
+    throw error;
+  }
 }
 
 /** The pattern of .gitignore that matches exactly the file of this name. */
