@@ -61,6 +61,15 @@ const arenas = new WeakMap<ArrayBufferLike, Workspace>();
  */
 const bytesFor = (length: number): number => Math.ceil(length / 16) * 64;
 
+let arenaCount = 0;
+
+/**
+ * The bytes that the next arena leaves unused, at its beginning. V8 places memories whole gigabytes
+ * apart, and AMD's first cache holds only one of two lines whose addresses agree in their lowest 28
+ * bits. A sweep over the same elements of several arenas would take twice as long.
+ */
+const nextStaggerBytes = (): number => 4096 * (arenaCount++ % 16);
+
 /**
  * Reserves an arena, a memory in which kernels work on arrays in place, for arrays of these
  * lengths, as far as 4 GiB go. Returns a function that allocates them. An array that does not fit
@@ -70,11 +79,12 @@ export function createArenaFor(
   lengths: readonly number[],
   content = 'The memory for weights and gradients',
 ): (length: number) => Float32Array {
-  const bytes = lengths.reduce((sum, length) => sum + bytesFor(length), 0);
+  const staggerBytes = nextStaggerBytes();
+  const bytes = lengths.reduce((sum, length) => sum + bytesFor(length), staggerBytes);
   const workspace = createWorkspace(content, Math.min(bytes, maximumBytes - restStart));
   const { buffer } = workspace;
   arenas.set(buffer, workspace);
-  let end = restStart;
+  let end = restStart + staggerBytes;
   return (length) => {
     if (end + bytesFor(length) > buffer.byteLength) return new Float32Array(length);
     const flat = new Float32Array(buffer, end, length);
