@@ -73,7 +73,7 @@ export function watchCalls<Result>(
   };
   const watch = (kind: StatefulCall['kind'], name: string, owner: object, key: string) =>
     intercept(owner, key, (callee) => note(kind, name, callee));
-  let savedCount = 0;
+  let isSaving = false;
   const restorers = [
     intercept(Math, 'random', (callee) => {
       const operation = runningOperation(tf);
@@ -88,12 +88,13 @@ export function watchCalls<Result>(
     intercept(globalThis, 'Date', (callee, args) => {
       if (args.length === 0) note('clock', 'new Date', callee);
     }),
-    intercept(tf.engine(), 'saveTensorsForBackwardMode', (_, [tensors]) => {
-      savedCount = (tensors as Tensor[]).length;
-    }),
+    // Operations and custom gradients keep tensors for the backward pass, thousands in a recurrent
+    // layer. The engine clones each of these first, and no others.
+    intercept(tf.engine(), 'clone', () => (isSaving = true)),
     intercept(tf.engine(), 'keep', (callee, [tensor]) => {
-      // Operations and custom gradients keep tensors for the backward pass.
-      if (savedCount-- > 0 || runningOperation(tf) !== undefined) return;
+      const isSaved = isSaving;
+      isSaving = false;
+      if (isSaved || runningOperation(tf) !== undefined) return;
       const frames = captureFrames(callee);
       // The first frame is `tf.keep` itself.
       calls.push({
