@@ -122,4 +122,10 @@ describe('wasm kernel memory', () => {
       fails('backend-unavailable', /needs WebAssembly with SIMD/),
     );
   });
+
+  test('the arrays of arenas that are made in a row begin on different pages', () => {
+    const starts = Array.from({ length: 9 }, () => createArenaFor([8])(8).byteOffset);
+    assert.equal(new Set(starts.map((start) => Math.floor(start / 4096))).size, starts.length);
+    assert.ok(starts.every((start) => start % 64 === 0));
+  });
 });
