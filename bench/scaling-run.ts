@@ -124,7 +124,7 @@ async function observe(
   setting: ScalingSetting,
 ): Promise<ScalingSample> {
   const before = await scrapeAfter(serving, setting.burnInSteps);
-  checkCarrier(serving, setting);
+  checkCarrier(before, setting);
   const calm = setting.disturb?.(workers.at(-1)!);
   try {
     return await measureFrom(before, serving, workers, setting);
@@ -157,16 +157,13 @@ async function measureFrom(
   };
 }
 
-/**
- * Throws unless every worker's tensors travel by the carrier to measure, as the coordinator logs
- * for each that joins.
- */
-function checkCarrier(serving: Serving, { carrier, workers }: ScalingSetting): void {
-  const sentence =
-    carrier.carrier === 'shm' ? 'tensors through shared memory' : 'tensors in messages';
-  const count = serving.output().split(sentence).length - 1;
+/** Throws unless every worker's tensors travel by the carrier to measure. */
+function checkCarrier(page: Page, { carrier: { carrier }, workers }: ScalingSetting): void {
+  const count = total(page, 'lockstep_worker_info', `carrier="${carrier}"`);
   if (count !== workers)
-    throw new Error(`${count} of ${workers} workers joined with ${sentence}: nothing was measured`);
+    throw new Error(
+      `${count} of ${workers} workers use the carrier ${carrier}: nothing was measured`,
+    );
 }
 
 const stepCount = 'lockstep_step_duration_seconds_count';
