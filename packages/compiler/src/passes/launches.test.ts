@@ -1,7 +1,12 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import { external, gather, input } from '../graph/node.ts';
+import { compile } from '../compile.ts';
+import { createGraph } from '../graph/graph.ts';
+import { concat, external, fold, gather, input } from '../graph/node.ts';
 import { apply } from '../operators/elementwise.ts';
+import { narrow } from '../operators/movement.ts';
+import { reducers } from '../operators/reductions.ts';
+import { targets } from '../targets/index.ts';
 import { linesAfter } from './testing.ts';
 
 const x = input(0, [8]);
@@ -23,6 +28,19 @@ describe('launches', () => {
       'launch, completes output1:',
       '[8] log',
     ]);
+  });
+
+  it('completes a bucket before the nodes that it does not need', () => {
+    const [first, second] = [apply('exp', x), fold(reducers.sum, [input(1, [8, 8])], 1)];
+    const [head, tail] = [narrow(first, 0, 0, 4), narrow(first, 0, 4, 4)];
+    for (const bucket of [head, concat([tail, head], 0)]) {
+      const graph = createGraph([apply('add', first, second), bucket], [first, second]);
+      const { launches } = compile(graph, { target: targets.avx2('posix'), pausesAfter: [0, 1] });
+      assert.deepEqual(
+        launches.map(({ completes }) => completes),
+        [[1], [0]],
+      );
+    }
   });
 
   it('returns to the host after the first lookup, whose index may be bad', () => {

@@ -21,6 +21,7 @@ export function fuse(graph: Graph, machine: Machine): Op[] {
   const values = createValues(ops);
   const ofOutputs = graph.outputs.map(outputHome);
   const homes = findHomes(graph, ofOutputs);
+  const returned = graph.outputs.map(withoutReshape);
   const shared = findShared(graph, homes);
   const viewsOfFolds = new Set(
     graph.nodes.flatMap((node) => (node.kind === 'fold' ? node.operands : [])),
@@ -77,10 +78,11 @@ export function fuse(graph: Graph, machine: Machine): Op[] {
     const home = homes.get(node);
     if (home !== undefined && value.expression.operands.length > 0) values.moveInto(value, home);
     else if (shared.has(node) && !isCheap(value)) values.store(value);
+    // An output that only views other memory is copied now too, since the host may wait for it.
+    returned.forEach((each, index) => each === node && values.moveInto(value, ofOutputs[index]!));
     // A copy belongs to the node that needs it.
     for (let at = first; at < ops.length; at += 1) ops[at]!.origin ??= node.origin;
   }
-  graph.outputs.forEach((output, index) => values.moveInto(valueOf(output), ofOutputs[index]!));
   return ops;
 }
 
