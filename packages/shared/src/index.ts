@@ -570,7 +570,7 @@ export { createThreads } from './numbers/threads/threads.ts';
 export type { FlatPool } from './numbers/tensor/flat-pool.ts';
 export { createFlatPool } from './numbers/tensor/flat-pool.ts';
 export { createSendMemory } from './numbers/tensor/send-memory.ts';
-export { emptyFlat, free, owningBuffer } from './numbers/tensor/free.ts';
+export { collectGarbage, emptyFlat, free, owningBuffer } from './numbers/tensor/free.ts';
 export { initialFlat, initialFlatInParts } from './numbers/tensor/initial-weights.ts';
 export type {
   Constraint,

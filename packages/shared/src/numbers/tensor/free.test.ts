@@ -2,7 +2,8 @@ import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import { setImmediate } from 'node:timers/promises';
 import { Dealer, Router } from 'zeromq';
-import { free } from './free.ts';
+import { createArenaFor } from '../kernels/workspace.ts';
+import { collectGarbage, free } from './free.ts';
 
 describe('freeing memory', () => {
   test('releases an array within a few event loop turns, without garbage collection', async () => {
@@ -14,6 +15,14 @@ describe('freeing memory', () => {
     for (let turn = 0; turn < 100 && process.memoryUsage().arrayBuffers > before - bytes; turn += 1)
       await setImmediate();
     assert.ok(process.memoryUsage().arrayBuffers <= before - bytes);
+  });
+
+  test('releases an unused arena by a garbage collection', async () => {
+    const arena = new WeakRef(createArenaFor([8])(8).buffer);
+    // A weak reference holds its target until the event loop's next turn.
+    await setImmediate();
+    collectGarbage();
+    assert.equal(arena.deref(), undefined);
   });
 
   test('releases the memory of ZeroMQ frames', async (t) => {

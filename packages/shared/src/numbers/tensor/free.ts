@@ -27,18 +27,23 @@ export function owningBuffer(view: Float32Array): Float32Array {
 /** Moves the first `byteLength` bytes into a new buffer, and frees the rest (ECMAScript 2024). */
 type Transfer = (this: ArrayBuffer, byteLength: number) => ArrayBuffer;
 
-const transfer = (ArrayBuffer.prototype as { transfer?: Transfer }).transfer ?? transferOfNode20();
+const transfer =
+  (ArrayBuffer.prototype as { transfer?: Transfer }).transfer ??
+  // Node 20 has it only behind a flag.
+  (evaluateWithFlag('harmony-rab-gsab-transfer', 'ArrayBuffer.prototype.transfer') as Transfer);
 
-/**
- * Returns `ArrayBuffer.prototype.transfer` in Node 20: behind a flag, which applies to contexts
- * created while it is set.
- */
-function transferOfNode20(): Transfer {
-  setFlagsFromString('--harmony-rab-gsab-transfer');
+/** Frees the arenas that are no longer used, which `free` cannot. It takes tens of milliseconds. */
+export function collectGarbage(): void {
+  (evaluateWithFlag('expose-gc', 'gc') as () => void)();
+}
+
+/** Returns what V8 has behind a flag, which applies to contexts created while it is set. */
+function evaluateWithFlag(flag: string, expression: string): unknown {
+  setFlagsFromString(`--${flag}`);
   try {
-    return runInNewContext('ArrayBuffer.prototype.transfer') as Transfer;
+    return runInNewContext(expression);
   } finally {
-    setFlagsFromString('--no-harmony-rab-gsab-transfer');
+    setFlagsFromString(`--no-${flag}`);
   }
 }
 

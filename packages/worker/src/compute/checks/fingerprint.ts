@@ -39,7 +39,7 @@ import {
 import { drawsInInference, vocabularyOf } from '@lockstep/models/core';
 import { explainRefusal, gpuFailure } from '@lockstep/tensorflow';
 import { avoidingNans, digest, hasNans, type NamedValues } from './digest.ts';
-import { fixedWeights } from './fixed-weights.ts';
+import { fixedWeights, releaseFixedWeights } from './fixed-weights.ts';
 import { explainFailure } from './explain-failure.ts';
 import { sourceLineOf, subjectOf } from '../../networks/subjects.ts';
 import type { ComputeContext } from '../compute-context.ts';
@@ -100,6 +100,8 @@ export async function computeFingerprint(
       hashWithAnySamples({ ...context, run: { ...run, shardCount } }),
     );
     throw gpuFailure(error.cause, backend, shards) ?? error;
+  } finally {
+    releaseFixedWeights(context);
   }
 }
 

@@ -1,6 +1,7 @@
 /** The weights that a fingerprint is computed from. The constants are part of its definition (`fingerprint.ts`). */
 import {
   arithmeticHas,
+  collectGarbage,
   createArenaFor,
   elementCount,
   free,
@@ -64,4 +65,13 @@ export function fixedWeights({ networks, arithmetic, backend }: ComputeContext):
       ];
     }),
   );
+}
+
+/** The memory of fewer weights is not worth a garbage collection. */
+const fewestReleased = 2 ** 22;
+
+/** Frees the memory of disposed `fixedWeights`, before the run's own weights take as much. */
+export function releaseFixedWeights({ networks }: ComputeContext): void {
+  const count = Object.values(networks).reduce((sum, { manifest }) => sum + manifest.length, 0);
+  if (count >= fewestReleased) collectGarbage();
 }
