@@ -1,5 +1,5 @@
 /**
- * How opening data grows with its size: the table of docs/benchmarks/cpu.md. `node --conditions=source --import
+ * How opening data grows with its size, as a table. `node --conditions=source --import
  * tsx bench/data-scale.ts`. Each data set is opened and hashed by a process of its own, with
  * an empty cache.
  */

@@ -79,8 +79,23 @@ interface Sample {
   readonly processor?: number;
 }
 
+/** Says what the workers of these rows do. */
+function describeRows(rows: readonly Row[]): string {
+  const sentences = rows.map((row) => {
+    if (row.startsWith('training'))
+      return `In the rows "training", workers train a dense autoencoder of ${widths.length - 1} layers, with ${batchPerWorker.toLocaleString('en-US')} samples and a core for each.`;
+    return isWholeStep(row)
+      ? `In the rows "computing", workers sleep ${computingMs} ms a step.`
+      : `Workers exchange the seed GAN's ${((4 * elements) / 1e6).toFixed(1)} MB of parameters, and compute nothing.`;
+  });
+  return ['The coordinator and each worker have a host of their own.', ...new Set(sentences)].join(
+    ' ',
+  );
+}
+
 export async function links(options: Options, logLine: (line: string) => void): Promise<Report> {
-  const title = `Synchronising the seed GAN's ${((4 * elements) / 1e6).toFixed(1)} MB of parameters between a coordinator and workers, each on a host of its own. Workers compute nothing; in the rows "computing" they sleep ${computingMs} ms a step. In the rows "training" they train a dense autoencoder of ${widths.length - 1} layers, with ${batchPerWorker.toLocaleString('en-US')} samples and a core for each.`;
+  const rows = (options.rows ?? Object.keys(titles)) as readonly Row[];
+  const title = describeRows(rows);
   if (needsHosts !== false)
     return {
       name: 'links',
@@ -89,7 +104,6 @@ export async function links(options: Options, logLine: (line: string) => void): 
       notes: [`Not measured: ${needsHosts}.`],
       results: [],
     };
-  const rows = (options.rows ?? Object.keys(titles)) as readonly Row[];
   const unknown = rows.find((row) => !Object.hasOwn(titles, row));
   if (unknown !== undefined)
     throw new LockstepError(

@@ -56,31 +56,51 @@ describe('figures in the docs', () => {
   test("the README's images per second match the benchmark", () => {
     const [rates] = readResults('main-job');
     const readRow = (name: string): string[] =>
-      rates!.rows.find(([first]) => first === name)!.flatMap((cell) => cell.match(/[\d,]+/g) ?? []);
+      rates!.rows
+        .find(([first]) => first === name)!
+        .flatMap((cell) => cell.split(':')[0]!.match(/[\d,]+/g) ?? []);
     const cells = ' # (#-#) |'.repeat(3);
     checkQuote('README.md', `| Lockstep |${cells}`, readRow('Lockstep jit'));
     checkQuote('README.md', `| PyTorch DDP |${cells}`, readRow('PyTorch DDP'));
   });
 
   test('the ratios to PyTorch match the benchmarks', () => {
-    const readRatios = (benchmark: string): number[] =>
-      ['1 worker', '2 workers'].map((column) =>
-        readNumber(readResults(benchmark)[1], /^Lockstep jit$/, column),
-      );
-    const isTwice = Math.min(...readRatios('main-job')) > 2;
-    const areLevel = ['training-dcgan', 'training-pictures-32']
-      .flatMap(readRatios)
-      .every((ratio) => Math.abs(ratio - 1) < 0.15);
+    const [own, peer] = [/^Lockstep jit$/, /^PyTorch DDP$/];
+    const isTwice = ['1 worker', '2 workers', '4 workers'].every((column) => {
+      const [rates] = readResults('main-job');
+      return readNumber(rates, own, column) > 2 * readNumber(rates, peer, column);
+    });
+    const [[recipes], [lora]] = [readResults('recipes'), readResults('training-llama')];
+    const ratios = [
+      ...readFigures(recipes, /./, 'jit / PyTorch'),
+      ...readFigures(lora, /jit/, "times PEFT's"),
+    ].map(Number);
     for (const page of ['README.md', benchmarks]) {
       checkConclusion(page, 'more than twice as fast', isTwice);
-      checkConclusion(page, 'are about as fast', areLevel);
+      checkConclusion(page, 'are faster than with PyTorch too', Math.min(...ratios) > 1.05);
     }
-    const models = readResults('models')[0]!.rows.slice(0, -1);
-    const slower = models.flatMap((row) => (Number(row.at(-1)) < 1 ? row[0]! : []));
+    const models = readFigures(readResults('models')[0], /^(?!geometric)/, 'jit / PyTorch');
+    const [least, second] = models.map(Number).toSorted((left, right) => left - right);
     checkConclusion(
       'README.md',
-      'a dense network, a bag of words and one of two LSTMs are slower',
-      slower.join() === 'mlp,text-lstm,bag-of-words',
+      'nine are faster than with PyTorch, and one is level',
+      models.length === 10 && Math.abs(least! - 1) <= 0.05 && second! > 1.05,
+    );
+  });
+
+  test('jit is faster than tensorflow for every measured recipe', () => {
+    const [[recipes], [lora]] = [readResults('recipes'), readResults('training-llama')];
+    const isAhead = recipes!.rows.slice(0, -1).every(([name]) => {
+      const row = new RegExp(`^${name}$`);
+      return readNumber(recipes, row, 'jit') > readNumber(recipes, row, 'tensorflow');
+    });
+    const [onJit, onTensorFlow] = [/jit$/, /tensorflow$/].map((row) =>
+      readNumber(lora, row, 'tokens/s'),
+    );
+    checkConclusion(
+      benchmarks,
+      'faster on `jit` than on `tensorflow`',
+      isAhead && onJit! > onTensorFlow!,
     );
   });
 
