@@ -77,6 +77,16 @@ const ddpOf: Partial<Record<Row, AllReduce['ddp']>> = {
 interface Sample {
   readonly step: number;
   readonly processor?: number;
+  readonly hasQuarantine?: boolean;
+}
+
+function quarantineNotes(measured: readonly Measured<Sample>[]): string[] {
+  return measured
+    .filter(({ samples }) => samples.some(({ hasQuarantine }) => hasQuarantine))
+    .map(
+      ({ name, workers }) =>
+        `Too low: ${name} with ${workers} workers. The coordinator quarantined one for its slow link, and less was sent.`,
+    );
 }
 
 /** Says what the workers of these rows do. */
@@ -135,7 +145,11 @@ export async function links(options: Options, logLine: (line: string) => void): 
       const { measured, skipped } = await takeTurns(all, options.repeats, (line) =>
         logLine(`${speed} Mb/s, ${line}`),
       );
-      reports.push({ speed, measured, notes: skipNotes(skipped) });
+      reports.push({
+        speed,
+        measured,
+        notes: [...skipNotes(skipped), ...quarantineNotes(measured)],
+      });
     } finally {
       await network.close();
     }
@@ -219,6 +233,7 @@ function contestantOf(
       });
       return {
         step: sample.step,
+        hasQuarantine: sample.hasQuarantine,
         processor: sample.coordinatorProcessor + sample.workersProcessor!,
       };
     };

@@ -51,6 +51,8 @@ export interface ScalingSetting {
 
 /** Figures of one measurement: per step and in milliseconds. */
 export interface ScalingSample {
+  /** Whether a worker has been quarantined, so that the others went on without it. */
+  readonly hasQuarantine: boolean;
   readonly step: number;
   readonly coordinatorProcessor: number;
   /** Processor time of all workers together: on this machine they share its cores. */
@@ -148,6 +150,7 @@ async function measureFrom(
   const steps = total(after, stepCount) - total(before, stepCount);
   const perStep = (name: string): number => (total(after, name) - total(before, name)) / steps;
   return {
+    hasQuarantine: total(after, 'lockstep_worker_quarantines_total') > 0,
     step: 1000 * perStep('lockstep_step_duration_seconds_sum'),
     coordinatorProcessor: 1000 * perStep('process_cpu_seconds_total'),
     workersProcessor:
