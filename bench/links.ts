@@ -301,7 +301,7 @@ function tableOf(
     ...counts.map(cell),
   ];
   const linesOf = (row: Row): string[][] => {
-    const cellOf = (figure: keyof Sample) => (workers: number) => {
+    const cellOf = (figure: 'step' | 'processor') => (workers: number) => {
       const found = measured.find((each) => each.name === titles[row] && each.workers === workers);
       return found === undefined
         ? '-'
