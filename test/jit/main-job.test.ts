@@ -99,3 +99,13 @@ test(
     assert.ok(scores.speckles < 0.2, shown);
   },
 );
+
+// A convolution's algorithm follows from its shapes, so the hashes of narrow networks do not cover these.
+test('the default GAN keeps its weights at its full size, in arithmetic 12', async (t) => {
+  const args = [...recipe, '--arithmetic', '12', '--workers', '2', '--spawn', '--steps', '3'];
+  const run = await startRun(t, { args, timeoutMs });
+  assert.deepEqual((await run.completed()).weightsSha256, {
+    generator: '206f993e2aa4c1ec63dd12f28362ffb377629cd424bf9f87b9934133683ac0c8',
+    discriminator: 'd6bc528cece99fc8e09705c3943e856403962b58184ab1a0feee4d34693ee910',
+  });
+});
