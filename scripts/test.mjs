@@ -5,6 +5,8 @@
 // - `npm run test:all` (--all): all tests. The gate runs those that are not quick apart (--others);
 // - `npm run test:long` (--long): all tests in their long form, with the tests and sizes that
 //   test/support/form.ts leaves out otherwise.
+// A file that crashes, hangs or exits early counts as a failure. What passing tests print is shown only
+// if files are named, and in the long form.
 // Tests of webgpu run on SwiftShader if `npm run setup:swiftshader` has fetched it.
 import { randomInt } from 'node:crypto';
 import {
