@@ -12,7 +12,6 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, test } from 'node:test';
 import { promisify } from 'node:util';
-import * as coordinator from '@lockstep/coordinator';
 import { errorTable, flagOf, type OptionSpec } from '@lockstep/shared';
 import { createLastScrape } from '../../packages/coordinator/src/reporting/http/last-scrape.ts';
 import { createRoutes } from '../../packages/coordinator/src/reporting/http/routes.ts';
@@ -30,7 +29,8 @@ import { tables } from '../repository/metrics-document.ts';
 interface Surface {
   readonly flags: Readonly<Record<string, readonly string[]>>;
   readonly exitCodes: Readonly<Record<string, number>>;
-  readonly exports: readonly string[];
+  /** By the name with which a package, or a part of one, is imported. */
+  readonly exports: Readonly<Record<string, readonly string[]>>;
   readonly routes: readonly string[];
   readonly metrics: Readonly<Record<string, readonly string[]>>;
   readonly runDirectory: { readonly 'config.json': readonly string[] };
@@ -102,8 +102,31 @@ describe('public interface', () => {
       assert.equal(errorTable[name as keyof typeof errorTable]?.exitCode, exitCode, name);
   });
 
-  test('@lockstep/coordinator keeps its released exports', () =>
-    has('@lockstep/coordinator', Object.keys(coordinator), released.exports));
+  test('every package keeps its released exports', async () => {
+    // The bundle of a test holds only modules whose names are written out.
+    const modules: Record<string, object> = {
+      '@lockstep/compiler': await import('@lockstep/compiler'),
+      '@lockstep/coordinator': await import('@lockstep/coordinator'),
+      '@lockstep/data': await import('@lockstep/data'),
+      '@lockstep/data/core': await import('@lockstep/data/core'),
+      '@lockstep/data/inputs': await import('@lockstep/data/inputs'),
+      '@lockstep/data/tables': await import('@lockstep/data/tables'),
+      '@lockstep/data/chats': await import('@lockstep/data/chats'),
+      '@lockstep/data/pairs': await import('@lockstep/data/pairs'),
+      '@lockstep/data/media': await import('@lockstep/data/media'),
+      '@lockstep/models': await import('@lockstep/models'),
+      '@lockstep/models/core': await import('@lockstep/models/core'),
+      '@lockstep/outputs': await import('@lockstep/outputs'),
+      '@lockstep/outputs/export': await import('@lockstep/outputs/export'),
+      '@lockstep/outputs/predict': await import('@lockstep/outputs/predict'),
+      '@lockstep/outputs/core': await import('@lockstep/outputs/core'),
+      '@lockstep/outputs/quality-features': await import('@lockstep/outputs/quality-features'),
+      '@lockstep/shared': await import('@lockstep/shared'),
+      '@lockstep/tensorflow': await import('@lockstep/tensorflow'),
+    };
+    for (const [name, exported] of Object.entries(released.exports))
+      has(name, Object.keys(modules[name]!), exported);
+  });
 
   test('HTTP routes answer', () => {
     const nothing = (): never => assert.fail('nobody asks');
