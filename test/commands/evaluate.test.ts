@@ -62,6 +62,42 @@ describe('evaluate, for the evaluations of a recipe', () => {
     }
   });
 
+  test('scores another table of pixels, though its own holds a test split', async (t) => {
+    const folder = await temporaryDirectory(t);
+    const pixels = Array.from({ length: 64 }, (_, at) => at);
+    const rows = (count: number, label: string, usage: string) =>
+      Array<string>(count).fill(`${label},${pixels.join(' ')}${usage}`);
+    const packed = (usage: string, ...parts: string[][]) =>
+      [`emotion,pixels${usage}`, ...parts.flat()].join('\n');
+    const others = {
+      'both.csv': packed(',Usage', rows(5, 'calm', ',Training'), rows(3, 'sad', ',PublicTest')),
+      'tests.csv': packed(',Usage', rows(2, 'sad', ',PublicTest'), rows(1, 'sad', ',PrivateTest')),
+      'plain.csv': packed('', rows(3, 'sad', '')),
+      'columns.csv': [
+        ['label', ...pixels.map((at) => `pixel${at}`)].join(),
+        ...rows(3, 'sad', '').map((row) => row.replaceAll(' ', ',')),
+      ].join('\n'),
+    };
+    const training = ['calm', 'glad', 'sad'].map((label) => rows(4, label, ',Training'));
+    const own = join(folder, 'faces.csv');
+    await writeFiles(folder, {
+      ...others,
+      'recipe.mjs': recipeOn('label'),
+      'faces.csv': packed(',Usage', ...training, rows(6, 'glad', ',PublicTest')),
+    });
+    const args = ['--recipe', join(folder, 'recipe.mjs'), '--data', own, '--steps', '2'];
+    const { directory } = await trainHere(t, { args });
+    const score = async (...flags: string[]) => {
+      const [scored] = await scoresOf(t, directory, ...flags);
+      return [scored!.samples, scored!.metrics['index']];
+    };
+    assert.deepEqual(await score(), [6, 1]);
+    for (const name of Object.keys(others))
+      assert.deepEqual(await score('--data', join(folder, name)), [3, 2], name);
+    await rm(own);
+    assert.deepEqual(await score('--data', join(folder, 'both.csv')), [3, 2]);
+  });
+
   test("repeats the run's own scores, also if its data has moved", async (t) => {
     const { folder, run } = await trainOnTowns(t, '--hold-out', '0.2', '--evaluate-every', '0');
     const line = await readFile(join(run.directory, 'evaluations.jsonl'), 'utf8');

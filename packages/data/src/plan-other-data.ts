@@ -41,7 +41,8 @@ export async function planOtherData(
         ? { ...test, paths: [] }
         : training.found.train;
     // The table becomes the run's test split, which gets the types and categories of training.
-    const plan = { ...own, spec, found: { ...found, train, test }, split: 'test' as const };
+    const both = { ...found, train, test, replacesTest: true };
+    const plan = { ...own, spec, found: both, split: 'test' as const };
     return { ...plan, ...(await withTestFiles(plan, own, tableRulesOf(own.stored))) };
   }
   const ordered = { ...spec, files, ...(found.kind === 'samples' && { classOrder }) };

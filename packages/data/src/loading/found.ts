@@ -19,6 +19,8 @@ export interface FoundSplits {
   readonly train: SplitFiles;
   /** `refusal`: why there is no test split. That matters only to whoever opens it. */
   readonly test: SplitFiles | { readonly refusal: string };
+  /** Whether `test` replaces the run's test split, even one that lies in the files of `train`. */
+  readonly replacesTest?: boolean;
   /** Sentences for the log on the splits of texts. */
   readonly notes: readonly string[];
   readonly decisions: readonly Decision[];

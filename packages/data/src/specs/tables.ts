@@ -114,6 +114,8 @@ export interface KnownTable extends TableFormat {
 export interface TableFiles {
   readonly train: readonly string[];
   readonly test?: readonly string[] | undefined;
+  /** Whether `test` is read even if `train` has a column of splits. */
+  readonly replacesTest?: boolean | undefined;
   /** The example of answers that a contest has beside its test split. */
   readonly exampleAnswers?: string | undefined;
 }

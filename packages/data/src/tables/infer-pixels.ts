@@ -159,9 +159,10 @@ type PixelForm = Pick<PixelTableSpec, 'furtherColumns' | 'pixelColumns' | 'packe
 
 /**
  * Recognises colour pixels in columns, and all pixels in one cell. Beside them, the table may have
- * one label, an index, and with packed pixels a column of splits.
+ * one label, an index, and with packed pixels a column of splits. `isTest`: whether the table is
+ * scored, so that all its rows are read if that column does not name two splits.
  */
-export async function inferOtherForm(table: Table): Promise<PixelForm | undefined> {
+export async function inferOtherForm(table: Table, isTest = false): Promise<PixelForm | undefined> {
   const { names, hasNames } = table;
   if (!hasNames) return undefined;
   const { cells } = await firstRowOf(table);
@@ -175,7 +176,9 @@ export async function inferOtherForm(table: Table): Promise<PixelForm | undefine
     pixels.every((column) => isByte(cells[column]!));
   if (!isColour && packed < 0) return undefined;
   const splits = isColour ? undefined : await inferSplitColumn(table);
-  const taken = new Set(isColour ? pixels : [packed, splits?.column]);
+  const taken = new Set(
+    isColour ? pixels : [packed, isTest ? findSplitColumn(table) : splits?.column],
+  );
   const indexes = columns.filter((column) => !taken.has(column) && isIndexName(names[column]!));
   const [label, other] = columns.filter((each) => !taken.has(each) && !indexes.includes(each));
   if (other !== undefined) return undefined;
@@ -201,9 +204,12 @@ function holdsImage(cell: string): boolean {
   return pixels.length >= certainPixels && isSquare(pixels.length) && pixels.every(isByte);
 }
 
+const findSplitColumn = ({ names }: Table): number =>
+  names.findIndex((name) => /^(usage|split|partition|set)$/i.test(name));
+
 /** Of several test splits, as FER2013 has them, the one that comes first is read. */
 async function inferSplitColumn(table: Table): Promise<PackedPixels['splits']> {
-  const column = table.names.findIndex((name) => /^(usage|split|partition|set)$/i.test(name));
+  const column = findSplitColumn(table);
   if (column < 0) return undefined;
   const cells = new Set<string>();
   await forEachRow(table, (row) => cells.add(row.cells[column]!));

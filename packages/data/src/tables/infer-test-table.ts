@@ -34,7 +34,7 @@ export async function inferTestTable(
   const file = { ...table.format, sha256: await sha256OfFiles(paths) };
   const training = ['the training table', ...train.slice(0, 1)].join(' ');
   if (spec.kind === 'pixel-table') {
-    const form = await inferOtherForm(table);
+    const form = await inferOtherForm(table, true);
     if (form !== undefined) return { ...spec, test: { ...file, ...form } };
     const furtherColumns = inferFurtherColumns(table);
     if (!(await holdsPixels(table, furtherColumns, rules, 'pictures')))

@@ -30,10 +30,10 @@ export const tableReader: Reader<TableSpec, FoundSplits> = {
   async open(spec, plan) {
     const { found } = plan;
     const split = splitOnDisk(plan);
-    const files = filesOfSplit(found, hasOwnTestRows(spec) ? 'train' : split);
+    const files = filesOfSplit(found, hasOwnTestRows(spec, found) ? 'train' : split);
     const { format, paths } = files;
     if (format !== 'table') refuseOtherFormat(found, files);
-    const tables = { train: found.train.paths, test: split === 'test' ? paths : [] };
+    const tables = { ...found, train: found.train.paths, test: split === 'test' ? paths : [] };
     const dataset = await openTable(spec, tables, { ...readOptionsOf(plan), split });
     return { ...selected(dataset, plan), paths };
   },

@@ -67,11 +67,10 @@ async function openTest(
   options: TableOptions,
 ): Promise<Dataset> {
   const isAlone = files.train.length === 0;
-  if (isAlone && hasOwnTestRows(spec))
+  const isOwn = hasOwnTestRows(spec, files);
+  if (isAlone && isOwn)
     refuseData("The run's table, which has its test split too, has moved or changed. Put it back.");
-  const table = await (hasOwnTestRows(spec)
-    ? readTable(files.train, spec)
-    : readTable(files.test!, spec.test!));
+  const table = await (isOwn ? readTable(files.train, spec) : readTable(files.test!, spec.test!));
   const training = isAlone ? undefined : await openTraining(spec, files.train, options);
   const known = training && new Map(training.fields.map(({ name, names }) => [name, names]));
   if (spec.kind === 'table') {
@@ -79,13 +78,16 @@ async function openTest(
     return testDataset(table, spec, categories, training?.timed);
   }
   const labels = known === undefined ? findPixelLabels(options) : (known.get('label') ?? 'bytes');
-  const reading = hasOwnTestRows(spec) ? spec : { ...spec, packed: undefined, ...spec.test };
+  const reading = isOwn ? spec : { ...spec, packed: undefined, ...spec.test };
   return pixelDataset(table, reading, labels, 'test');
 }
 
 /** Whether the test split is in the same table as the training split. */
-export const hasOwnTestRows = (spec: TableSpec): boolean =>
-  spec.kind === 'pixel-table' && spec.packed?.splits !== undefined;
+export const hasOwnTestRows = (
+  spec: TableSpec,
+  { replacesTest }: Pick<TableFiles, 'replacesTest'>,
+): boolean =>
+  replacesTest !== true && spec.kind === 'pixel-table' && spec.packed?.splits !== undefined;
 
 async function openTraining(
   spec: TableSpec,
