@@ -116,6 +116,8 @@ const processOptions = {
     ...process.env,
     ...testVariables(process.env),
     LOCKSTEP_TESTS: own,
+    // A function that jit fails to compile has the right values, and would pass. See `mayRunUncompiled`.
+    LOCKSTEP_REQUIRE_COMPILING: '1',
     // From Node 22 on, the programs that tests start then share their compiled code.
     NODE_COMPILE_CACHE: join(own, 'compiled'),
     // So do those in Python, whose packages are installed without being compiled.

@@ -7,7 +7,13 @@
 export const testRoots: readonly string[] = ['packages', 'test', 'bench'];
 
 /** The suites of `npm test`. `npm run test:all` adds the others. */
-export const quickSuites: readonly string[] = ['packages', 'repository', 'simulation', 'smoke'];
+export const quickSuites: readonly string[] = [
+  'packages',
+  'repository',
+  'simulation',
+  'smoke',
+  'fast-paths',
+];
 
 /** The files of other suites, and of side features, that `npm test` runs too. */
 export const quickFiles: readonly string[] = [
@@ -18,6 +24,8 @@ export const quickFiles: readonly string[] = [
   'test/compatibility/jit-runs.test.ts',
   'test/jit/calling-convention.test.ts',
   'test/jit/random-graphs.test.ts',
+  'test/jit/random-programs.test.ts',
+  'test/jit/sweeps.test.ts',
   'test/lifecycle/long-runs.test.ts',
 ];
 
@@ -94,6 +102,7 @@ export const sharingSuites: readonly string[] = [
   'repository',
   'commands',
   'data',
+  'fast-paths',
   'language-models',
   'numerics',
   'privacy',

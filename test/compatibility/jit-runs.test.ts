@@ -1,6 +1,6 @@
 /**
- * Today's code resumes the runs that 0.15.0 made on `jit`, to that release's own results.
- * Commit 6d613313 wrote `test/fixtures/stored-runs/jit`, with these flags for each recipe there:
+ * Today's code resumes the runs that releases made on `jit`, to their own results. Commits 6d613313
+ * (0.15.0) and 84d03c83 (`faults`) wrote `test/fixtures/stored-runs/jit`, with these flags for each recipe:
  *
  *     --spawn --workers 1 --backend jit --data ../data --hold-out 0.25 --shards 3 --steps 3
  *     --checkpoint-every 2 --evaluate-every 3 --grid-every 0
@@ -13,6 +13,7 @@ import { PNG } from 'pngjs';
 import { filesOf, root, temporaryDirectory } from '../support/harness.ts';
 import { trainHere } from '../support/here.ts';
 import { eventsNamed } from '../support/scenarios.ts';
+import { mayRunUncompiled } from '../support/uncompiled.ts';
 
 const stored = join(root, 'test/fixtures/stored-runs');
 
@@ -26,13 +27,15 @@ async function resultsIn(directory: string): Promise<object> {
   };
 }
 
-describe('a run of 0.15.0 on jit', () => {
+describe('a stored run on jit', () => {
   for (const [name, what] of [
     ['compiled', 'compiled functions'],
     ['wasm-kernels', 'kernels that were left to wasm'],
     ['uncompiled', 'losses that cannot be compiled'],
+    ['faults', 'a wrong gradient and a replaced layer, of which it is told,'],
   ] as const)
     test(`with ${what} resumes to its weights, scores and images`, async (t) => {
+      if (name === 'uncompiled') mayRunUncompiled(t);
       const fixture = join(stored, 'jit', name);
       const directory = join(await temporaryDirectory(t), 'run');
       await cp(fixture, directory, { recursive: true });
@@ -42,6 +45,9 @@ describe('a run of 0.15.0 on jit', () => {
       const run = await trainHere(t, { directory, args });
       assert.equal((await eventsNamed(run, 'went-back')).length, 1);
       assert.match(run.output(), /Evaluation test after step 3/);
+      const told =
+        /keeps an arithmetic in which .*className .* gives a wrong gradient.* Train a new run/;
+      assert.equal(told.test(run.output()), name === 'faults', run.output());
       assert.deepEqual(await resultsIn(directory), await resultsIn(fixture));
     });
 });

@@ -1,7 +1,11 @@
 /** Compiled code gives the bits of the interpreter: in each instruction set, with other tiles, and with threads. */
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import { findProcessors } from '../../packages/tensorflow/src/jit/runtime/processor.ts';
+import type { InstructionSet } from '@lockstep/compiler';
+import {
+  findProcessors,
+  instructionSetNames,
+} from '../../packages/tensorflow/src/jit/runtime/processor.ts';
 import { isLong } from '../support/form.ts';
 import { seed } from '../support/seed.ts';
 import { limitSeconds } from '../support/watchdog.ts';
@@ -12,14 +16,20 @@ const processors = findProcessors();
 // Threads that have lost a signal spin for ever.
 limitSeconds(50);
 
-it("each primitive has the interpreter's bits for all pairs of odd numbers", () => {
-  assert.deepEqual(comparePrimitives(processors), []);
-});
+for (const [set, name] of Object.entries(instructionSetNames)) {
+  const own = processors.filter(({ instructionSet }) => instructionSet === (set as InstructionSet));
+  // test/systems runs NEON under qemu, which has no AVX-512.
+  const skip =
+    own.length === 0 && `this processor has no ${name}, so the code for it was not run here`;
 
-describe(`random graphs in ${processors.map((each) => each.instructionSet).join(' and ')}`, () => {
-  const count = 10;
-  for (let part = 0; part < (isLong ? 300 : 10); part += 1)
-    it(`${part * count} to ${(part + 1) * count - 1} give the interpreter's bits`, () => {
-      assert.deepEqual(compareRandomGraphs(processors, seed, count, part * count), []);
-    });
-});
+  describe(`code for ${name}`, () => {
+    it("has the interpreter's bits in each primitive, for all pairs of odd numbers", { skip }, () =>
+      assert.deepEqual(comparePrimitives(own), []),
+    );
+
+    const [count, parts] = [10, own.length * (isLong ? 300 : 10)];
+    for (let part = 0; part < parts; part += 1)
+      it(`has the interpreter's bits in the random graphs ${part * count} to ${(part + 1) * count - 1}`, () =>
+        assert.deepEqual(compareRandomGraphs(own, seed, count, part * count), []));
+  });
+}

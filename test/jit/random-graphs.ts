@@ -1,10 +1,6 @@
 /** Random graphs of the compiler's operators, on numbers of every kind, and their comparison with the interpreter. */
 import * as c from '@lockstep/compiler';
 import { elementCount, sequence } from '@lockstep/shared';
-import {
-  convolveByWinograd,
-  filterGradientByWinograd,
-} from '../../packages/compiler/src/operators/convolution/winograd.ts';
 import { formulas } from '../../packages/compiler/src/operators/elementwise.ts';
 import { loadPlan } from '../../packages/tensorflow/src/jit/runtime/executable.ts';
 import type { Processor } from '../../packages/tensorflow/src/jit/runtime/processor.ts';
@@ -47,11 +43,7 @@ function createRandom(seed: number, index: number) {
   };
 }
 
-const winograd = {
-  ...c.fastConvolutions,
-  convolve: convolveByWinograd,
-  filterGradient: filterGradientByWinograd,
-};
+const winograd = c.chooseConvolutions((_, isShifted) => (isShifted ? 'direct' : 'winograd'));
 
 /** The most elements that a node may work on, since the interpreter is slow. */
 const mostWork = 60_000;

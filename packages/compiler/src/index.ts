@@ -24,7 +24,7 @@ export {
 export { floatOf } from './graph/primitives.ts';
 export { countActivations, repeat, replicate } from './graph/replicate.ts';
 export type { Shape } from './graph/shape.ts';
-export { fastConvolutions } from './operators/convolution/choose.ts';
+export { chooseConvolutions, fastConvolutions } from './operators/convolution/choose.ts';
 export { convolve, filterGradient, inputGradient } from './operators/convolution/direct.ts';
 export { apply, type ElementwiseName, isApplied } from './operators/elementwise.ts';
 export { matMul } from './operators/mat-mul.ts';

@@ -91,7 +91,7 @@ export {
 } from './recipes/compiled-model.ts';
 export {
   allLayers,
-  isOwnClass,
+  isModel,
   layerSettings,
   type Weight,
   weightsInOrder,
@@ -109,7 +109,13 @@ export {
 } from './inference/composed-layers.ts';
 export { createGrowingTexts } from './inference/growing-texts.ts';
 export { watchPositions } from './inference/kv-cache.ts';
-export { innerLayers, inputOf, type Layer, layersOf } from './inference/layer.ts';
+export {
+  builtInClassOf,
+  classNameOf,
+  declareClass,
+  isOwnClass,
+} from './inference/built-in-class.ts';
+export { innerLayers, inputOf, isLayer, type Layer, layersOf } from './inference/layer.ts';
 export { configOf } from './inference/model-config.ts';
 export { correctRepeatedInputs } from './inference/repeated-inputs.ts';
 export { isAutomaticName, nameWeights, topologyOf } from './inference/topology.ts';

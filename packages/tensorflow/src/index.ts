@@ -36,6 +36,7 @@ export { loadTensorFlow, type TensorFlowOptions } from './load/load-tensorflow.t
 export { requireForScript } from './native/native-library.ts';
 export { explainRefusal } from './cuda/refused-on-gpu.ts';
 export { useArithmetic } from './load/use-arithmetic.ts';
+export { missedCorrections, takesCorrection } from './repairs/current-arithmetic.ts';
 export { staysInJavaScript, withCompiledKernels } from './jit/eager-kernels.ts';
 export { whyNoJit } from './jit/runtime/processor.ts';
 export { compileUpdates } from './jit/runtime/sweeps.ts';

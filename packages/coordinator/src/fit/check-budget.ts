@@ -2,7 +2,7 @@
  * How much the script computes to check a model before it is trained. The budget is a number of
  * activations, so a small model is checked on many samples, and a large one on few.
  */
-import { allLayers, type Layer } from '@lockstep/models/core';
+import { allLayers, isModel, type Layer } from '@lockstep/models/core';
 import { elementCount, type LayersModel } from '@lockstep/shared';
 import type { Field } from './rows.ts';
 
@@ -27,12 +27,11 @@ const resultsPerState = 16;
 
 /** What a recurrent layer computes in all its time steps, whatever it returns. */
 function countRecurrentResults(layer: Layer): number {
-  const { cell, forwardLayer } = layer as Partial<Record<'cell' | 'forwardLayer', Layer>>;
-  const recurrent = (cell ?? (forwardLayer && Reflect.get(forwardLayer, 'cell'))) as
+  const recurrent = allLayers(layer).find((each) => 'stateSize' in each) as
     | { readonly stateSize: number | number[] }
     | undefined;
   const [first] = layer.inboundNodes;
-  if (recurrent === undefined || first === undefined) return 0;
+  if (isModel(layer) || recurrent === undefined || first === undefined) return 0;
   const steps = first.inputTensors[0]!.shape[1] ?? 1;
   return steps * resultsPerState * Math.max(...[recurrent.stateSize].flat());
 }

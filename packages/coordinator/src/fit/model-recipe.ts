@@ -40,6 +40,7 @@ function inspectLayers(tf: Tf, model: LayersModel) {
   const weights = weightsInOrder(model);
   const parts = new Set<object>(weights);
   const classes: Record<string, unknown> = {};
+  const types = new Map<string | undefined, object['constructor']>();
   const twice = weights.find((weight, index) => weights.indexOf(weight) !== index);
   if (twice !== undefined)
     refuse(
@@ -48,19 +49,16 @@ function inspectLayers(tf: Tf, model: LayersModel) {
 
   function noteClass(value: object, layer: Layer): void {
     const type = value.constructor;
-    if (!isOwnClass(type) || !(value instanceof tf.serialization.Serializable)) return;
+    if (!(value instanceof tf.serialization.Serializable)) return;
     const name = value.getClassName() as string | undefined;
-    const other =
-      classes[name!] ?? tf.serialization.SerializationMap.getMap().classNameMap[name!]?.[0];
-    const isTaken =
-      other !== undefined &&
-      other !== type &&
-      (Object.hasOwn(classes, name!) || !isOwnClass(other));
-    if (name === undefined || isTaken)
+    // Workers find a class by its name, among the script's own ones first.
+    const own = [type, types.get(name)].find(isOwnClass);
+    if (own !== undefined && (name === undefined || (types.get(name) ?? type) !== type))
       refuse(
-        `The class ${type.name} of the layer '${layer.name}' needs a name that no other class has: give it a static className.`,
+        `The class ${own.name} needs a name that no other class of the model has, such as that of the layer '${layer.name}': give it a static className.`,
       );
-    classes[name] = type;
+    types.set(name, type);
+    if (own !== undefined) classes[name!] = type;
   }
 
   for (const layer of layers) noteClass(layer, layer);

@@ -55,6 +55,10 @@ function describeFaults({
       isOwnCode &&
       mayUse('jit') &&
       'the gradient of a division by less than 1e-19 is not finite on jit',
+    // Workers report these if they concern the model, also in a run that resumes.
+    correctsPadding: false,
+    keepsCountsExact: false,
+    runsOwnClasses: false,
     compilesMoreKernels: false,
     avoidsNansInFingerprint: false,
     bandsGradients: false,

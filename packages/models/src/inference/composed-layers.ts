@@ -3,6 +3,7 @@
  * rounding. Each function leaves other layers alone.
  */
 import type { Tensor, Tf } from '@lockstep/shared';
+import { builtInClassOf } from './built-in-class.ts';
 import { remembered } from './kv-cache.ts';
 import { inputOf, type Layer } from './layer.ts';
 
@@ -11,7 +12,7 @@ interface Weight {
 }
 
 function replaceCall(tf: Tf, layer: Layer, name: string, call: (input: Tensor) => Tensor): void {
-  if (layer.getClassName() === name) layer.call = (inputs) => tf.tidy(() => call(inputOf(inputs)));
+  if (builtInClassOf(layer) === name) layer.call = (inputs) => tf.tidy(() => call(inputOf(inputs)));
 }
 
 interface Convolution {
@@ -130,13 +131,13 @@ function hasClosedGradient(tf: Tf, kernelName: string, input: Tensor): boolean {
 }
 
 interface Activated {
-  readonly activation?: { getClassName(): string; apply(x: Tensor): Tensor };
+  readonly activation: { apply(x: Tensor): Tensor };
 }
 
 /** Makes the gradient of the activation `swish` one kernel, where the backend has it. */
 export function composeSwish(tf: Tf, layer: Layer): void {
   const { activation } = layer as unknown as Activated;
-  if (activation?.getClassName() !== 'swish') return;
+  if (builtInClassOf(activation) !== 'swish') return;
   const composed = activation.apply.bind(activation);
   const swish = tf.customGrad((...inputs) => {
     const [x, save] = inputs as unknown as [Tensor, (tensors: Tensor[]) => void];
@@ -159,7 +160,7 @@ const lanes = 8;
  * grows only at the last positions. `isTapeRepaired`: whether second derivatives are complete.
  */
 export function composeAttention(tf: Tf, layer: Layer, isTapeRepaired = false): void {
-  if (layer.getClassName() !== 'CausalAttention') return;
+  if (builtInClassOf(layer) !== 'CausalAttention') return;
   const { heads } = layer as unknown as { heads: number };
   const composed = layer.call.bind(layer);
   const run = (name: string, inputs: Record<string, Tensor>, start = 0): Tensor | Tensor[] =>
@@ -205,7 +206,7 @@ const cubic = 0.044715 * linear;
  */
 export function composeGelu(tf: Tf, layer: Layer): void {
   const { activation } = layer as unknown as Activated;
-  if (activation?.getClassName() === 'gelu_new') activation.apply = (x) => gelu(tf, x);
+  if (builtInClassOf(activation) === 'gelu_new') activation.apply = (x) => gelu(tf, x);
 }
 
 function gelu(tf: Tf, input: Tensor): Tensor {

@@ -4,6 +4,7 @@
  * here compute each position by itself. A network with any other layer needs whole texts.
  */
 import type { Tensor, Tf } from '@lockstep/shared';
+import { builtInClassOf } from './built-in-class.ts';
 import type { Layer } from './layer.ts';
 
 export interface TextMemory {
@@ -72,9 +73,9 @@ export function remembered(
 export function watchPositions(layer: Layer): void {
   // Samples and positions are the first two axes.
   const isNormal =
-    layer.getClassName() === 'LayerNormalization' &&
+    builtInClassOf(layer) === 'LayerNormalization' &&
     (layer as unknown as { axis: number[] }).axis.every((axis) => axis > 1);
-  if (isNormal || byPosition.has(layer.getClassName())) return;
+  if (isNormal || byPosition.has(builtInClassOf(layer) ?? '')) return;
   const call = layer.call.bind(layer);
   layer.call = (inputs, kwargs) => {
     if (current !== undefined) current.memory.isComplete = false;

@@ -3,6 +3,9 @@ import type { LayersModel, Tensor } from '@lockstep/shared';
 
 export type Layer = LayersModel['layers'][number];
 
+export const isLayer = (value: unknown): value is Layer =>
+  typeof value === 'object' && value !== null && 'inboundNodes' in value;
+
 /** Returns the one input of a layer, which TF.js may pass in a list. */
 export function inputOf(inputs: Tensor | Tensor[]): Tensor {
   return Array.isArray(inputs) ? inputs[0]! : inputs;
@@ -24,12 +27,13 @@ export function layersOf(
     ]);
 }
 
-/** The layers of a nested model. Undefined for a layer that is no model. */
+/** The layers of a nested model, or those that a user's layer lists. Undefined for any other layer. */
 export function innerLayers(layer: Layer): readonly Layer[] | undefined {
-  return (layer as { layers?: readonly Layer[] }).layers;
+  const { layers } = layer as { layers?: unknown };
+  return Array.isArray(layers) && layers.some(isLayer) ? layers.filter(isLayer) : undefined;
 }
 
 function wrappedLayers(layer: Layer): readonly Layer[] {
-  const { layer: wrapped } = layer as { layer?: Layer };
-  return wrapped === undefined ? [] : [wrapped];
+  const { layer: wrapped } = layer as { layer?: unknown };
+  return isLayer(wrapped) ? [wrapped] : [];
 }

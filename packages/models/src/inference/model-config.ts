@@ -1,35 +1,24 @@
 /** Serializes a model without TF.js's false warning that an `initialState` will be missing. */
 import type { LayersModel } from '@lockstep/shared';
+import { layersOf } from './layer.ts';
 
 /**
  * Calls `serialize` while no call of a layer has `initialState` as its only argument. TF.js stores
  * these tensors among the layer's inputs, and cannot store them as arguments too.
  */
 export function withoutStateArguments<Result>(model: LayersModel, serialize: () => Result): Result {
-  const calls = callsIn(model).filter(
-    ({ callArgs }) => Object.keys(callArgs ?? {}).join() === 'initialState',
-  );
+  const calls = [model, ...layersOf(model)]
+    .flatMap(({ inboundNodes }) => inboundNodes)
+    .filter(({ callArgs }) => Object.keys(callArgs ?? {}).join() === 'initialState');
   const given = calls.map(({ callArgs }) => callArgs);
   for (const call of calls) call.callArgs = {};
   try {
     return serialize();
   } finally {
-    calls.forEach((call, index) => (call.callArgs = given[index]));
+    calls.forEach((call, index) => (call.callArgs = given[index]!));
   }
 }
 
 /** Returns `model.getConfig()`. */
 export const configOf = (model: LayersModel): ReturnType<LayersModel['getConfig']> =>
   withoutStateArguments(model, () => model.getConfig());
-
-interface Part {
-  readonly inboundNodes: readonly { callArgs?: object | undefined }[];
-  readonly layers?: readonly Part[];
-  /** The layer or the model in a wrapper. */
-  readonly layer?: Part;
-}
-
-const callsIn = ({ inboundNodes, layers = [], layer }: Part): Part['inboundNodes'] => [
-  ...inboundNodes,
-  ...[...layers, ...(layer === undefined ? [] : [layer])].flatMap(callsIn),
-];

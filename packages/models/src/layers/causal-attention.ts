@@ -5,6 +5,7 @@
  */
 import type { Tensor, Tf } from '@lockstep/shared';
 import type { layers } from '@tensorflow/tfjs';
+import { declareClass } from '../inference/built-in-class.ts';
 import { clipConstraintClass } from './clip-constraint.ts';
 import { modulatedConv2dClass } from './modulated-conv2d.ts';
 
@@ -101,6 +102,7 @@ function classFor(tf: Tf): LayerClass {
       return { ...super.getConfig(), heads: this.heads };
     }
   }
+  declareClass(CausalAttention.prototype, CausalAttention.className);
   tf.serialization.registerClass(CausalAttention);
   classes.set(tf, CausalAttention as unknown as LayerClass);
   return CausalAttention as unknown as LayerClass;

@@ -1,6 +1,7 @@
 /** Weight clipping (Arjovsky et al. 2017), which TensorFlow.js's constraints lack. */
 import type { constraints } from '@tensorflow/tfjs';
 import type { Tensor, Tf } from '@lockstep/shared';
+import { declareClass } from '../inference/built-in-class.ts';
 
 type Constraint = ReturnType<typeof constraints.nonNeg>;
 
@@ -52,6 +53,7 @@ export function clipConstraintClass(tf: Tf): new (bounds: Bounds) => Constraint 
       return { ...this.bounds };
     }
   }
+  declareClass(ClipWeights.prototype, ClipWeights.className);
   tf.serialization.registerClass(ClipWeights);
   return ClipWeights;
 }

@@ -1,6 +1,6 @@
 /** Finds the layers of a model that the backward pass goes through. */
 import type { LayersModel } from '@lockstep/shared';
-import type { Layer } from '../inference/layer.ts';
+import { isLayer, type Layer } from '../inference/layer.ts';
 import { isModel, weightsInOrder } from './layer-settings.ts';
 
 type SymbolicTensor = LayersModel['outputs'][number];
@@ -16,8 +16,8 @@ export function findBackwardLayers(model: LayersModel, trained: readonly object[
   /** Takes whether each input of a call requires a gradient, and returns whether an output does. */
   function visitCall(layer: Layer, inputs: readonly boolean[], output: number): boolean {
     if (isModel(layer)) return visitModel(layer as LayersModel, inputs)[output]!;
-    const { layer: wrapped } = layer as { layer?: Layer };
-    if (wrapped !== undefined) visitCall(wrapped, inputs, 0);
+    const { layer: wrapped } = layer as { layer?: unknown };
+    if (isLayer(wrapped)) visitCall(wrapped, inputs, 0);
     const requiresGradient =
       inputs.includes(true) || weightsInOrder(layer).some((weight) => trainedSet.has(weight));
     if (requiresGradient) found.add(layer);

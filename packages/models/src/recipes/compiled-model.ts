@@ -13,13 +13,8 @@ import {
   type Tensor,
   type Tf,
 } from '@lockstep/shared';
-import {
-  allLayers,
-  isOwnClass,
-  layerSettings,
-  type Weight,
-  weightsInOrder,
-} from './layer-settings.ts';
+import { allLayers, layerSettings, type Weight, weightsInOrder } from './layer-settings.ts';
+import { builtInClassOf, isOwnClass } from '../inference/built-in-class.ts';
 import type { Layer } from '../inference/layer.ts';
 
 type CompileArgs = Parameters<LayersModel['compile']>[0];
@@ -128,17 +123,30 @@ export function compiledModelRecipe(
 
 function rebuild(tf: Tf, facts: CompiledModel, script: ScriptModel): LayersModel {
   const { config, classes, ...compileArgs } = script;
-  const { classNameMap } = tf.serialization.SerializationMap.getMap();
-  for (const [name, type] of Object.entries(classes))
-    classNameMap[name] = [type, type.fromConfig] as never;
-  const model = asInScript(
-    tf,
-    () => tf.LayersModel.fromConfig(tf.LayersModel, config) as LayersModel,
+  const model = withClasses(tf, classes, () =>
+    asInScript(tf, () => tf.LayersModel.fromConfig(tf.LayersModel, config) as LayersModel),
   );
   checkSettings(model, facts.settings);
   nameAndFreeze(model, facts.weights);
   model.compile({ optimizer: 'sgd', ...compileArgs });
   return model;
+}
+
+/** Registers classes for one model only: the script's next one may mean another class by the same name. */
+function withClasses(
+  tf: Tf,
+  classes: ScriptModel['classes'],
+  build: () => LayersModel,
+): LayersModel {
+  const registry = tf.serialization.SerializationMap.getMap();
+  const { classNameMap } = registry;
+  const own = Object.entries(classes).map(([name, type]) => [name, [type, type.fromConfig]]);
+  registry.classNameMap = { ...classNameMap, ...(Object.fromEntries(own) as typeof classNameMap) };
+  try {
+    return build();
+  } finally {
+    registry.classNameMap = classNameMap;
+  }
 }
 
 type Regularizer = { apply(weight: Tensor): Scalar };
@@ -152,11 +160,11 @@ function asInScript(tf: Tf, build: () => LayersModel): LayersModel {
   type AddWeight = (this: Layer, ...args: unknown[]) => Weight;
   const prototype = tf.layers.Layer.prototype as unknown as { addWeight: AddWeight };
   const { addWeight } = prototype;
-  const mayBeRefused = (initializer: { getClassName(): string }): boolean =>
-    isOwnClass(initializer.constructor) ||
-    ['Orthogonal', 'Identity'].includes(initializer.getClassName());
+  const mayBeRefused = (initializer: unknown): boolean =>
+    isOwnClass(initializer!.constructor) ||
+    ['Orthogonal', 'Identity'].includes(builtInClassOf(initializer)!);
   prototype.addWeight = function (name, shape, dtype, ownInitializer, regularizer, ...rest) {
-    const initializer = mayBeRefused(ownInitializer as never)
+    const initializer = mayBeRefused(ownInitializer)
       ? tf.initializers.glorotUniform({})
       : ownInitializer;
     const weight = addWeight.call(this, name, shape, dtype, initializer, undefined, ...rest);

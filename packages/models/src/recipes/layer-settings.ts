@@ -3,7 +3,7 @@
  * worker builds. `fit` compares the two, since a layer's `getConfig` may leave settings out.
  */
 import type { LayersModel, Tensor } from '@lockstep/shared';
-import type { Layer } from '../inference/layer.ts';
+import { isLayer, type Layer } from '../inference/layer.ts';
 
 /** A weight of a layer, with the variable that TF.js keeps private. */
 export type Weight = Omit<LayersModel['weights'][number], 'val'> & {
@@ -22,14 +22,8 @@ const records = new Set([
   ...'dropoutMask recurrentDropoutMask'.split(' '),
 ]);
 
-const isLayer = (value: unknown): value is Layer =>
-  typeof value === 'object' && value !== null && 'inboundNodes' in value;
 const isWeight = (value: object): value is Weight => 'originalName' in value && 'val' in value;
 export const isModel = (layer: Layer): boolean => 'containerNodes' in layer;
-
-/** Whether a class is a script's. Those of TF.js for Node are compiled to functions. */
-export const isOwnClass = (type: unknown): boolean =>
-  typeof type === 'function' && Function.prototype.toString.call(type).startsWith('class');
 
 function innerLayers(layer: Layer): Layer[] {
   const fields = layer as unknown as Record<string, unknown>;

@@ -4,7 +4,7 @@
  * would change it. So this reads the variables themselves, before and after one call.
  */
 import type { LayersModel, Tf } from '@lockstep/shared';
-import { isOwnClass } from './layer-settings.ts';
+import { isOwnClass } from '../inference/built-in-class.ts';
 import { visibleVariables } from './outer-variables.ts';
 import { placeOfSource } from './recipe-file.ts';
 

@@ -143,6 +143,22 @@ const firstVersions = {
    * result was one chain over all taps, with the zeros of the padding.
    */
   choosesConvolutions: 12,
+
+  /**
+   * On jit, the gradient of a convolution's input is right where the padding is as long as the window.
+   * In version 12, it could be shifted. And a negative padding crops, which jit ignored before.
+   */
+  correctsPadding: 13,
+  /**
+   * On jit, a convolution that counts, such as that of a mask, does not take Winograd's algorithm. In
+   * version 12, a window of zeros could give a small number.
+   */
+  keepsCountsExact: 13,
+  /**
+   * A user's own layer, activation, initializer or constraint runs its own code. Before, one with the
+   * `className` of a built-in class was replaced by that.
+   */
+  runsOwnClasses: 13,
 } as const;
 
 export type ArithmeticSwitch = keyof typeof firstVersions;

@@ -11,7 +11,7 @@ import { record } from '../recording/recording.ts';
 import type { Session } from '../recording/session.ts';
 import { arithmeticOf } from '../repairs/current-arithmetic.ts';
 import { loadWasm } from '../wasm/wasm.ts';
-import { readDebugging } from './debug.ts';
+import { readDebugging, refuseIfCompilingIsRequired } from './debug.ts';
 import { openHeap } from './heap.ts';
 import { createKernelTranslator, type TranslateKernel } from './kernels/index.ts';
 import { openPhase } from './phase.ts';
@@ -71,6 +71,7 @@ function jitBackend(
       ...tracer,
       backend: recordable,
       isOptional: true,
+      onEagerRun: refuseIfCompilingIsRequired,
       isTrusting,
       open: (recording) => open(engine, translate(recording, createTranslator())),
     });

@@ -42,3 +42,15 @@ function writePerfMap({ kernels }: Plan, address: number): void {
   );
   appendFileSync(`/tmp/perf-${process.pid}.map`, lines.join(''));
 }
+
+/**
+ * Makes a function that has run uncompiled an error, if the environment asks for that. The tests do:
+ * such a function has the right values, so a fault of the compiler would pass them.
+ */
+export function refuseIfCompilingIsRequired(obstacle: string): void {
+  if (process.env['LOCKSTEP_REQUIRE_COMPILING'] === '1')
+    throw new LockstepError(
+      'recipe-invalid',
+      `A function ran uncompiled, which LOCKSTEP_REQUIRE_COMPILING=1 forbids: ${obstacle}`,
+    );
+}

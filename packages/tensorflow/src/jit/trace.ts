@@ -22,6 +22,8 @@ import { createUniforms } from './uniform.ts';
 
 export interface TracedCall extends KernelCall {
   readonly results: readonly Description[];
+  /** Whether it is part of a backward pass. */
+  readonly isBackward: boolean;
 }
 
 export type Tracer = Required<Pick<Recorder<TracedCall>, 'watch' | 'withPlaceholders'>> & {
@@ -74,9 +76,10 @@ export function createTracer(tf: Tf, heap: Heap, translate: TranslateKernel): Tr
     }
     if (unpredictable.test(kernelName))
       throw new Error(`the shape of ${kernelName}'s result depends on values`);
-    const key = describeCall(kernelName, given);
+    const isBackward = isInBackwardPass(tf);
+    const key = `${isBackward} ${describeCall(kernelName, given)}`;
     if (!knownCalls.has(key))
-      knownCalls.set(key, analyse(heap, translate, placeholders, kernel, given));
+      knownCalls.set(key, { ...analyse(heap, translate, placeholders, kernel, given), isBackward });
     const call = knownCalls.get(key)!;
     const made = call.results.map(makePlaceholder);
     ran(kernelName, call, inputs.map(describe), made);
@@ -120,10 +123,12 @@ export function createTracer(tf: Tf, heap: Heap, translate: TranslateKernel): Tr
   };
 }
 
+const isInBackwardPass = (tf: Tf): boolean =>
+  tf.engine().state.scopeStack.some(({ name }) => name === 'backward');
+
 /** The zeros of a backward pass stand for no gradient, which `translate.ts` has to see. */
 function readsValues(tf: Tf, kernelName: string): boolean {
-  if (kernelName === 'ZerosLike')
-    return tf.engine().state.scopeStack.some(({ name }) => name === 'backward');
+  if (kernelName === 'ZerosLike') return isInBackwardPass(tf);
   return !['OnesLike', 'Reshape', 'ExpandDims'].includes(kernelName);
 }
 
@@ -134,7 +139,7 @@ function analyse(
   placeholders: ReadonlySet<object>,
   { kernelName, kernelFunc }: KernelConfig,
   given: KernelArguments,
-): TracedCall {
+): Omit<TracedCall, 'isBackward'> {
   const entries = listInputs(given);
   const inputs = entries.map(([, info]) => info);
   const call = {

@@ -12,6 +12,7 @@ import {
 } from '@lockstep/compiler';
 import { elementCount } from '@lockstep/shared';
 import type { Operation, Recording, Use, Values } from '../recording/recording.ts';
+import { findCountingConvolutions } from './counting.ts';
 import type { TranslateKernel } from './kernels/index.ts';
 import type { Typed } from './kernels/rule.ts';
 import type { TracedCall } from './trace.ts';
@@ -56,6 +57,7 @@ export function translate(
   const absent = new Set<number>();
   /** A ReLU's result has the sign of its input, which the backward pass then need not keep. */
   const activated = new Map<Node, Node>();
+  const counting = findCountingConvolutions(recording);
 
   function typed({ slot, shape, dtype }: Use): Typed {
     const isMade = slot >= recording.inputCount && !shape.includes(0);
@@ -68,12 +70,8 @@ export function translate(
     return translateKernel('Cast', call, [output])?.[0] ?? output;
   }
 
-  function resultsOf({
-    name,
-    call,
-    inputs: uses,
-    results,
-  }: Operation<TracedCall>): (Node | undefined)[] {
+  function resultsOf(step: Operation<TracedCall>): (Node | undefined)[] {
+    const { name, call, inputs: uses, results } = step;
     const inputs = uses.map((use) => typed(use!));
     const [x] = inputs as [Typed];
     const { shape } = call.results[0]!;
@@ -89,7 +87,7 @@ export function translate(
     const sign = name === 'Step' ? activated.get(withoutReshape(x.node)) : undefined;
     const found = translateKernel(
       name,
-      call,
+      counting.has(step) ? { ...call, attributes: { ...call.attributes, isCount: true } } : call,
       sign ? [{ ...x, node: reshape(sign, shape) }] : inputs,
     );
     const keepsSign =

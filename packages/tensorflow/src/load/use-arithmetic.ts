@@ -1,5 +1,9 @@
 import { type Arithmetic, arithmeticHas, type Tf } from '@lockstep/shared';
-import { arithmeticOf, currentArithmetics } from '../repairs/current-arithmetic.ts';
+import {
+  arithmeticOf,
+  currentArithmetics,
+  missedCorrections,
+} from '../repairs/current-arithmetic.ts';
 import { setCropRepair } from '../wasm/kernels/crop-and-resize.ts';
 import { setIndexChecks } from '../wasm/kernels/index-checks.ts';
 import { setMixedTypeRepairs } from '../wasm/kernels/mixed-types.ts';
@@ -15,6 +19,7 @@ import { setGpuArithmetic } from '../native/kernels/index.ts';
 export function useArithmetic(tf: Tf, arithmetic: Arithmetic): Arithmetic {
   const before = arithmeticOf(tf);
   currentArithmetics.set(tf, arithmetic);
+  missedCorrections.clear();
   setGradients(tf, arithmetic);
   setMixedTypeRepairs(tf, arithmeticHas(arithmetic, 'repairsMixedTypes'));
   setCropRepair(tf, arithmeticHas(arithmetic, 'repairsCrops'));

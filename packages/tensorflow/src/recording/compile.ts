@@ -16,6 +16,8 @@ export interface Recorder<Call> extends Recordable<Call> {
    * backends refuse it.
    */
   readonly isOptional?: boolean;
+  /** Is told why a function has run eagerly, each time that it has done so without an error. */
+  readonly onEagerRun?: (obstacle: string) => void;
   /** Whether functions are known to do the same in every call, so that one recording is enough. */
   readonly isTrusting?: boolean;
   /**
@@ -176,16 +178,18 @@ export function compileFunction<Call>(
   let isExplained = recorder.withPlaceholders === undefined;
   /** An eager run can fail where the compiled one would not, so why it is eager comes first. */
   const runEagerly: TensorFunction = (inputs) => {
+    let results: readonly Tensor[];
     try {
-      const results = eager(inputs);
-      isExplained = true;
-      return results;
+      results = eager(inputs);
     } catch (error) {
       const isOfKernel = error instanceof Error && !(error instanceof LockstepError);
       if (isOfKernel && !isExplained && error.message !== obstacle)
         error.message = `${obstacle!.replace(/\.?$/, '.')} So it ran uncompiled, which failed too: ${error.message}`;
       throw error;
     }
+    isExplained = true;
+    recorder.onEagerRun?.(obstacle!);
+    return results;
   };
 
   return {

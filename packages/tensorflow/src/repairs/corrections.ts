@@ -5,7 +5,9 @@
  */
 import { type Arithmetic, arithmeticHas, type Tensor, type Tf } from '@lockstep/shared';
 import type { Conv2DAttrs } from '@tensorflow/tfjs';
+import { takesCorrection } from './current-arithmetic.ts';
 import { geometryOf } from './geometry.ts';
+import { findCrop } from './negative-padding.ts';
 import { along, paddingBefore, type Pooling, type Sizes } from './pooling.ts';
 
 type Inputs = Readonly<Record<string, Tensor>>;
@@ -426,7 +428,14 @@ export function setCorrections(tf: Tf, arithmetic: Arithmetic): void {
     : undefined;
   const runKernel = engine.runKernel!.bind(engine);
   engine.runKernel = (name, inputs, attributes) => {
-    if (sliding.test(name)) checkWindow(name, inputs, attributes as Pooling);
+    const isSliding = sliding.test(name);
+    if (isSliding) checkWindow(name, inputs, attributes as Pooling);
+    const crop =
+      isSliding || name === 'PadV2' ? findCrop(inputs['x']!.shape, attributes!) : undefined;
+    if (crop !== undefined && takesCorrection(arithmetic, 'correctsPadding')) {
+      const x = tf.slice(inputs['x']!, crop.start, crop.size);
+      return engine.runKernel!(name, { ...inputs, x }, crop.attributes);
+    }
     if (
       name.endsWith('MatMul') &&
       [inputs['a'], inputs['b']].some((factor) => factor?.shape.slice(0, -2).includes(0))

@@ -11,7 +11,7 @@ import {
   type Tensor,
   type Tf,
 } from '@lockstep/shared';
-import { inputOf, type Layer } from '@lockstep/models/core';
+import { builtInClassOf, inputOf, type Layer } from '@lockstep/models/core';
 import type { Pass } from './pass.ts';
 
 export type LayerVariable = Omit<LayersModel['weights'][number], 'val'> & { val: Tensor };
@@ -37,7 +37,7 @@ interface BatchNormalization extends Layer {
 }
 
 export function isBatchNormalization(layer: Layer): layer is BatchNormalization {
-  return layer.getClassName() === 'BatchNormalization';
+  return builtInClassOf(layer) === 'BatchNormalization';
 }
 
 /**

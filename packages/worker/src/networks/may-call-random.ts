@@ -1,4 +1,4 @@
-import { layersOf, withNoise } from '@lockstep/models/core';
+import { allLayers, builtInClassOf, withNoise } from '@lockstep/models/core';
 import type { LayersModel, Tensor, Tf } from '@lockstep/shared';
 import type { DryRun } from '@lockstep/tensorflow';
 import { applyModel } from './network-inputs.ts';
@@ -9,8 +9,7 @@ import { plainPass } from './pass.ts';
  * the model on two samples of zeros. If that fails, the answer is yes, which only costs time.
  */
 export function mayCallRandom(tf: Tf, model: LayersModel, dryRun?: DryRun): boolean {
-  // TF.js for Node is compiled to functions, so a class is not one of its layers.
-  if (!layersOf(model).some((layer) => String(layer.constructor).startsWith('class'))) return false;
+  if (allLayers(model).every((layer) => builtInClassOf(layer) !== undefined)) return false;
   // This pass has no noise, and throws if a layer asks for some.
   const run = (inputs: Tensor[]): void =>
     void withNoise(tf, plainPass.noise, () => applyModel(model, model.name, inputs, plainPass));

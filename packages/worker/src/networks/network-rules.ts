@@ -5,7 +5,7 @@
  * draws other random numbers than those of `withSeededRandom`.
  */
 import { type LayersModel, LockstepError, maximumParameters } from '@lockstep/shared';
-import { innerLayers, type Layer, layersOf } from '@lockstep/models/core';
+import { builtInClassOf, innerLayers, isLayer, type Layer, layersOf } from '@lockstep/models/core';
 import { isBatchNormalization } from './batch-normalization.ts';
 
 type Refuse = (problem: string) => never;
@@ -46,7 +46,7 @@ export function checkNetwork(model: LayersModel, where: string): void {
 }
 
 function checkLayer(layer: Layer, refuseLayer: Refuse): void {
-  if (layer.getClassName().startsWith('Random'))
+  if (builtInClassOf(layer)?.startsWith('Random'))
     refuseLayer(
       'draws random numbers of its own: remove the layer, or feed the network noise as an input, which a recipe declares in its inputs',
     );
@@ -70,7 +70,7 @@ function checkLayer(layer: Layer, refuseLayer: Refuse): void {
 function ownUntrained(layer: Layer): number {
   const { _nonTrainableWeights: own, cell } = layer as unknown as {
     _nonTrainableWeights: unknown[];
-    cell?: Layer;
+    cell?: unknown;
   };
-  return own.length + (cell === undefined ? 0 : ownUntrained(cell));
+  return own.length + (isLayer(cell) ? ownUntrained(cell) : 0);
 }

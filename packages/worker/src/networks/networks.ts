@@ -50,6 +50,7 @@ import {
 import { exportedFields } from './exported-fields.ts';
 import { nameLayersInErrors } from './layer-errors.ts';
 import { mayCallRandom } from './may-call-random.ts';
+import { settleClasses } from './namesakes.ts';
 import { applyModel, checkInputs } from './network-inputs.ts';
 import { checkNetwork, refuse } from './network-rules.ts';
 import { feedNoise } from './noise-layers.ts';
@@ -130,14 +131,15 @@ async function buildNetwork(
   { dryRun, lazyZeros }: Shortcuts,
 ): Promise<Network> {
   const where = subjectOf(recipe, `network '${name}'`);
-  const [model, explicitNames] = await buildModel(tf, recipe, name, lazyZeros);
+  const [model, explicitNames] = await buildModel(tf, recipe, name, arithmetic, lazyZeros);
   const variables = model.trainableWeights as unknown as LayerVariable[];
   const regularizers = variables.map((variable) => settingsOf(variable)?.regularizer);
   let current: Pass = plainPass;
   const layers = layersOf(model);
   for (const layer of layers) composeLayer(tf, layer, arithmetic, isPrivate);
   // For every layer: `some` would stop at the first.
-  const hasNoiseLayers = layers.filter((layer) => feedNoise(tf, layer, () => current)).length > 0;
+  const hasNoiseLayers =
+    layers.filter((layer) => feedNoise(tf, layer, () => current, arithmetic)).length > 0;
   const moved = prepareNormalization(tf, model, recipe, () => current);
   layers.forEach(watchPositions);
   const averages = moved.map(({ variable }) => variable);
@@ -223,7 +225,13 @@ function prepareNormalization(
 }
 
 /** Builds and checks a network's model. Returns it with the names that its builder has given. */
-async function buildModel(tf: Tf, recipe: Recipe, name: string, lazyZeros: Shortcuts['lazyZeros']) {
+async function buildModel(
+  tf: Tf,
+  recipe: Recipe,
+  name: string,
+  arithmetic: Arithmetic,
+  lazyZeros: Shortcuts['lazyZeros'],
+) {
   const where = subjectOf(recipe, `network '${name}'`);
   const build = (): Promise<LayersModel> => callBuilder(tf, recipe, name, where);
   const [model, explicitNames] = await notingSettings(
@@ -233,7 +241,9 @@ async function buildModel(tf: Tf, recipe: Recipe, name: string, lazyZeros: Short
       return [built, await nameWeights(built, build)] as const;
     },
     lazyZeros,
+    arithmetic,
   );
+  settleClasses(model, arithmetic);
   checkNetwork(model, where);
   checkWeights(model, where);
   return [model, explicitNames] as const;

@@ -3,8 +3,16 @@
  * from TF.js's own generator. They compute what they do in tfjs-layers 4.22. A layer's own `seed`
  * is ignored: the run's seed decides.
  */
-import type { Tensor, Tf } from '@lockstep/shared';
-import { dropout, dropoutMask, inputOf, type Layer } from '@lockstep/models/core';
+import type { Arithmetic, Tensor, Tf } from '@lockstep/shared';
+import {
+  allLayers,
+  builtInClassOf,
+  dropout,
+  dropoutMask,
+  inputOf,
+  type Layer,
+} from '@lockstep/models/core';
+import { takesCorrection } from '@lockstep/tensorflow';
 import type { Pass } from './pass.ts';
 
 /**
@@ -42,30 +50,32 @@ const noisyLayers: Readonly<Record<string, Noisy>> = {
  * Makes a noise layer take its random numbers from the current pass. Returns false for any other
  * layer.
  */
-export function feedNoise(tf: Tf, layer: Layer, currentPass: () => Pass): boolean {
-  const noisy = Object.hasOwn(noisyLayers, layer.getClassName())
-    ? noisyLayers[layer.getClassName()]
-    : undefined;
-  if (noisy === undefined) return feedCells(tf, layer, currentPass);
+export function feedNoise(
+  tf: Tf,
+  layer: Layer,
+  currentPass: () => Pass,
+  arithmetic: Arithmetic,
+): boolean {
+  const noisy = noisyLayers[builtInClassOf(layer) ?? ''];
+  if (noisy === undefined) return feedCells(tf, layer, currentPass, arithmetic);
   const config = {
     ...layer.getConfig(),
     noiseShape: (layer as { noiseShape?: Config['noiseShape'] }).noiseShape,
   } as unknown as Config;
-  layer.call = (inputs) =>
+  layer.call = (inputs, kwargs) =>
     tf.tidy(() => {
       const input = inputOf(inputs);
       const { training, noise } = currentPass();
+      // A user's layer that holds this one may call it as in inference.
+      if (training && !kwargs?.['training'] && takesCorrection(arithmetic, 'runsOwnClasses'))
+        return input;
       return (training ? noisy(tf, config, input, noise) : undefined) ?? input;
     });
   return true;
 }
 
-/** A recurrent layer, its cell, or a layer that holds some of them. */
-interface Recurrent {
-  readonly cell?: Recurrent;
-  readonly cells?: readonly Recurrent[];
-  readonly forwardLayer?: Recurrent;
-  readonly backwardLayer?: Recurrent;
+/** One of TF.js's recurrent cells. */
+interface Cell {
   readonly dropout?: number;
   readonly recurrentDropout?: number;
   dropoutFunc?: (ones: Tensor, rate: number) => Tensor;
@@ -73,24 +83,28 @@ interface Recurrent {
   recurrentDropoutMask?: Tensor | Tensor[] | null;
 }
 
-function cellsIn({ cell, cells = [], forwardLayer, backwardLayer }: Recurrent): Recurrent[] {
-  return [cell, ...cells, forwardLayer, backwardLayer].flatMap((inner) =>
-    inner === undefined ? [] : [inner, ...cellsIn(inner)],
-  );
-}
+/** The function from which a cell draws its masks, unless it is a user's. */
+const fedFunctions = new WeakSet<object>();
 
 /**
  * Makes the cells of a recurrent layer take the masks of `dropout` and `recurrentDropout` from the
  * current pass. A mask lasts for all time steps of one call (Gal & Ghahramani 2016). Returns false
  * if the layer has no such cell.
  */
-function feedCells(tf: Tf, layer: Layer, currentPass: () => Pass): boolean {
-  const cells = cellsIn(layer as Recurrent).filter(
-    (cell) => isFraction(cell.dropout ?? 0) || isFraction(cell.recurrentDropout ?? 0),
+function feedCells(tf: Tf, layer: Layer, currentPass: () => Pass, arithmetic: Arithmetic): boolean {
+  const cells = (allLayers(layer) as Cell[]).filter(
+    (cell) =>
+      cell instanceof tf.layers.RNNCell &&
+      [(cell as Cell).dropout ?? 0, (cell as Cell).recurrentDropout ?? 0].some(isFraction),
   );
   if (cells.length === 0) return false;
-  for (const cell of cells)
-    cell.dropoutFunc = (ones, rate) => dropout(tf, rate, ones, currentPass().noise, undefined)!;
+  const draw: Cell['dropoutFunc'] = (ones, rate) =>
+    dropout(tf, rate, ones, currentPass().noise, undefined)!;
+  fedFunctions.add(draw);
+  for (const cell of cells) {
+    const isUsers = cell.dropoutFunc && !fedFunctions.has(cell.dropoutFunc);
+    if (!isUsers || !takesCorrection(arithmetic, 'runsOwnClasses')) cell.dropoutFunc = draw;
+  }
   const call = layer.call.bind(layer);
   layer.call = (inputs, kwargs) => {
     try {

@@ -1,8 +1,8 @@
-import { inputOf, type Layer } from '@lockstep/models/core';
+import { builtInClassOf, inputOf, type Layer } from '@lockstep/models/core';
 import type { Tensor, Tf } from '@lockstep/shared';
 
 interface Activated {
-  readonly activation?: { getClassName?(): string; apply(x: Tensor): Tensor } | null;
+  readonly activation: { apply(x: Tensor): Tensor };
   readonly maxValue?: number;
 }
 
@@ -25,11 +25,11 @@ export function composeRelu6(tf: Tf, layer: Layer): void {
   });
   const isCovered = ({ dtype }: Tensor): boolean =>
     dtype === 'float32' && tf.engine().state.gradientDepth > 0;
-  const { activation, maxValue } = layer as Activated;
-  if (activation?.getClassName?.() === 'relu6') {
+  const { activation, maxValue } = layer as unknown as Activated;
+  if (builtInClassOf(activation) === 'relu6') {
     const stock = activation.apply.bind(activation);
     activation.apply = (x) => (isCovered(x) ? relu6(x) : stock(x));
-  } else if (layer.getClassName() === 'ReLU' && maxValue === 6) {
+  } else if (builtInClassOf(layer) === 'ReLU' && maxValue === 6) {
     const stock = layer.call.bind(layer);
     layer.call = (inputs, kwargs) =>
       isCovered(inputOf(inputs)) ? relu6(inputOf(inputs)) : stock(inputs, kwargs);

@@ -2,10 +2,19 @@
  * Records the settings of weights in `Layer.addWeight`, by which every layer creates them: TF.js's
  * variables do not keep them.
  */
-import type { Constraint, ElementInitializer, Initializer, Tensor, Tf } from '@lockstep/shared';
-import { canBeOrthogonal, elementCount } from '@lockstep/shared';
+import { builtInClassOf } from '@lockstep/models/core';
+import type {
+  Arithmetic,
+  Constraint,
+  ElementInitializer,
+  Initializer,
+  Tensor,
+  Tf,
+} from '@lockstep/shared';
+import { canBeOrthogonal, elementCount, newestArithmetic } from '@lockstep/shared';
 import type { Backend } from '@lockstep/tensorflow';
 import type { LayerVariable } from './batch-normalization.ts';
+import { settleClass } from './namesakes.ts';
 
 export interface WeightSettings {
   /**
@@ -45,6 +54,7 @@ const patched = new WeakSet<object>();
 let building = 0;
 /** How the model that is being built gets its zeros, if not from TF.js. */
 let makeZeros: Backend['lazyZeros'];
+let arithmeticOfModel: Arithmetic;
 
 /**
  * Returns the settings that were recorded for a weight; undefined if it was not made within
@@ -76,9 +86,10 @@ export async function notingSettings<T>(
   tf: Tf,
   build: () => Promise<T>,
   lazyZeros?: Backend['lazyZeros'],
+  arithmetic: Arithmetic = newestArithmetic,
 ): Promise<T> {
   patchAddWeight(tf);
-  makeZeros = lazyZeros;
+  [makeZeros, arithmeticOfModel] = [lazyZeros, arithmetic];
   building += 1;
   try {
     return await build();
@@ -118,13 +129,15 @@ function patchAddWeight(tf: Tf): void {
         constraint,
         ...rest,
       );
+    for (const each of [initializer, this.biasInitializer, constraint])
+      settleClass(each, arithmeticOfModel);
     const known = initializerFor(initializer, shape, this.biasInitializer);
     const constrained = constraint ? constraintFor(constraint, shape) : {};
     const problem =
       constrained === undefined
         ? `has a constraint on '${name}' that Lockstep does not support: use one of nonNeg, unitNorm, maxNorm, minMaxNorm, or clipConstraint from 'lockstep'`
         : known === undefined
-          ? `initializes '${name}' [${shape.join(', ')}] with ${initializer.getClassName()}, which Lockstep does not implement: use one of ${knownInitializers}`
+          ? `initializes '${name}' [${shape.join(', ')}] with ${builtInClassOf(initializer) ?? `a class of its own, ${initializer.constructor.name}`}, which Lockstep does not implement: use one of ${knownInitializers}`
           : undefined;
     const variable = original.call(
       this,
@@ -174,7 +187,7 @@ function constraintFor(
     MaxNorm: norm(0, config.maxValue!),
     MinMaxNorm: norm(config.minValue!, config.maxValue!),
   };
-  return known[constraint.getClassName()];
+  return known[builtInClassOf(constraint) ?? ''];
 }
 
 const knownInitializers =
@@ -191,7 +204,7 @@ export function initializerFor(
   biasInitializer?: LayerSetting,
 ): Initializer | undefined {
   const gain = initializer.getConfig()['gain'] as number;
-  switch (initializer.getClassName()) {
+  switch (builtInClassOf(initializer) ?? '') {
     case 'Identity':
       return shape.length === 2 && shape[0] === shape[1] ? { kind: 'identity', gain } : undefined;
     case 'Orthogonal':
@@ -245,7 +258,7 @@ function elementInitializerFor(
         shape,
       ),
   };
-  return known[initializer.getClassName()]?.();
+  return known[builtInClassOf(initializer) ?? '']?.();
 }
 
 function varianceScaling(

@@ -6,7 +6,7 @@ import { along, axesOf, type Node, reshape, view } from '../../graph/node.ts';
 import { sizeOf } from '../../graph/shape.ts';
 import { interleave, pad, slice } from '../movement.ts';
 import type { Slide } from '../windows.ts';
-import { type Convolution, type Convolutions, directConvolutions } from './direct.ts';
+import { type Convolutions, directConvolutions } from './direct.ts';
 import { convolveByShifting } from './shift-add.ts';
 import { skipPadding } from './skip-padding.ts';
 import { convolveByWinograd, filterGradientByWinograd, mostPoints, patchesOf } from './winograd.ts';
@@ -49,51 +49,73 @@ function costOfWinograd({ batch, inputs, outputs, slides }: Sizes): number {
   return sizeOf(sides.map(({ points }) => points)) * (patches * depth * outputs + moveCost * moved);
 }
 
+export type Algorithm = 'direct' | 'shift-add' | 'winograd';
+
 /** Returns the algorithm that beats a direct convolution of `given`, for an equivalent one of `sizes`. */
-function choose(given: Sizes, sizes = given): Convolution | undefined {
-  if (given.groups > 1 || given.slides.some(({ dilation }) => dilation > 1)) return undefined;
+function findCheapest(given: Sizes, sizes: Sizes): Algorithm {
+  if (given.groups > 1 || given.slides.some(({ dilation }) => dilation > 1)) return 'direct';
   const isWide = Math.min(given.inputs, given.outputs) >= leastWinogradChannels;
   const cost = (isWide ? costOfWinograd : costOfShifting)(sizes);
-  if (cost >= costOfDirect(given)) return undefined;
-  return isWide ? convolveByWinograd : convolveByShifting;
+  if (cost >= costOfDirect(given)) return 'direct';
+  return isWide ? 'winograd' : 'shift-add';
 }
 
 function sizesOf({ shape }: Node, outputs: number, slides: readonly Slide[]): Sizes {
   return { batch: shape[0]!, groups: shape.at(-2)!, inputs: shape.at(-1)!, outputs, slides };
 }
 
-const direct = directConvolutions(skipPadding);
+/**
+ * Has the last word on a convolution's algorithm. `isShifted`: any algorithm but the direct one would
+ * shift the result, which is wrong. It is then the gradient of an image whose padding is as long as the window.
+ */
+export type Decide = (cheapest: Algorithm, isShifted: boolean) => Algorithm;
 
-export const fastConvolutions: Convolutions = {
-  convolve: (x, filter, slides) =>
-    (choose(sizesOf(x, filter.shape.at(-1)!, slides)) ?? direct.convolve)(x, filter, slides),
+const indirect = { 'shift-add': convolveByShifting, winograd: convolveByWinograd };
 
-  filterGradient: (x, dy, slides) =>
-    choose(sizesOf(x, dy.shape.at(-1)!, slides)) === convolveByWinograd
-      ? filterGradientByWinograd(x, dy, slides)
-      : direct.filterGradient(x, dy, slides),
-
-  /** It is also a convolution of `dy` with the flipped filter, to a channel for each pixel of a stride. */
-  inputGradient(dy, filter, slides) {
-    const [batch, inputs] = [dy.shape[0]!, filter.shape.at(-2)!];
-    const strides = slides.map(({ stride }) => stride);
-    const backward = slides.map(backwardOf);
-    const convolve = choose(
-      sizesOf(
-        dy,
-        inputs,
-        slides.map((each) => ({ ...each, size: each.positions })),
-      ),
-      sizesOf(dy, inputs * sizeOf(strides), backward),
+export function chooseConvolutions(
+  decide: Decide,
+  direct = directConvolutions(skipPadding),
+): Convolutions {
+  const choose = (given: Sizes, sizes = given): Algorithm =>
+    decide(
+      findCheapest(given, sizes),
+      sizes.slides.some(({ before }) => before < 0),
     );
-    if (convolve === undefined) return direct.inputGradient(dy, filter, slides);
-    const y = convolve(dy, flip(filter, slides), backward);
-    const image = interleave(reshape(y, [...y.shape.slice(0, -2), ...strides, inputs]));
-    const start = [0, ...slides.map(({ before, stride }) => before % stride), 0];
-    const shape = [batch, ...slides.map(({ size }) => size), inputs];
-    return reshape(slice(image, start, shape), shape.toSpliced(-1, 0, 1));
-  },
-};
+  return {
+    convolve(x, filter, slides) {
+      const algorithm = choose(sizesOf(x, filter.shape.at(-1)!, slides));
+      return (algorithm === 'direct' ? direct.convolve : indirect[algorithm])(x, filter, slides);
+    },
+
+    filterGradient: (x, dy, slides) =>
+      choose(sizesOf(x, dy.shape.at(-1)!, slides)) === 'winograd'
+        ? filterGradientByWinograd(x, dy, slides)
+        : direct.filterGradient(x, dy, slides),
+
+    /** It is also a convolution of `dy` with the flipped filter, to a channel for each pixel of a stride. */
+    inputGradient(dy, filter, slides) {
+      const [batch, inputs] = [dy.shape[0]!, filter.shape.at(-2)!];
+      const strides = slides.map(({ stride }) => stride);
+      const backward = slides.map(backwardOf);
+      const overResult = slides.map((each) => ({ ...each, size: each.positions }));
+      const algorithm = choose(
+        sizesOf(dy, inputs, overResult),
+        sizesOf(dy, inputs * sizeOf(strides), backward),
+      );
+      if (algorithm === 'direct') return direct.inputGradient(dy, filter, slides);
+      const y = indirect[algorithm](dy, flip(filter, slides), backward);
+      const image = interleave(reshape(y, [...y.shape.slice(0, -2), ...strides, inputs]));
+      const start = [0, ...slides.map(({ before, stride }) => before % stride), 0];
+      const shape = [batch, ...slides.map(({ size }) => size), inputs];
+      return reshape(slice(image, start, shape), shape.toSpliced(-1, 0, 1));
+    },
+  };
+}
+
+/** @public */
+export const fastConvolutions = chooseConvolutions((cheapest, isShifted) =>
+  isShifted ? 'direct' : cheapest,
+);
 
 /** The slide over `dy` that has a position for each stride with a pixel of the image. */
 function backwardOf({ size, positions, taps, stride, before }: Slide): Slide {

@@ -1,14 +1,14 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { createGraph } from '../../graph/graph.ts';
-import { interpret } from '../../graph/interpret.ts';
 import { constant, input, type Node } from '../../graph/node.ts';
 import { range, type Shape, sizeOf, sumOf } from '../../graph/shape.ts';
+import { enumerateSlides, forEachTap, numbers, valuesOf } from '../testing.ts';
 import type { Slide } from '../windows.ts';
-import { fastConvolutions } from './choose.ts';
-import { convolve, filterGradient, inputGradient } from './direct.ts';
-import { convolveByShifting } from './shift-add.ts';
-import { convolveByWinograd, filterGradientByWinograd, patchesOf } from './winograd.ts';
+import { type Algorithm, chooseConvolutions, fastConvolutions } from './choose.ts';
+import { type Convolutions, convolve, directConvolutions } from './direct.ts';
+import { skipPadding } from './skip-padding.ts';
+import { convolveByWinograd, patchesOf } from './winograd.ts';
 
 /** Slides with the padding that TensorFlow.js calls `same`. */
 const same = (sides: Shape, taps: number, stride = 1): Slide[] =>
@@ -18,11 +18,6 @@ const same = (sides: Shape, taps: number, stride = 1): Slide[] =>
     return { size, positions, taps, stride, dilation: 1, before };
   });
 
-const numbers = (shape: Shape) =>
-  Float32Array.from({ length: sizeOf(shape) }, (_, at) => Math.sin(at * at + shape.length));
-const tensor = (shape: Shape) => constant(numbers(shape), shape);
-const valuesOf = (node: Node) => new Float32Array(interpret(createGraph([node]), [])[0]!.buffer);
-
 /** The image, the filter and the gradient of the result. */
 const shapesOf = (batch: number, inputs: number, outputs: number, slides: Slide[]) =>
   [
@@ -30,14 +25,6 @@ const shapesOf = (batch: number, inputs: number, outputs: number, slides: Slide[
     [...slides.map(({ taps }) => taps), 1, inputs, outputs],
     [batch, ...slides.map(({ positions }) => positions), 1, outputs],
   ] as const;
-
-function assertNear(found: Node, wanted: Node) {
-  assert.deepEqual(found.shape, wanted.shape);
-  const [values, exact] = [valuesOf(found), valuesOf(wanted)];
-  const largest = Math.max(...exact.map(Math.abs));
-  const error = Math.max(...values.map((value, at) => Math.abs(value - exact[at]!)));
-  assert.ok(error <= 1e-5 * largest, `the error is ${error}, among values up to ${largest}`);
-}
 
 /** The multiply-adds of all folds. */
 const productsOf = (node: Node) =>
@@ -47,23 +34,93 @@ const productsOf = (node: Node) =>
     ),
   );
 
-const layers = {
-  '3 x 3': same([7, 9], 3),
-  '4 x 4 with a stride': same([6, 9], 4, 2),
-  '5 x 5 with a stride': same([8, 5], 5, 2),
-  'one side': same([11], 5),
-  'three sides': same([3, 4, 5], 2),
-  'no padding': same([8, 6], 3).map((each) => ({ ...each, positions: each.size - 2, before: 0 })),
-};
+const tensor = (shape: Shape) => constant(numbers(shape), shape);
+
+/** The result and the gradients of the filter and of the image, by their definition. */
+function byDefinition(slides: Slide[], [image, filter, result]: ReturnType<typeof shapesOf>) {
+  const [x, weights, dy] = [numbers(image), numbers(filter), numbers(result)];
+  const found = [result, filter, image].map((shape) => new Float32Array(sizeOf(shape)));
+  const [y, ofFilter, ofImage] = found as [Float32Array, Float32Array, Float32Array];
+  const [inputs, outputs] = filter.slice(-2) as [number, number];
+  forEachTap(image[0], slides, (position, tap, pixel) => {
+    for (const from of range(inputs))
+      for (const to of range(outputs)) {
+        const [inX, inY] = [pixel * inputs + from, position * outputs + to];
+        const inFilter = (tap * inputs + from) * outputs + to;
+        y[inY]! += x[inX]! * weights[inFilter]!;
+        ofFilter[inFilter]! += x[inX]! * dy[inY]!;
+        ofImage[inX]! += weights[inFilter]! * dy[inY]!;
+      }
+  });
+  return found;
+}
+
+describe('every small window, stride, dilation and padding', () => {
+  const operations = ['convolve', 'filterGradient', 'inputGradient'] as const;
+  /** Takes an algorithm wherever it is right, however much it costs. */
+  const forcing = (algorithm: Algorithm): Convolutions =>
+    chooseConvolutions((_, isShifted) => (isShifted ? 'direct' : algorithm), plain);
+  const plain = directConvolutions((product) => product);
+  const isDense = (slides: Slide[]) => slides.every(({ dilation }) => dilation === 1);
+  const ways: [string, Convolutions, (slides: Slide[], operation: string) => boolean][] = [
+    ['a direct convolution', plain, () => true],
+    [
+      'a convolution that skips the padding',
+      directConvolutions((...given) => skipPadding(...given, () => true)),
+      () => true,
+    ],
+    ["Winograd's algorithm", forcing('winograd'), isDense],
+    [
+      'shift and add',
+      forcing('shift-add'),
+      // The gradient of the image is a convolution of stride 1, whatever the stride was.
+      (slides, operation) =>
+        isDense(slides) &&
+        (operation === 'convolve'
+          ? slides.every(({ stride }) => stride === 1)
+          : operation === 'inputGradient'),
+    ],
+  ];
+  const cases = enumerateSlides().map((slides) => {
+    const shapes = shapesOf(slides.length === 1 ? 2 : 1, 2, slides.length === 1 ? 3 : 1, slides);
+    return { slides, tensors: shapes.map(tensor), wanted: byDefinition(slides, shapes) };
+  });
+
+  for (const [name, way, applies] of ways)
+    it(`${name} gives the result and both gradients of the definition`, () => {
+      const taken = new Set<string>();
+      for (const { slides, tensors, wanted } of cases)
+        for (const [index, operation] of operations.entries()) {
+          if (!applies(slides, operation)) continue;
+          const [x, filter, dy] = tensors as [Node, Node, Node];
+          const [first, second] = (
+            [
+              [x, filter],
+              [x, dy],
+              [dy, filter],
+            ] as const
+          )[index]!;
+          const node = way[operation](first, second, slides);
+          const where = `${operation} of ${JSON.stringify(slides)}`;
+          assert.deepEqual(node.shape, tensors[2 - index]!.shape, where);
+          const values = valuesOf(node);
+          // The inputs are small whole numbers, so only Winograd's transforms round.
+          assert.ok(
+            wanted[index]!.every((each, at) => Math.abs(each - values[at]!) < 0.01),
+            where,
+          );
+          if (
+            !taken.has(operation) &&
+            productsOf(node) !== productsOf(plain[operation](first, second, slides))
+          )
+            taken.add(operation);
+        }
+      const others = way === plain ? [] : operations.filter((each) => applies(same([1], 1), each));
+      assert.deepEqual([...taken].toSorted(), others, 'these left the direct way at least once');
+    });
+});
 
 describe("Winograd's algorithm", () => {
-  for (const [name, slides] of Object.entries(layers))
-    it(`gives the direct result and filter gradient, within rounding: ${name}`, () => {
-      const [x, filter, dy] = shapesOf(2, 3, 2, slides).map(tensor) as [Node, Node, Node];
-      assertNear(convolveByWinograd(x, filter, slides), convolve(x, filter, slides));
-      assertNear(filterGradientByWinograd(x, dy, slides), filterGradient(x, dy, slides));
-    });
-
   it('takes the patches with the fewest products', () => {
     const lengths = [2, 6, 8, 32].map((size) => patchesOf(same([size], 3)[0]!).length);
     assert.deepEqual(lengths, [2, 3, 4, 4]);
@@ -80,15 +137,6 @@ describe("Winograd's algorithm", () => {
     assert.deepEqual(spoiled(5), [4, 5, 6, 7]);
     assert.deepEqual(spoiled(4), range(8));
   });
-});
-
-describe('shift and add', () => {
-  for (const [name, slides] of Object.entries(layers))
-    if (slides[0]!.stride === 1)
-      it(`gives the direct result, within rounding: ${name}`, () => {
-        const [x, filter] = shapesOf(2, 5, 2, slides).map(tensor) as [Node, Node];
-        assertNear(convolveByShifting(x, filter, slides), convolve(x, filter, slides));
-      });
 });
 
 describe('fastConvolutions', () => {
@@ -122,25 +170,9 @@ describe('fastConvolutions', () => {
     assert.deepEqual(sharesOf(1, 16, 32, same([7, 7], 3)), [1, 1, 1]);
   });
 
-  it('keep every bit when they leave out the padding', () => {
-    const slides = same([2], 3);
-    const [x, filter, dy] = shapesOf(232, 24, 24, slides).map(tensor) as [Node, Node, Node];
-    for (const [found, wanted] of [
-      [fastConvolutions.convolve(x, filter, slides), convolve(x, filter, slides)],
-      [fastConvolutions.filterGradient(x, dy, slides), filterGradient(x, dy, slides)],
-      [fastConvolutions.inputGradient(dy, filter, slides), inputGradient(dy, filter, slides)],
-    ] as const) {
-      assert.ok(productsOf(found) < productsOf(wanted));
-      assert.deepEqual(valuesOf(found), valuesOf(wanted));
-    }
+  it('stay direct for the gradient of an image whose padding is as long as the window', () => {
+    const [rows, columns] = same([16, 16], 3) as [Slide, Slide];
+    const shareWith = (before: number) => sharesOf(8, 32, 32, [{ ...rows, before }, columns])[2]!;
+    assert.ok(shareWith(2) < 0.5 && shareWith(3) > 0.7);
   });
-
-  for (const [name, slides] of Object.entries(layers))
-    it(`give the gradient of an image with one channel, within rounding: ${name}`, () => {
-      const [, filter, dy] = shapesOf(2, 1, 16, slides).map(tensor) as [Node, Node, Node];
-      assertNear(
-        fastConvolutions.inputGradient(dy, filter, slides),
-        inputGradient(dy, filter, slides),
-      );
-    });
 });

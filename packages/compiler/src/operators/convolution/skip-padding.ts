@@ -14,13 +14,21 @@ type Span = readonly [first: number, count: number];
 /** Neighbouring results along one axis whose chains have the same steps within the image. */
 type Run = Readonly<Record<'results' | 'steps', Span>>;
 
-/** A side is cut if that saves this share of the products, and so many for each further piece. */
-const [leastShare, leastProducts] = [1 / 16, 2 ** 17];
+/** Whether a side is worth cutting, given the share of all products that this saves. */
+type Pays = (share: number, products: number, pieces: number) => boolean;
+
+const savesEnough: Pays = (share, products, pieces) =>
+  share >= 1 / 16 && share * products >= 2 ** 17 * (pieces - 1);
 
 /** What stays in the second cache, in elements. */
 const cacheSize = 2 ** 18;
 
-export function skipPadding(product: Node, image: Node, borders: Padding): Node {
+export function skipPadding(
+  product: Node,
+  image: Node,
+  borders: Padding,
+  pays = savesEnough,
+): Node {
   const [windows, other] = product.operands as [Node, Node];
   if (windows.kind !== 'view' || other.kind !== 'view') return product;
   // Each piece reads the other factor again.
@@ -39,8 +47,9 @@ export function skipPadding(product: Node, image: Node, borders: Padding): Node 
     });
     const kept = sumOf(runs.map(({ results, steps }) => results[1] * steps[1]));
     const share = 1 - kept / (shape[result]! * shape[step]!);
-    const pays = share >= leastShare && share * sizeOf(shape) >= leastProducts * (runs.length - 1);
-    return pays && runs.every(({ steps }) => steps[1] > 0) ? { result, step, runs } : undefined;
+    const isCut =
+      pays(share, sizeOf(shape), runs.length) && runs.every(({ steps }) => steps[1] > 0);
+    return isCut ? { result, step, runs } : undefined;
   });
   const sources = [
     pad(

@@ -262,10 +262,13 @@ function hasRunsModelAndData(state: State, worker: Worker, event: ReadyEvent): b
   if (state.manifestKey === undefined) {
     state.manifestKey = manifestKey;
     state.effects.push({ do: 'initialise', manifests });
-    if (remark !== undefined)
-      state.effects.push(
-        recordOf('recipe-remark', fromReason({ reason: remark, parts }), state.cursor.round),
-      );
+  }
+  // Also in a run that resumes: this release may know of a fault that the earlier one had.
+  if (remark !== undefined && !state.hasRemarked && manifestKey === state.manifestKey) {
+    state.hasRemarked = true;
+    state.effects.push(
+      recordOf('recipe-remark', fromReason({ reason: remark, parts }), state.cursor.round),
+    );
   }
   if (manifestKey !== state.manifestKey) {
     const reason =

@@ -58,9 +58,10 @@ function moveTo(state: State, round: number): void {
 
 /** Saves the state of the current variant, and switches to the one with these settings. */
 function select(state: State, run: RunSettings): void {
-  const { plan, variants, manifestKey, fingerprint, pace, computeMs, returnMs } = state;
+  const { plan, variants, manifestKey, fingerprint, hasRemarked, pace, computeMs, returnMs } =
+    state;
   const last = plan.run.variant!;
-  const saved = { manifestKey, fingerprint, pace, computeMs, returnMs };
+  const saved = { manifestKey, fingerprint, hasRemarked, pace, computeMs, returnMs };
   variants.set(last.index, { id: last.id, saved });
   const { id, index } = run.variant!;
   const isNew = variants.get(index)?.id !== id;
@@ -77,6 +78,7 @@ function createVariantState(): VariantState {
   return {
     manifestKey: undefined,
     fingerprint: undefined,
+    hasRemarked: false,
     pace: new Map(),
     computeMs: undefined,
     returnMs: 0,

@@ -162,7 +162,7 @@ export interface BuiltVariant extends Pick<Worker, 'hasDeviceReplica' | 'replica
 /** The part of the state that each variant of a pool has for itself. */
 export type VariantState = Pick<
   State,
-  'manifestKey' | 'fingerprint' | 'pace' | 'computeMs' | 'returnMs'
+  'manifestKey' | 'fingerprint' | 'hasRemarked' | 'pace' | 'computeMs' | 'returnMs'
 >;
 
 /** A worker process that takes part, from its HELLO until it leaves or connects again. */
@@ -361,6 +361,8 @@ export class State {
    */
   manifestKey: string | undefined;
   fingerprint: string | undefined;
+  /** Whether a worker's warning about the recipe has been passed on. All workers give the same. */
+  hasRemarked = false;
   /** What the workers with that fingerprint compute with, for messages. */
   hardware: Hardware | undefined;
   /** As in the plan, but the backend of the run's workers comes first. */

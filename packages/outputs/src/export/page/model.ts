@@ -24,6 +24,7 @@ import {
   buildTrained,
   composeAttention,
   composeLayerNormalization,
+  declareClass,
   loadOnDemand,
   type NetworkBuilder,
   registerLayers,
@@ -32,6 +33,10 @@ import {
 import type { ExportedRun } from '../exported-run.ts';
 import type { Latent } from './latent.ts';
 import { drawStyledWith } from './styles.ts';
+
+// In a browser, the classes of TF.js look like a user's. No recipe has registered one of its own yet.
+for (const [type] of Object.values(tf.serialization.SerializationMap.getMap().classNameMap))
+  declareClass(type.prototype as object, type.className);
 
 export type Model = Awaited<ReturnType<typeof loadModel>>;
 

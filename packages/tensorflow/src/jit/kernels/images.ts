@@ -2,8 +2,8 @@
 import {
   apply,
   averagePool,
+  chooseConvolutions,
   convolve,
-  fastConvolutions,
   filterGradient,
   inputGradient,
   maxPool,
@@ -17,7 +17,7 @@ import {
   sumPoolGradient,
 } from '@lockstep/compiler';
 import { arithmeticHas, elementCount, type Tf } from '@lockstep/shared';
-import { arithmeticOf } from '../../repairs/current-arithmetic.ts';
+import { arithmeticOf, takesCorrection } from '../../repairs/current-arithmetic.ts';
 import { finishFused, type Fused } from './reductions.ts';
 import { type Call, forFloats, type Rule, type Rules } from './rule.ts';
 
@@ -32,6 +32,8 @@ interface Sliding extends Fused {
   readonly filterSize: Sizes;
   readonly inputShape: Shape;
   readonly filterShape: Shape;
+  /** Set for a convolution that counts (`../counting.ts`). */
+  readonly isCount?: boolean;
 }
 
 /** Has TF.js work out how a window of these taps moves over an image. */
@@ -73,12 +75,20 @@ const sliding =
   (call) =>
     call.attributes.dataFormat?.startsWith('NC') === true ? undefined : rule(call);
 
+function operatorsFor(tf: Tf, { isCount }: Sliding): ReturnType<typeof chooseConvolutions> {
+  const arithmetic = arithmeticOf(tf);
+  if (!arithmeticHas(arithmetic, 'choosesConvolutions'))
+    return { convolve, filterGradient, inputGradient };
+  return chooseConvolutions((cheapest, isShifted) => {
+    if (cheapest !== 'direct' && isShifted && takesCorrection(arithmetic, 'correctsPadding'))
+      return 'direct';
+    const isRounded = cheapest === 'winograd' && isCount === true;
+    return isRounded && takesCorrection(arithmetic, 'keepsCountsExact') ? 'direct' : cheapest;
+  });
+}
+
 /** The rules for a convolution and its two gradients. A depthwise one has a group for each channel. */
 function convolutions(tf: Tf, isDepthwise: boolean) {
-  const operators = (): typeof fastConvolutions =>
-    arithmeticHas(arithmeticOf(tf), 'choosesConvolutions')
-      ? fastConvolutions
-      : { convolve, filterGradient, inputGradient };
   const groupsOf = (filter: Shape): number => (isDepthwise ? filter.at(-2)! : 1);
   const grouped = (image: Node, filter: Shape): Node =>
     reshape(image, [
@@ -93,7 +103,7 @@ function convolutions(tf: Tf, isDepthwise: boolean) {
   return {
     forward: sliding((call) => {
       const { x, filter } = call.inputs as Record<'x' | 'filter', Node>;
-      const y = operators().convolve(
+      const y = operatorsFor(tf, call.attributes).convolve(
         grouped(x, filter.shape),
         groupedFilter(filter),
         slides(x.shape, filter.shape, call.attributes),
@@ -106,7 +116,7 @@ function convolutions(tf: Tf, isDepthwise: boolean) {
     ofFilter: sliding(({ inputs: { x, dy }, attributes }) => {
       const { filterShape: shape } = attributes;
       return reshape(
-        operators().filterGradient(
+        operatorsFor(tf, attributes).filterGradient(
           grouped(x!, shape),
           grouped(dy!, shape),
           slides(x!.shape, shape, attributes),
@@ -120,7 +130,11 @@ function convolutions(tf: Tf, isDepthwise: boolean) {
       // TF.js lets a transposed convolution have an input of any size.
       if (found.some(({ positions }, side) => positions !== dy!.shape[1 + side])) return undefined;
       return reshape(
-        operators().inputGradient(grouped(dy!, filter!.shape), groupedFilter(filter!), found),
+        operatorsFor(tf, attributes).inputGradient(
+          grouped(dy!, filter!.shape),
+          groupedFilter(filter!),
+          found,
+        ),
         shape,
       );
     }),

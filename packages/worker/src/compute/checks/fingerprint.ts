@@ -41,6 +41,7 @@ import { explainRefusal, gpuFailure } from '@lockstep/tensorflow';
 import { avoidingNans, digest, hasNans, type NamedValues } from './digest.ts';
 import { fixedWeights, releaseFixedWeights } from './fixed-weights.ts';
 import { explainFailure } from './explain-failure.ts';
+import { describeMissedCorrections } from './missed-corrections.ts';
 import { sourceLineOf, subjectOf } from '../../networks/subjects.ts';
 import type { ComputeContext } from '../compute-context.ts';
 import { withRecipeLine } from './recipe-line.ts';
@@ -189,6 +190,7 @@ async function fingerprintOf(
   if (isThorough && textGenerator(recipe) !== undefined)
     hash.update(await twice(context, 'generate', () => digestOfLogits(context, weights)));
   const remarks: (UserMessage | string)[] = [
+    ...describeMissedCorrections(),
     ...[context.watch.warning() ?? []].flat(),
     ...(dependent.length > 0 ? [dependenceOf(recipe, dependent)] : []),
     ...(unchecked.size > 0 ? [nansOf(recipe, [...unchecked])] : []),

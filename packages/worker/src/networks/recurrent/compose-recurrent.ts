@@ -2,7 +2,7 @@
  * Makes TF.js's recurrent layers compute by `scan`, with the inputs of all time steps in one product.
  * A layer or a call that this does not cover computes as in TF.js.
  */
-import type { Layer } from '@lockstep/models/core';
+import { builtInClassOf, type Layer } from '@lockstep/models/core';
 import type { Tensor, Tf } from '@lockstep/shared';
 import { findActivation } from './activations.ts';
 import { type Cell, gruCell, lstmCell, simpleCell } from './cells.ts';
@@ -17,7 +17,7 @@ interface CellLayer extends Layer {
   readonly cells?: readonly CellLayer[];
   readonly units: number;
   readonly stateSize: number | readonly number[];
-  readonly activation: { getClassName(): string };
+  readonly activation: object;
   readonly recurrentActivation?: CellLayer['activation'];
   readonly kernel: Weight;
   readonly recurrentKernel: Weight;
@@ -101,8 +101,11 @@ function findCells(tf: Tf, layer: RecurrentLayer): KnownCell[] | undefined {
   const cells = (isStack ? layer.cell.cells! : [layer.cell]).map((cell): KnownCell | undefined => {
     const kind = kinds.find(({ example }) => example.cell.call === cell.call);
     if (kind === undefined) return undefined;
-    const activation = findActivation(tf, cell.activation.getClassName());
-    const gate = findActivation(tf, cell.recurrentActivation?.getClassName() ?? 'linear');
+    const activation = findActivation(tf, builtInClassOf(cell.activation) ?? '');
+    const gate = findActivation(
+      tf,
+      cell.recurrentActivation ? (builtInClassOf(cell.recurrentActivation) ?? '') : 'linear',
+    );
     // An LSTM also activates its memory, where no weights could take a scale.
     if (activation?.scale !== 1 || gate === undefined) return undefined;
     return [cell, kind.create(tf, cell.units, activation, gate)];

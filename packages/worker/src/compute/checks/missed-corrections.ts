@@ -1,0 +1,27 @@
+/** Tells a run of an earlier arithmetic of the faults of that arithmetic which its model has met. */
+import {
+  type ArithmeticSwitch,
+  msg,
+  newestArithmetic,
+  option,
+  type UserMessage,
+} from '@lockstep/shared';
+import { missedCorrections } from '@lockstep/tensorflow';
+
+const faults: Partial<Record<ArithmeticSwitch, string>> = {
+  correctsPadding:
+    'a padding that is negative, or as long as the window of its convolution, gives a wrong gradient on jit',
+  keepsCountsExact:
+    'a convolution that counts, as that of a mask does, can give small numbers in place of zeros',
+  runsOwnClasses:
+    "built-in code may replace some of the model's own, such as that of a layer with the className of a built-in one",
+};
+
+/** To be called once all functions of the recipe have run. */
+export function describeMissedCorrections(): UserMessage[] {
+  const met = [...missedCorrections].map((name) => faults[name]);
+  if (met.length === 0) return [];
+  return [
+    msg`This run keeps an arithmetic in which ${met.join(', and in which ')}. Train a new run, with ${option({ arithmetic: newestArithmetic })}, which is the default (docs/reference/earlier-releases.md#wrong-models).`,
+  ];
+}

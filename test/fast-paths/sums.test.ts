@@ -1,0 +1,202 @@
+/**
+ * The ways in which a worker on `jit` adds the gradients of its shards: lazily, with the rows of
+ * embeddings apart, packed for the wire, in one plan, and in buckets. The plain way has each shard's whole
+ * gradient in an array, and adds these in their tree.
+ */
+import assert from 'node:assert/strict';
+import { describe, test } from 'node:test';
+import {
+  foldSums,
+  newestArithmetic,
+  type Recipe,
+  shardsUnder,
+  type Tensor,
+  unpackGradient,
+} from '@lockstep/shared';
+import { type Backend, backendFor } from '@lockstep/tensorflow';
+import { createCompute } from '../../packages/worker/src/compute/compute.ts';
+import type {
+  GradientAnswer,
+  GradientJob,
+} from '../../packages/worker/src/compute/gradient-job.ts';
+import { toFlat } from '../../packages/worker/src/compute/recipe/lazy-sum.ts';
+import { scaleRuns } from '../support/form.ts';
+import { busyWeights, jit } from '../support/numerics.ts';
+import { assertNear, createRandom, type Random } from './compiled.ts';
+
+/** Words go through two large embeddings or two small ones, and then through dense layers. */
+function drawRecipe(
+  { between }: Random,
+  index: number,
+): { recipe: Recipe; words: number; length: number } {
+  const [words, length] = [index % 3 === 2 ? between(9, 30) : between(3000, 3500), between(3, 6)];
+  const [widths, units] = [[between(11, 17), between(11, 17)], between(3, 40)];
+  const recipe: Recipe = {
+    name: 'words',
+    batchSize: 8,
+    epochs: 1,
+    data: { x: { shape: [length], dtype: 'int32', classes: words } },
+    inputs: { z: { shape: [2], distribution: 'normal' } },
+    networks: {
+      model(tf) {
+        const { layers } = tf;
+        const inputs = [tf.input({ shape: [2] }), tf.input({ shape: [length] })];
+        const embedded = widths.map((outputDim, at) =>
+          layers.embedding({ name: `table${at}`, inputDim: words, outputDim }).apply(inputs[1]!),
+        );
+        const joined = layers.concatenate().apply(embedded as never);
+        // Many activations make a plan repeat its shards, and few make it stack them.
+        const mixed =
+          index % 3 === 2
+            ? layers
+                .upSampling2d({ size: [9, 9] })
+                .apply(
+                  layers
+                    .reshape({ targetShape: [length, 1, widths[0]! + widths[1]!] })
+                    .apply(joined),
+                )
+            : joined;
+        const pooled = (index % 3 === 2 ? layers.globalMaxPooling2d({}) : layers.flatten()).apply(
+          mixed,
+        );
+        const all = layers
+          .concatenate()
+          .apply([pooled, layers.dense({ name: 'noise', units: 3 }).apply(inputs[0]!)] as never);
+        const hidden = layers.dense({ name: 'hidden', units, activation: 'tanh' }).apply(all);
+        return tf.model({ inputs, outputs: layers.dropout({ rate: 0.25 }).apply(hidden) as never });
+      },
+    },
+    phases: [
+      {
+        name: 'fit',
+        updates: 'model',
+        inputs: ['x', 'z'],
+        loss({ tf, networks, x, z }) {
+          const y = networks['model']!(z as Tensor, x as Tensor);
+          return {
+            loss: tf.mean(tf.square(tf.sub(y, 0.7))),
+            metrics: { largest: tf.mean(tf.max(y, 1)) },
+          };
+        },
+      },
+    ],
+    optimizers: { model: { kind: 'sgd', learningRate: 1 } },
+  };
+  return { recipe, words, length };
+}
+
+/** Notes which of its ways a backend is asked for. Without `isFast`, it offers none. */
+function watch(backend: Backend, isFast: boolean, taken: Set<string>): Backend {
+  return {
+    ...backend,
+    compile(eager) {
+      const phase = backend.compile(eager);
+      const whole: typeof phase = (inputs) => phase(inputs);
+      if (!isFast) return Object.assign(whole, { close: phase.close });
+      return Object.assign(whole, phase, {
+        sparse(inputs) {
+          const found = phase.sparse!(inputs);
+          if (found !== undefined) taken.add('rows of embeddings');
+          return found;
+        },
+        sumShards(...given) {
+          const found = phase.sumShards!(...given);
+          taken.add(found.tables.length > 0 ? 'one plan, with rows' : 'one plan');
+          return found;
+        },
+      } satisfies Partial<typeof phase>);
+    },
+  };
+}
+
+describe("a worker's sum of its shards on jit", () => {
+  test('has the bits of whole gradients that are added in their tree, in every way', async (t) => {
+    const backend = await jit();
+    const taken = new Set<string>();
+    for (let index = 0; index < scaleRuns(12); index += 1) {
+      const random = createRandom(index);
+      const { recipe, words, length } = drawRecipe(random, index);
+      // The first shards have one sample more than the last one.
+      const shardCount = random.between(5, 7);
+      const run = {
+        seed: index,
+        batchSize: 3 * shardCount - 1,
+        shardCount,
+        arithmetic: newestArithmetic,
+      };
+      const open = async (own: Backend) => {
+        const compute = await createCompute({ backend: own, recipe, run, warn: assert.fail });
+        t.after(compute.dispose);
+        compute.setWeights('model', 0, busyWeights(compute.manifests['model']!, index));
+        return compute;
+      };
+      const [fast, plain] = [
+        await open(watch(backend, true, taken)),
+        await open(watch(backend, false, taken)),
+      ];
+      const eager = await open(backendFor({ execution: 'eager' }, backend));
+      const all = [...Array(shardCount).keys()];
+      // A plan for several shards is compiled once they have come a few times.
+      for (let round = 0; round < 7; round += 1) {
+        // Some words come again, also the first and the last of the table.
+        const ids = Int32Array.from({ length: run.batchSize * length }, () =>
+          random.pick([
+            0,
+            1,
+            words - 1,
+            random.between(0, words - 1),
+            random.between(0, words - 1),
+          ]),
+        );
+        const job: GradientJob = {
+          phase: 0,
+          round,
+          shards: all,
+          sampled: all,
+          samples: new Uint8Array(ids.buffer),
+        };
+        const singles: GradientAnswer[] = [];
+        for (const shard of all) singles.push(await plain.gradient({ ...job, shards: [shard] }));
+        const way = [
+          {},
+          { takesSparse: true },
+          { shards: all.slice(1), takesSparse: true },
+          {},
+          {},
+          { takesSparse: true },
+          { inBuckets: true },
+        ][round];
+        const { nodes, flats, outcomes, pending } = await fast.gradient({ ...job, ...way });
+        if (pending !== undefined) taken.add('buckets');
+        for (const _ of pending?.order ?? []) await pending!.computeNext();
+        pending?.close();
+        const what = `recipe ${index}, round ${round}`;
+        assert.deepEqual(
+          outcomes,
+          (way!.shards ?? all).map((shard) => singles[shard]!.outcomes[0]),
+          what,
+        );
+        for (const [at, node] of nodes.entries()) {
+          const leaves = shardsUnder(node, shardCount).map((shard, place) => ({
+            node: { level: 0, index: place },
+            flat: singles[shard]!.flats[0]!,
+          }));
+          const wanted = foldSums(leaves, leaves.length, (left, right) =>
+            left.map((each, place) => each + right[place]!),
+          );
+          if (flats[at]!.length < wanted.length) taken.add('packed');
+          assertNear([toFlat(unpackGradient(flats[at]!, wanted.length)!)], [wanted], 0, what);
+        }
+        if (round === 0)
+          assertNear(flats, (await eager.gradient(job)).flats, 1e-5, `${what}, beside wasm`);
+      }
+    }
+    assert.deepEqual([...taken].toSorted(), [
+      'buckets',
+      'one plan',
+      'one plan, with rows',
+      'packed',
+      'rows of embeddings',
+    ]);
+  });
+});
