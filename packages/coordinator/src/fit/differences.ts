@@ -1,5 +1,5 @@
 /** Where training in shards would differ from `model.fit`: it is avoided if possible, else said. */
-import { allLayers, findBackwardLayers } from '@lockstep/models/core';
+import { allLayers, builtInClassOf, findBackwardLayers } from '@lockstep/models/core';
 import { type LayersModel, type Tf, defaultShardCount } from '@lockstep/shared';
 import { withCompiledKernels } from '@lockstep/tensorflow';
 import { affordableSamples, countOutputs } from './check-budget.ts';
@@ -14,6 +14,7 @@ import {
   type Probe,
   realLossProbe,
   runProbe,
+  withOtherNeighbours,
 } from './probes.ts';
 import type { Field, Rows } from './rows.ts';
 import { internalsOf, trainedWeights } from './script-tf.ts';
@@ -71,7 +72,31 @@ function mixesSamples(tf: Tf, probe: Probe): boolean | undefined {
   const differsFrom = (other: Float32Array = all): boolean =>
     all.some((value, index) => differ(value, other[index]!, floor));
   // A layer that draws noise differs from itself.
-  return differsFrom(joinNumbers(parts)) && !differsFrom(runProbe(tf, probe, testSamples)?.[0]);
+  if (differsFrom(joinNumbers(parts)) && !differsFrom(runProbe(tf, probe, testSamples)?.[0]))
+    return true;
+  return dependsOnNeighbours(tf, probe);
+}
+
+/**
+ * Whether a sample's output changes with the other sample of its batch. The halves of a batch do not
+ * show this if its samples are large, since those all have the same mean and the same maximum.
+ */
+function dependsOnNeighbours(tf: Tf, probe: Probe): boolean {
+  const beside = (scale: number, offset: number): Float32Array | undefined => {
+    const changed = withOtherNeighbours(tf, probe, (values) =>
+      tf.add(tf.mul(values, scale), offset),
+    );
+    const [both] = runProbe(tf, changed, 2) ?? [];
+    return both?.subarray(0, both.length / 2);
+  };
+  const usual = beside(1, 0);
+  if (usual === undefined) return false;
+  // A NaN shows through noise too, and through weights that are still zero.
+  if (!usual.includes(NaN) && beside(1, NaN)?.includes(NaN) === true) return true;
+  const differsFrom = (other: Float32Array = usual): boolean =>
+    usual.some((value, index) => differ(value, other[index]!));
+  // A comparison drops a NaN. Where inputs are indices, the first numbers may be out of range.
+  return differsFrom(beside(64, -16) ?? beside(2, 0)) && !differsFrom(beside(1, 0));
 }
 
 /** The median magnitude of some of the values. Its limit is for the huge numbers of a mask. */
@@ -120,8 +145,8 @@ function findObstacle(
   batchSize: number,
 ): string | undefined {
   const hasOwnLoss = !hasBuiltInLosses(model);
-  // A loss may leave out padding, so the last samples get its usual values.
-  for (const padding of hasOwnLoss ? [1, 0, -1] : []) {
+  // A loss may leave out padding, so the last samples get its usual values. Or it may scale by the largest target.
+  for (const padding of hasOwnLoss ? [1, 0, -1, 2] : []) {
     const probe = lossProbe(tf, model, fields, padding);
     const name = nameOfNoMean(tf, model, probe, testSamples, [testSamples / 2]);
     if (name !== undefined) return `'${name}' is not a mean over the samples of a batch`;
@@ -178,7 +203,7 @@ export function chooseSharding(
   const layers = allLayers(model);
   const trained = trainedWeights(model);
   const backward = findBackwardLayers(model, trained);
-  const normalizing = layers.filter((layer) => layer.getClassName() === 'BatchNormalization');
+  const normalizing = layers.filter((layer) => builtInClassOf(layer) === 'BatchNormalization');
   const normalizes = normalizing.some((layer) => backward.has(layer));
   const ofBase = normalizing.find((layer) => !backward.has(layer));
   if (ofBase !== undefined)

@@ -3,7 +3,9 @@
  */
 import {
   allLayers,
-  isOwnClass,
+  builtInClassOf,
+  classNameOf,
+  isModel,
   type Layer,
   layerSettings,
   lossAndMetrics,
@@ -14,8 +16,8 @@ import { type Field, type Rows, tensorsOf } from './rows.ts';
 /** Some code of the script, with arguments for it. */
 export interface Probe {
   /** Makes arguments with so many samples. */
-  make(samples: number): Tensor[];
-  compute(tensors: Tensor[]): Tensor[];
+  readonly make: (samples: number) => Tensor[];
+  readonly compute: (tensors: Tensor[]) => Tensor[];
 }
 
 /** Made-up numbers from 0 to below 1, the same in every call. */
@@ -44,7 +46,9 @@ function probeOfTargets(
     const shape = model.outputs[index]!.shape.slice(1).map(
       (size, axis) => size ?? known[axis] ?? null,
     );
-    return tf.add(tf.mul(madeUp(tf, samples, shape, targets.length + index), 0.9), 0.05);
+    // Large samples from one distribution would all have the same mean and the same maximum.
+    const scales = tf.linspace(0.3, 0.9, samples).reshape([-1, ...shape.map(() => 1)]);
+    return tf.add(tf.mul(madeUp(tf, samples, shape, targets.length + index), scales), 0.05);
   };
   return {
     make: (samples) => [
@@ -98,17 +102,58 @@ export const hasBuiltInLosses = ({ loss, metrics }: LayersModel): boolean =>
     .flat()
     .every((each) => typeof each !== 'function');
 
-/** The first output, in training, of each layer that is the script's own. */
+/** Whether a layer runs code of the script: as its own, in its activation, or in a cell or a layer that it wraps. */
+const hasOwnCode = (layer: Layer): boolean =>
+  [layer, ...allLayers(layer)]
+    .flatMap((each): unknown[] => [each, Reflect.get(each, 'activation')])
+    .some(
+      (each) =>
+        (each === layer || classNameOf(each) !== undefined) && builtInClassOf(each) === undefined,
+    );
+
+/** What a built-in layer does with the script's code in two time steps, it does in all. */
+const probedSteps = 2;
+
+/** The outputs, in training, of each layer that runs code of the script. */
 export function layerProbes(tf: Tf, model: LayersModel): [Layer, Probe][] {
   return allLayers(model).flatMap((layer): [Layer, Probe][] => {
     const shapes = layer.inboundNodes[0]?.inputShapes as (number | null)[][] | undefined;
-    if (!isOwnClass(layer.constructor) || shapes === undefined || 'layers' in layer) return [];
+    if (shapes === undefined || isModel(layer) || !hasOwnCode(layer)) return [];
+    const { outputTensors } = layer.inboundNodes[0]!;
+    const isLoop = builtInClassOf(layer) !== undefined && allLayers(layer).length > 0;
+    const sizes = isLoop
+      ? [[probedSteps, ...shapes[0]!.slice(2)]]
+      : shapes.map((shape) => shape.slice(1));
     const probe: Probe = {
-      make: (samples) => shapes.map((shape, index) => madeUp(tf, samples, shape.slice(1), index)),
-      compute: (inputs) => [layer.call(inputs, { training: true })].flat().slice(0, 1),
+      make: (samples) => sizes.map((shape, index) => madeUp(tf, samples, shape, index)),
+      compute(inputs) {
+        const outputs = [layer.call(inputs, { training: true })].flat();
+        // One row for each sample, from all outputs whose first axis is the batch.
+        const ofSamples = outputs.filter(
+          (_, index) => index === 0 || outputTensors[index]?.shape[0] === shapes[0]![0],
+        );
+        if (ofSamples.length === 1) return ofSamples;
+        return [
+          tf.concat(
+            ofSamples.map((each) => tf.cast(each, 'float32').reshape([inputs[0]!.shape[0], -1])),
+            1,
+          ),
+        ];
+      },
     };
     return [[layer, probe]];
   });
+}
+
+/** The same probe, in which all samples but the first are changed. */
+export function withOtherNeighbours(
+  tf: Tf,
+  probe: Probe,
+  change: (values: Tensor) => Tensor,
+): Probe {
+  const replace = (batch: Tensor): Tensor =>
+    tf.concat([tf.slice(batch, 0, 1), change(tf.slice(batch, 1))]);
+  return { ...probe, make: (samples) => probe.make(samples).map(replace) };
 }
 
 /** The same without the layers that equal an earlier one in their class, settings and shapes. */
