@@ -275,6 +275,7 @@ export { freestGpu } from './machine/gpu-use.ts';
 export { claimGpus, type GpuClaim, type GpuRequest, noteGpuInUse } from './disk/gpu-claims.ts';
 export { findNodeShare, tasksOnNode } from './machine/slurm-step.ts';
 export { killFirst, watchMemoryKills } from './machine/memory-kills.ts';
+export { findProcessLimit } from './machine/process-limit.ts';
 export { internalErrorExitCode, optimizeLater, runProgram } from './program/program.ts';
 export { nameFirst } from './program/name-first.ts';
 export { meshPort, portRange, stopTimeout } from './program/cluster-options.ts';

@@ -25,7 +25,10 @@ export interface ControlGroups {
   readonly directories: readonly string[];
 }
 
-export function findControlGroups(controller: 'memory' | 'cpu', read: ReadFile): ControlGroups {
+export function findControlGroups(
+  controller: 'memory' | 'cpu' | 'pids',
+  read: ReadFile,
+): ControlGroups {
   const lines = [...read('/proc/self/cgroup').matchAll(/^\d+:([^:\n]*):(.*)$/gm)];
   const inV1 = lines.find(([, controllers]) => controllers!.split(',').includes(controller));
   const path = (inV1 ?? lines.find(([, controllers]) => controllers === ''))?.[2] ?? '';

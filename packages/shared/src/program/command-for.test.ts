@@ -31,9 +31,10 @@ describe('suggested commands', () => {
       assert.equal(advice([linked, strangers], elsewhere), 'worker');
       const shims = join(elsewhere, 'shims');
       const target = relative(shims, join(root, 'packages/worker/bin/worker.js'));
+      const quoted = target.replaceAll("'", "'\\''");
       mkdirSync(shims);
       // As pnpm 10 and pnpm 12 write them.
-      for (const path of [`"$basedir/${target}"`, `"$basedir_abs"/'${target}'`]) {
+      for (const path of [`"$basedir/${target}"`, `"$basedir_abs"/'${quoted}'`]) {
         writeFileSync(join(shims, 'worker'), `exec "$basedir/node" ${path} "$@"\n`);
         assert.equal(advice([shims], elsewhere), 'worker');
       }

@@ -36,8 +36,9 @@ export function commandFor(
   const packages = dirname(
     dirname(createRequire(import.meta.url).resolve('@lockstep/shared/package.json')),
   );
-  const isOurs = (file: string | undefined): boolean =>
-    file?.startsWith(join(packages, '/')) === true;
+  // The single package has its bins beside dist/.
+  const own = packages.replace(/dist.node_modules.@lockstep$/, '');
+  const isOurs = (file: string | undefined): boolean => file?.startsWith(join(own, '/')) === true;
   if (isOurs(firstProgram(name, (environment['PATH'] ?? '').split(delimiter)))) return name;
   const file = join(packages, packageOf[name], 'bin', `${name}.js`);
   if (isOurs(firstProgram(name, projectFolders(directory))) || !existsSync(file)) return throughNpx;
@@ -66,8 +67,9 @@ function firstProgram(name: string, folders: readonly string[]): string | undefi
   try {
     const real = realpathSync(found);
     if (real.endsWith('.js')) return real;
-    const script = isBatch ? /"%~?dp0%?\\([^"]+\.js)"/ : /\$basedir\w*"?\/'?([^"'\n]+\.js)["']/;
-    return realpathSync(join(dirname(found), script.exec(readFileSync(found, 'utf8'))?.[1] ?? ''));
+    const script = isBatch ? /"%~?dp0%?\\([^"]+\.js)"/ : /\$basedir\w*"?\/'?([^"\n]+?\.js)["']/;
+    const path = script.exec(readFileSync(found, 'utf8'))?.[1] ?? '';
+    return realpathSync(join(dirname(found), path.replaceAll("'\\''", "'")));
   } catch {
     return undefined;
   }

@@ -4,7 +4,7 @@
  */
 import { createRequire } from 'node:module';
 import path from 'node:path';
-import { LockstepError, type Tf } from '@lockstep/shared';
+import { LockstepError, memoryError, type Tf } from '@lockstep/shared';
 import type * as TensorFlowWasm from '@tensorflow/tfjs-backend-wasm';
 import type { Backend } from '../backend/backend.ts';
 import { kernelCalls } from './kernel-calls.ts';
@@ -47,8 +47,22 @@ async function startWasm(): Promise<Tf> {
     return tf;
   } catch (cause) {
     const reason = cause instanceof Error ? cause.message.split('\n')[0] : String(cause);
-    const sentence = `backend wasm: cannot load ${packageName} (${reason}): install Lockstep's packages again with npm ci`;
-    throw new LockstepError('backend-unavailable', sentence, { cause });
+    const isMissing = (cause as NodeJS.ErrnoException).code === 'MODULE_NOT_FOUND';
+    const advice = isMissing ? "install Lockstep's packages again" : 'choose another --backend';
+    const sentence = `backend wasm: cannot load ${packageName} (${reason}): ${advice}`;
+    throw whyNoMemory() ?? new LockstepError('backend-unavailable', sentence, { cause });
+  }
+}
+
+/** TF.js only logs why its backend has not started. Under `ulimit -v`, it has got no memory. */
+function whyNoMemory(): LockstepError | undefined {
+  const { WebAssembly } = globalThis as unknown as {
+    readonly WebAssembly: { Memory: new (pages: { initial: number }) => object };
+  };
+  try {
+    return void new WebAssembly.Memory({ initial: 1 });
+  } catch (error) {
+    return memoryError(error);
   }
 }
 

@@ -54,7 +54,10 @@ export function startTeamProcess(launcher: readonly string[]): TeamProcess {
     readonly fail: (error: Error) => void;
   }[] = [];
   let how: string | undefined;
-  child.on('message', (reply) => asked.shift()!.settle(reply as Reply));
+  child.on('message', (message: object) => {
+    // Under `node --watch`, Node reports the child's imports on the same channel.
+    if ('answer' in message || 'failed' in message) asked.shift()!.settle(message as Reply);
+  });
   const ended = new Promise<string>((resolve) => {
     const end = (description: string): void => {
       how ??= description;

@@ -23,6 +23,7 @@ function isGone(pid: number): boolean {
 
 function temporaryFolder(): RunFolder {
   const prefix = `lockstep-fit-${sha256(`${hostname()} ${process.getuid?.()}`).slice(0, 8)}-`;
+  mkdirSync(tmpdir(), { recursive: true });
   // A script that was killed could not remove its folder.
   for (const name of readdirSync(tmpdir()))
     if (name.startsWith(prefix) && isGone(Number.parseInt(name.slice(prefix.length))))

@@ -12,7 +12,7 @@ after(() => rm(folder, { recursive: true }));
 async function withFault(code: string): Promise<NodeJS.ProcessEnv> {
   const file = join(folder, 'fault.cjs');
   await writeFile(file, code);
-  return { PATH: folder, NODE_OPTIONS: `--require ${file}` };
+  return { PATH: folder, NODE_OPTIONS: `--require ${JSON.stringify(file)}` };
 }
 
 describe('backend check', () => {
@@ -21,6 +21,15 @@ describe('backend check', () => {
       (await whyNot('cuda', { PATH: folder, CUDA_VISIBLE_DEVICES: '-1' })) ?? '',
       /^--gpu: there is no visible GPU '0'\./,
     );
+  });
+
+  test("takes none of Node's own messages under --watch for the answer", async () => {
+    const environment = {
+      PATH: folder,
+      CUDA_VISIBLE_DEVICES: '-1',
+      WATCH_REPORT_DEPENDENCIES: '1',
+    };
+    assert.match((await whyNot('cuda', environment)) ?? '', /no visible GPU/);
   });
 
   test('reports nothing for a working backend', async () => {

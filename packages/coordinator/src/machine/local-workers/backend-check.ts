@@ -57,7 +57,8 @@ export async function checkBackend(backend: string, check: BackendCheck): Promis
     },
   );
   let answer: BackendFinding | undefined;
-  child.once('message', (message) => (answer = message as BackendFinding));
+  // Under `node --watch`, Node reports the child's imports on the same channel.
+  child.on('message', (message: { finding?: BackendFinding }) => (answer ??= message.finding));
   // 'close' follows the last message; 'exit' may come before it.
   const [code, signal] = (await once(child, 'close')) as [number | null, NodeJS.Signals | null];
   if (answer !== undefined) return answer;

@@ -127,6 +127,14 @@ describe('supervision of local workers', () => {
       );
   });
 
+  test('names a limit on processes, and does not start the worker again', () => {
+    const { logged, lives, pass } = supervised(2);
+    lives[1]!.end({ ...crash, processLimit: 'the limit of 40' });
+    pass(60_000);
+    assert.equal(lives.length, 2);
+    assert.match(logged[0]!, /not started again\. Raise the limit of 40, .* lower --workers/);
+  });
+
   test('restarts a contributing worker indefinitely, with exponential backoff', () => {
     const { logged, failures, lives, end, pass, takesPart } = supervised();
     for (let life = 0; life < 20; life += 1) {

@@ -91,8 +91,7 @@ export function startLocalWorkers(options: SpawnOptions, startProcess = startWor
           : `Its log (${logPath}) ends with ${end.lastLines}.`;
       const defaultReason = wasStopped ? 'Somebody has stopped it.' : logged;
       const reason =
-        (end.failure && fromReason(end.failure)) ??
-        (end.lackedMemory === true ? memoryAdvice(left + 1) : defaultReason);
+        (end.failure && fromReason(end.failure)) ?? limitAdvice(end, left + 1) ?? defaultReason;
       const failure = end.failure ?? {
         code: 'workers-missing',
         ...toReason(
@@ -136,8 +135,14 @@ export function startLocalWorkers(options: SpawnOptions, startProcess = startWor
   };
 }
 
-function memoryAdvice(workers: number): UserMessage {
-  const more = 'Raise the memory limit of the container or job, or end other programs';
+/** What to do about a worker that a limit has ended; undefined for other ends. */
+function limitAdvice(
+  { lackedMemory, processLimit }: End,
+  workers: number,
+): UserMessage | undefined {
+  if (lackedMemory !== true && processLimit === undefined) return undefined;
+  const limit = processLimit ?? 'the memory limit of the container or job';
+  const more = `Raise ${limit}, or end other programs`;
   return workers > 1
     ? msg`${more}; or lower ${option('workers')}, which gives the same weights.`
     : msg`${more}.`;
@@ -183,12 +188,13 @@ function supervise(
     process = undefined;
     if (stopping) return;
     fruitless = isFruitful ? 0 : fruitless + 1;
-    // A worker that does not fit has the kernel kill others too, each time that it starts.
-    const allowed = end.lackedMemory === true ? 0 : maximumFruitless;
+    const remedy = limitAdvice(end, workers.length);
+    // A worker that does not fit may end others too, each time that it starts.
+    const allowed = remedy === undefined ? maximumFruitless : 0;
     if (end.code === 0 || isFinal(end.code) || fruitless > allowed) return giveUp(end);
     ends = [...ends.filter((endMs) => endMs > clock.nowMs() - rememberedMs), clock.nowMs()];
     const backoffMs = Math.min(maximumBackoffMs, firstBackoffMs * 2 ** (ends.length - 1));
-    const advice = end.lackedMemory === true ? msg` ${memoryAdvice(workers.length)}` : '';
+    const advice = remedy === undefined ? '' : msg` ${remedy}`;
     logLine(
       msg`Worker ${name} ended (${end.how}); starting it again in ${backoffMs / 1000} s.${advice}`,
     );

@@ -9,6 +9,7 @@ import { closeSync, fstatSync, openSync } from 'node:fs';
 import {
   type Failure,
   failureOf,
+  findProcessLimit,
   internalErrorExitCode,
   killFirst,
   killWithChildren,
@@ -26,6 +27,8 @@ export interface End {
   readonly how: string;
   /** Whether the kernel has killed the worker for lack of memory. */
   readonly lackedMemory?: boolean;
+  /** The limit on processes that was all but reached when the worker crashed. */
+  readonly processLimit?: string | undefined;
   /** The error that the worker reported before it ended, if it did. */
   readonly failure: Failure | undefined;
   /** The last lines that this process wrote to its log, in quotes. */
@@ -98,10 +101,12 @@ export function startWorkerProcess(
       clearInterval(bounding);
       resolve();
       const lackedMemory = child.signalCode === 'SIGKILL' && !isKilledHere && wasKilledForMemory();
+      const hasCrashed = child.signalCode === 'SIGABRT' || code === internalErrorExitCode;
       ended({
         code,
         how: lackedMemory ? 'killed for lack of memory' : how,
         lackedMemory,
+        processLimit: hasCrashed ? findProcessLimit() : undefined,
         failure,
         lastLines: quoteLog(logPath, earlierBytes),
       });

@@ -47,7 +47,7 @@ export function createKernels(byteLength: number, content: string) {
   } catch (cause) {
     if (!(cause instanceof RangeError)) throw cause;
     const advice =
-      'Free memory, raise the limit on address space (ulimit -v), or make the network smaller.';
+      'Free memory, or make the network smaller. Under a limit on address space (ulimit -v), set NODE_OPTIONS=--disable-wasm-trap-handler.';
     const sentence = `${content} takes ${gibibytes}, which this machine cannot allocate (${cause.message}). ${advice}`;
     throw new LockstepError('compute-failed', sentence, { cause });
   }

@@ -6,8 +6,9 @@ import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { link, mkdtemp, readFile, rm, symlink, writeFile } from 'node:fs/promises';
+import { syncBuiltinESMExports } from 'node:module';
 import { createServer } from 'node:net';
-import { tmpdir } from 'node:os';
+import os, { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { describe, test } from 'node:test';
 import { setTimeout } from 'node:timers/promises';
@@ -25,6 +26,23 @@ describe('ZeroMQ transport', () => {
       message: /'tcp:\/\/127\.0\.0\.1': Invalid argument/,
     });
   });
+
+  test(
+    'names netlink where interfaces cannot be listed, in place of an abort',
+    { skip: process.platform !== 'linux' && 'needs Linux' },
+    async (t) => {
+      const { mock } = t.mock.method(os, 'networkInterfaces', () => {
+        throw Object.assign(new Error('refused'), { errno: os.constants.errno.EAFNOSUPPORT });
+      });
+      syncBuiltinESMExports();
+      try {
+        await assert.rejects(listen('tcp://127.0.0.1:0'), { message: /AF_NETLINK/ });
+      } finally {
+        mock.restore();
+        syncBuiltinESMExports();
+      }
+    },
+  );
 
   test(
     'replaces nothing at an ipc:// path but an abandoned socket',

@@ -6,10 +6,12 @@
  * routing id, which would be the same on each of its connections: docs/decisions/protocol.md.
  */
 import { randomInt } from 'node:crypto';
+import { constants, networkInterfaces } from 'node:os';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { Dealer, Router, version } from 'zeromq';
 import { msg, option } from '../../program/user-message.ts';
 import { LockstepError } from '../../program/errors.ts';
+import { system } from '../../program/system.ts';
 import {
   type ClientKeys,
   type ClientPassword,
@@ -177,6 +179,7 @@ async function openRouter(
   security: ServerSecurity | undefined,
   refused: ListenOptions['refused'],
 ): Promise<Router> {
+  requireInterfaces(endpoint);
   const own = { ipv6: isIPv6(endpoint), mandatory: true, sendTimeout: 0 };
   const router = new Router({ ...commonOptions, ...own, ...security?.options });
   setDisconnectMessage(router);
@@ -341,7 +344,24 @@ function requireVersion(): void {
   if (major * 10000 + minor * 100 + patch < 40305) {
     throw new LockstepError(
       'backend-unavailable',
-      `libzmq ${version} is too old: 4.3.5 or later is needed. Reinstall with npm ci.`,
+      `libzmq ${version} is too old: 4.3.5 or later is needed. Install zeromq with its prebuilt addon.`,
+    );
+  }
+}
+
+/** libzmq looks for an address among the network interfaces, and aborts if it may not list them. */
+function requireInterfaces(endpoint: string): void {
+  if (!system.isLinux || !/^tcp:\/\/(?!(\*|\[::\]):)/.test(endpoint)) return;
+  try {
+    networkInterfaces();
+  } catch (error) {
+    // It does without them after these errors, as under WSL 1.
+    const { EINVAL, EOPNOTSUPP } = constants.errno;
+    if ([EINVAL, EOPNOTSUPP].includes(Math.abs((error as { errno: number }).errno))) return;
+    throw new LockstepError(
+      'address-invalid',
+      `Cannot bind '${endpoint}', since this process may not list the network interfaces: allow it netlink sockets (in systemd, add AF_NETLINK to RestrictAddressFamilies).`,
+      { cause: error },
     );
   }
 }

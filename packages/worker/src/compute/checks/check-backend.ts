@@ -72,4 +72,4 @@ async function train(backend: Backend): Promise<Finding> {
 const finding = await examine();
 // Exits instead of waiting for the event loop to be empty: native libraries keep threads and
 // handles of their own.
-process.send!(finding, () => process.exit());
+process.send!({ finding }, () => process.exit());
