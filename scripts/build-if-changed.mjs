@@ -1,5 +1,4 @@
-// Builds unless the last build is current: `npm start` would spend seconds on the same bundles.
-import { fileURLToPath } from 'node:url';
-import { isBuildCurrent } from './build-stamp.mjs';
+// Builds unless the last build is current, as the bins do.
+import { prepareToRun } from '../packages/shared/start/program.js';
 
-if (!isBuildCurrent(fileURLToPath(new URL('..', import.meta.url)))) await import('./build.mjs');
+prepareToRun();

@@ -1,28 +1,47 @@
-// Compiles the packages and bundles the pages: `npm run build`, and the first start of a bin in a
-// fresh checkout.
-import { spawnSync } from 'node:child_process';
-import { copyFileSync, existsSync, mkdirSync, readdirSync, readFileSync, rmSync } from 'node:fs';
+// Compiles the packages and bundles the pages: `npm run build`. A bin whose build is missing or
+// stale passes --if-changed, since another one may have built while it waited.
+import { spawn } from 'node:child_process';
+import { once } from 'node:events';
+import {
+  copyFileSync,
+  existsSync,
+  mkdirSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  writeFileSync,
+} from 'node:fs';
 import { createRequire } from 'node:module';
 import { basename, dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { hashFiles, stampBuild } from './build-stamp.mjs';
+import {
+  hashSources,
+  isBuildCurrent,
+  manualParts,
+  stampBuild,
+} from '../packages/shared/start/build-stamp.js';
+import { lockBuild } from './build-lock.mjs';
+import { checkedEntry, entries, writeRootEntries } from './entries.mjs';
 import { zodAsOneFile } from './zod-as-one-file.mjs';
 
 const root = dirname(dirname(fileURLToPath(import.meta.url)));
-if (!existsSync(join(root, 'node_modules/esbuild'))) {
-  console.error(`What compiles Lockstep is not installed: run 'npm ci' in ${root} first.`);
-  process.exit(1);
+try {
+  await lockBuild(join(root, 'packages/shared/dist/.build-lock'));
+} catch (error) {
+  if (!['EACCES', 'EPERM', 'EROFS'].includes(error.code)) throw error;
+  fail(
+    `Lockstep has to be built, but this user cannot write to ${dirname(error.path)}: have somebody who can run 'npm run build' in ${root}.`,
+  );
 }
-const filesBefore = hashFiles(root);
-// The compiler and the bundler are written in Go, and are faster if they collect garbage less often.
-process.env.GOGC ??= '400';
-const { build } = await import('esbuild');
+if (!existsSync(join(root, 'node_modules/esbuild')))
+  fail(`What compiles Lockstep is not installed: run 'npm ci --include=dev' in ${root} first.`);
+if (process.argv.includes('--if-changed')) {
+  if (isBuildCurrent(root)) process.exit(0);
+  console.error('Building Lockstep.');
+}
+const sourceHashes = hashSources(root);
+const { version } = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8'));
 await import('./link-packages.mjs');
-const compiler = join(
-  dirname(createRequire(import.meta.url).resolve('typescript/package.json')),
-  'bin',
-  'tsc',
-);
 const packages = [
   'shared',
   'compiler',
@@ -36,16 +55,24 @@ const packages = [
 // Types are checked by `npm run check`: here that would take two thirds of the time. Each further
 // checker would resolve the same types again.
 const flags = ['-b', '--noCheck', '--checkers', '1'];
-const { status } = spawnSync(process.execPath, [compiler, ...flags, ...packages], {
-  cwd: root,
+const compiler = spawn(process.execPath, [join(root, 'scripts/tsc.mjs'), ...flags, ...packages], {
+  // The compiler is written in Go. Collecting garbage this often, it takes 400 MB instead of 640,
+  // and a tenth longer.
+  env: { GOGC: '50', ...process.env },
   stdio: ['ignore', 2, 2],
 });
-if (status !== 0) {
-  console.error('Lockstep could not be compiled: see the messages above.');
-  process.exit(1);
-}
+const [status] = await once(compiler, 'exit');
+if (status !== 0) fail('Lockstep could not be compiled: see the messages above.');
 
-const node = { bundle: true, platform: 'node', target: 'node20', format: 'esm' };
+const { build } = await import('esbuild');
+// Bundles name their sources from this folder, wherever the build was started.
+const node = {
+  absWorkingDir: root,
+  bundle: true,
+  platform: 'node',
+  target: 'node20',
+  format: 'esm',
+};
 
 // All packages load zod as one file (packages/shared/src/program/zod.ts). More than half of zod is
 // translations of its messages; the English ones are imported by their own path, and stay.
@@ -62,6 +89,15 @@ await build({
   outfile: join(root, 'packages/shared/dist/bundle/zod.js'),
   banner: { js: `/* zod\n\n${readFileSync(join(zodFolder, 'LICENSE'), 'utf8')}*/` },
 });
+
+// A bundle has the version of its code, whatever package.json says later.
+const withVersion = {
+  name: 'with-version',
+  setup: ({ onLoad }) =>
+    onLoad({ filter: /shared.src.program.version\.ts$/ }, () => ({
+      contents: `export const version = '${version}';`,
+    })),
+};
 
 /**
  * What Node loads of each package: few files, since a program of two hundred takes half a second of
@@ -100,8 +136,8 @@ const programs = {
     'quality-features': 'image/quality-features',
   },
   coordinator: {
-    index: 'index',
-    node: 'node',
+    'library-index': 'index',
+    'library-node': 'node',
     main: 'main',
     'data-thread': 'training/data/data-thread',
     'health-thread': 'reporting/http/health-thread',
@@ -112,6 +148,15 @@ const programs = {
     'check-backend': 'compute/checks/check-backend',
   },
 };
+/** What lies beside the bundles of a package, given those. */
+const addedFiles = {
+  // For packages/shared/start/current-build.js, which imports no bundle.
+  shared: () => ({ 'version.json': JSON.stringify({ version }) }),
+  coordinator: (outputs) =>
+    Object.assign(
+      ...entries.map((entry) => checkedEntry(entry, outputs.get(`library-${entry}.js`).exports)),
+    ),
+};
 for (const [name, files] of Object.entries(programs)) {
   const entryPoints = Object.entries(files).map(([out, file]) => ({
     out,
@@ -120,7 +165,7 @@ for (const [name, files] of Object.entries(programs)) {
   const outdir = join(root, 'packages', name, 'dist/bundle');
   const { metafile } = await build({
     ...node,
-    plugins: [zodAsOneFile],
+    plugins: [zodAsOneFile, withVersion],
     splitting: true,
     packages: 'external',
     entryPoints,
@@ -129,9 +174,13 @@ for (const [name, files] of Object.entries(programs)) {
     sourcemap: true,
     sourcesContent: false,
   });
+  const outputs = new Map(
+    Object.entries(metafile.outputs).map(([file, output]) => [basename(file), output]),
+  );
+  const added = addedFiles[name]?.(outputs) ?? {};
+  for (const [file, text] of Object.entries(added)) writeFileSync(join(outdir, file), text);
   // Parts have a hash in their names: those of earlier builds would add up.
-  const written = Object.keys(metafile.outputs).map((file) => basename(file));
-  removeOthers(outdir, [...written, 'zod.js']);
+  removeOthers(outdir, [...outputs.keys(), ...Object.keys(added), 'zod.js']);
   const [sources, declarations] = ['src', 'dist'].map((folder) =>
     join(root, 'packages', name, folder),
   );
@@ -142,15 +191,14 @@ for (const [name, files] of Object.entries(programs)) {
 
 // The manual, for who has installed the packages: sentences lead there
 // (packages/shared/src/program/manual.ts). Decisions and images stay here.
-const parts = ['start', 'guides', 'reference', 'benchmarks'];
-for (const part of parts) {
+for (const part of manualParts) {
   const manual = join(root, 'packages/shared/docs', part);
   mkdirSync(manual, { recursive: true });
   const pages = readdirSync(join(root, 'docs', part));
   for (const name of pages) copyFileSync(join(root, 'docs', part, name), join(manual, name));
   removeOthers(manual, pages);
 }
-removeOthers(join(root, 'packages/shared/docs'), parts);
+removeOthers(join(root, 'packages/shared/docs'), manualParts);
 
 const require = createRequire(join(root, 'packages/outputs/package.json'));
 const settings = { bundle: true, minify: true, target: 'es2023', logLevel: 'warning' };
@@ -222,12 +270,16 @@ copyFileSync(
   join(dirname(require.resolve('@tensorflow/tfjs-backend-wasm')), simd),
   join(drawingOut, simd),
 );
-stampBuild(root, filesBefore);
+// A project that links to the clone gets this build, and no package made of an earlier one stays.
+writeRootEntries(root, '../packages');
+stampBuild(root, sourceHashes);
 
-/**
- * What earlier builds left. Another build may be under way, such as that of a program's first
- * start.
- */
+function fail(sentence) {
+  console.error(sentence);
+  process.exit(1);
+}
+
+/** Removes what earlier builds left. */
 function removeOthers(directory, names) {
   for (const name of readdirSync(directory))
     if (!names.includes(name)) rmSync(join(directory, name), { force: true });

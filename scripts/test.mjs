@@ -5,7 +5,8 @@
 // - `npm run test:all` (--all): all tests. The gate runs those that are not quick apart (--others);
 // - `npm run test:long` (--long): all tests in their long form, with the tests and sizes that
 //   test/support/form.ts leaves out otherwise.
-// A file that crashes, hangs or exits early counts as a failure. What passing tests print is shown only
+// A file that crashes, hangs or exits early counts as a failure. One that cannot be bundled or loaded
+// fails alone. What passing tests print is shown only
 // if files are named, and in the long form.
 // Tests of webgpu run on SwiftShader if `npm run setup:swiftshader` has fetched it.
 import { randomInt } from 'node:crypto';
@@ -19,17 +20,24 @@ import {
   writeFileSync,
 } from 'node:fs';
 import { availableParallelism } from 'node:os';
-import { dirname, join, relative, sep } from 'node:path';
+import { dirname, join, relative, resolve, sep } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { parseArgs } from 'node:util';
 import { register } from 'tsx/esm/api';
+import { prepareToRun } from '../packages/shared/start/program.js';
+import { fitAddressLimit } from '../packages/shared/start/runtime.js';
 import { bundleTests } from './bundle-tests.mjs';
 import { testVariables } from './swiftshader/environment.mjs';
-import { findOutcomes } from './test-runner/outcomes.mjs';
+import { findOutcomes, notBundled } from './test-runner/outcomes.mjs';
 import { describeProcess, summarize } from './test-runner/report.mjs';
 import { runProcess } from './test-runner/run-process.mjs';
 import { committedTimes, readTimes, recordTimes } from './test-runner/times.mjs';
 
+// The programs that tests start then take this build without a check of their own.
+prepareToRun();
+fitAddressLimit();
+// From .npmrc. It would win over the --omit of tests that install Lockstep.
+delete process.env.npm_config_include;
 // As under `npm test`: the commands in advice depend on it
 // (packages/shared/src/program/command-for.ts).
 process.env.npm_execpath ??= 'npm';
@@ -115,6 +123,8 @@ const processOptions = {
   env: {
     ...process.env,
     ...testVariables(process.env),
+    // Tests run TypeScript's compiler too (scripts/tsc.mjs).
+    PWD: root,
     LOCKSTEP_TESTS: own,
     // A function that jit fails to compile has the right values, and would pass. See `mayRunUncompiled`.
     LOCKSTEP_REQUIRE_COMPILING: '1',
@@ -126,6 +136,7 @@ const processOptions = {
     ...(isLong ? { LOCKSTEP_LONG: '1' } : {}),
   },
 };
+let processCount = 0;
 
 try {
   const processes = await runAll(groupFiles(files));
@@ -133,7 +144,7 @@ try {
   const outcomes = processes.flatMap((each) => each.outcomes);
   if (!hasNamedFiles && !isLong && values['test-name-pattern'].length === 0)
     recordTimes(root, outcomes);
-  if (outcomes.some(({ failures }) => failures.length > 0)) process.exitCode = 1;
+  if (hasFailure(outcomes)) process.exitCode = 1;
   else if (outcomes.every(({ passed, skipReasons }) => passed + skipReasons.length === 0)) {
     console.error('No test has run. Check the files and --test-name-pattern.');
     process.exitCode = 1;
@@ -143,25 +154,67 @@ try {
   rmSync(own, { recursive: true, maxRetries: 10 });
 }
 
-/** Runs each group of files in a process, several at a time, and reports each when it ends. */
+/**
+ * Runs each group of files in a process, several at a time, and reports each when it ends. A group
+ * that dies while it loads is run again in halves, until the file that causes it is alone.
+ */
 async function runAll(groups) {
-  const entryPoints = groups.map((members, index) => {
-    const name = `process-${index}`;
-    return [name, entryPoint(name, members)];
-  });
-  const bundles = await bundleTests(Object.fromEntries(entryPoints), own, { withCompanions: true });
-  const waiting = groups.entries();
   const processes = [];
+  const report = (members, ended, outcomes = findOutcomes(members, ended, root)) => {
+    console.log(describeProcess(outcomes, ended, { command, showsNotes: isVerbose }));
+    processes.push({ suite: findSuite(members[0]), seconds: ended.seconds, outcomes });
+  };
+  const unloaded = [];
+  const waiting = (await bundleGroups(groups, report)).values();
   const work = async () => {
-    for (const [index, members] of waiting) {
-      const ended = await runProcess(bundles[index], processOptions);
-      const outcomes = findOutcomes(members, ended, root);
-      console.log(describeProcess(outcomes, ended, { command, showsNotes: isVerbose }));
-      processes.push({ suite: findSuite(members[0]), seconds: ended.seconds, outcomes });
+    for (const { members, bundle } of waiting) {
+      const ended = await runProcess(bundle, processOptions);
+      if (members.length > 1 && !existsSync(`${bundle}.loaded`)) unloaded.push({ members, ended });
+      else report(members, ended);
     }
   };
   await Promise.all(Array.from({ length: filesAtATime }, work));
+  for (const { members, ended } of unloaded) {
+    const half = Math.ceil(members.length / 2);
+    const halves = await runAll([members.slice(0, half), members.slice(half)]);
+    processes.push(...halves);
+    // The files fail only together.
+    if (!halves.some(({ outcomes }) => hasFailure(outcomes))) report(members, ended);
+  }
   return processes;
+}
+
+function hasFailure(outcomes) {
+  return outcomes.some(({ failures }) => failures.length > 0);
+}
+
+/** Returns the groups with their bundles. Files with errors of syntax or imports are reported instead. */
+async function bundleGroups(groups, report) {
+  const names = groups.map(() => `process-${(processCount += 1)}`);
+  const entryPoints = groups.map((members, index) => [
+    names[index],
+    entryPoint(names[index], members),
+  ]);
+  try {
+    const bundles = await bundleTests(Object.fromEntries(entryPoints), own, {
+      withCompanions: true,
+    });
+    return groups.map((members, index) => ({ members, bundle: bundles[index] }));
+  } catch (error) {
+    const errorsIn = (file) =>
+      (error.errors ?? []).filter(
+        ({ location }) => resolve(location?.file ?? '') === join(root, file),
+      );
+    const broken = groups.flat().filter((file) => errorsIn(file).length > 0);
+    if (broken.length === 0) throw error;
+    for (const file of broken)
+      report([file], { notes: [], output: '', seconds: 0 }, [notBundled(file, errorsIn(file))]);
+    const others = groups.map((members) => members.filter((file) => !broken.includes(file)));
+    return bundleGroups(
+      others.filter((members) => members.length > 0),
+      report,
+    );
+  }
 }
 
 function chosenFiles() {

@@ -36,10 +36,17 @@ export function findOutcomes(members, ended, root) {
     files: members,
   };
   if (members.length === 1) return [{ ...all[0], failures: [...all[0].failures, failure] }];
-  // Any of the files may be the cause, also while it was loading.
+  // Any of the files may be the cause.
   const file = `the process of ${members[0]} and ${members.length - 1} more`;
   const reported = all.filter(({ seconds }) => seconds > 0);
   return [...reported, { ...outcomeOf(file), failures: [failure], seconds: ended.seconds }];
+}
+
+/** Returns the outcome of a file in which esbuild has found `errors`. */
+export function notBundled(file, errors) {
+  const error = errors.map(({ text, location }) => `Line ${location.line}: ${text}`).join('\n');
+  const failures = [{ title: 'the file cannot be bundled', error, files: [file] }];
+  return { file, passed: 0, skipReasons: [], failures, seconds: 0 };
 }
 
 /** node:test reports a test after its subtests. Returns the outermost tests, with `subtests`. */

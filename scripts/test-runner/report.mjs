@@ -23,7 +23,8 @@ export function describeProcess(outcomes, { notes, output }, { command, showsNot
 }
 
 /**
- * Returns the end of a run's report. `.ci/run` adds up the counts of its last line.
+ * Returns the end of a run's report. `.ci/run` adds up the counts of its last line, and reads the
+ * files with skipped tests.
  *
  * @param processes `{ suite, seconds, outcomes }` of each process.
  */
@@ -33,10 +34,12 @@ export function summarize(processes, { command, seconds }) {
     failures.map((each) => `  ✖ ${file}: ${each.title}\n    ${repeatCommand(each, command)}`),
   );
   const reasons = outcomes.flatMap(({ skipReasons }) => skipReasons);
-  const skipped = [...new Set(reasons)].map(
-    (reason) =>
-      `${String(reasons.filter((each) => each === reason).length).padStart(8)}  ${reason}`,
-  );
+  const skipped = [...new Set(reasons)].flatMap((reason) => [
+    `${String(reasons.filter((each) => each === reason).length).padStart(8)}  ${reason}`,
+    ...outcomes
+      .filter(({ skipReasons }) => skipReasons.includes(reason))
+      .map(({ file }) => `${' '.repeat(12)}${file}`),
+  ]);
   const passed = sum(outcomes, 'passed');
   return [
     '',

@@ -1,12 +1,10 @@
 /** The releases that tests compare with, and their programs. */
 import { execFile } from 'node:child_process';
-import { unlink } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { TestContext } from 'node:test';
 import { promisify } from 'node:util';
 import { extract } from 'tar';
-import { writeFiles } from '../../packages/data/src/testing.ts';
-import { linkPackages } from '../support/clean-copy.ts';
+import { linkPackages, replaceCompiler } from '../support/clean-copy.ts';
 import { root, temporaryDirectory } from '../support/harness.ts';
 
 /** Oldest first. Each has a run in test/fixtures/stored-runs/releases. */
@@ -44,9 +42,7 @@ export async function buildRelease(
   await extract({ file, cwd: directory });
   await linkPackages(directory);
   // TypeScript only writes the declarations, which take most of a build and which no program needs.
-  const typescript = join(directory, 'node_modules/typescript');
-  await unlink(typescript);
-  await writeFiles(typescript, { 'package.json': '{}', 'bin/tsc': '' });
+  await replaceCompiler(directory, '');
   await execute(process.execPath, join(directory, 'scripts/build.mjs'));
   return join(directory, 'packages/coordinator/bin/coordinator.js');
 }

@@ -95,7 +95,8 @@ async function buildDirectory(kind: NativeKind): Promise<string> {
 
 /** Folders of the packages that npm installs for users, without those inside others. */
 async function installedPackages(): Promise<readonly string[]> {
-  const listed = await run('npm', ['ls', '--omit=dev', '--all', '--parseable']);
+  // --include replaces that of .npmrc, which would win over --omit.
+  const listed = await run('npm', ['ls', '--omit=dev', '--include=prod', '--all', '--parseable']);
   const paths = listed
     .trim()
     .split('\n')

@@ -109,8 +109,12 @@ describe('Lockstep as one package', { concurrency: false, timeout: 15 * 60_000, 
     const project = await makeProject('pnpm');
     await copyProject(copy);
     await linkPackages(copy);
-    // Builds it, as npm does with a git URL, and leaves the tarball here.
-    tarball = await run(project, 'npm', ['pack', '--silent', copy]);
+    // The manual's command, under the setting that it advises. It leaves the tarball here.
+    await writeFile(join(project, '.npmrc'), 'ignore-scripts=true\n');
+    const manual = await readFile(join(root, 'docs/start/install.md'), 'utf8');
+    const flags = /\$\(npm pack (.*) \/path\/to\/lockstep\)/.exec(manual)![1]!.split(' ');
+    tarball = await run(project, 'npm', ['pack', ...flags, copy]);
+    await rm(join(project, '.npmrc'));
     await run(project, 'npx', [
       ...pnpm,
       'add',
@@ -159,6 +163,19 @@ describe('Lockstep as one package', { concurrency: false, timeout: 15 * 60_000, 
     const help = await run(project, 'npx', ['--no', '--', 'coordinator', '--help']);
     const page = /\((\S+data\.md)\)/.exec(help.replaceAll(/\n */g, ''))?.[1];
     await access(join(project, page!));
+  });
+
+  test('a tarball that is packed without scripts has no earlier build, and says so', async () => {
+    const copy = join(scratch, 'lockstep');
+    await run(copy, 'tar', ['-xzf', await run(copy, 'npm', ['pack', '--silent'])]);
+    const packed = join(copy, 'package');
+    const { bin } = JSON.parse(await readFile(join(packed, 'package.json'), 'utf8')) as {
+      bin: Record<string, string>;
+    };
+    for (const program of Object.values(bin))
+      await assert.rejects(run(packed, process.execPath, [program, '--help']), {
+        stderr: /^Lockstep \S+ was packed without its build: .*--ignore-scripts=false.*\n$/,
+      });
   });
 
   test("the manual's first recipe and Lockstep's declarations have no error in TypeScript 5.9", async () => {

@@ -384,7 +384,7 @@ const coveredElsewhere: Record<string, TestReference> = {
     file: 'test/gpu/gpu.test.ts',
     name: "starts with doctor's findings",
   },
-  'npm ci && npm test': { file: '.ci/run', name: 'node scripts/test.mjs ||' },
+  'npm ci && npm test': { file: '.ci/run', name: `as-newcomer "$newcomer" 'npm test'` },
 };
 const knownCommands = [...Object.keys(commands), ...Object.keys(coveredElsewhere)];
 

@@ -75,7 +75,7 @@ describe('long runs', { concurrency: false }, () => {
     ];
     const directory = join(folder, 'run');
     await assert.rejects(trainBare(t, { directory, args }), {
-      message: /--resume --run-dir \S+ --on-nonfinite skip/,
+      message: /--resume --run-dir .+ --on-nonfinite skip/,
     });
     assert.ok(store.objects.has('mine/checkpoints/step-000025/checkpoint.json'));
 

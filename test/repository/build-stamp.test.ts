@@ -1,39 +1,59 @@
 import assert from 'node:assert/strict';
-import { appendFileSync, mkdirSync, rmSync } from 'node:fs';
+import { appendFileSync, cpSync, mkdirSync, rmSync, utimesSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
-import { test } from 'node:test';
+import { describe, test, type TestContext } from 'node:test';
 import { scratchDirectory } from '../../packages/shared/src/disk/testing.ts';
 
-const { hashFiles, isBuildCurrent, stampBuild } = await import(
-  new URL('../../scripts/build-stamp.mjs', import.meta.url).href
+const { hashSources, isBuildCurrent, stampBuild } = await import(
+  new URL('../../packages/shared/start/build-stamp.js', import.meta.url).href
 );
+const [source, bundle] = ['packages/a/src/a.ts', 'packages/shared/dist/bundle/a.js'];
 
-test('npm start builds again after any change of sources, dependencies or bundles', (t) => {
+function createClone(t: TestContext) {
   const root = scratchDirectory(t);
   const change = (file: string): void => {
     mkdirSync(dirname(join(root, file)), { recursive: true });
     appendFileSync(join(root, file), 'x');
   };
-  const [source, bundle] = ['packages/a/src/a.ts', 'packages/a/dist/a.js'];
   const build = (...changed: string[]): void => {
-    const before: unknown = hashFiles(root);
+    const before: unknown = hashSources(root);
     changed.forEach(change);
     stampBuild(root, before);
   };
   change(source);
-  assert.ok(!isBuildCurrent(root));
-  for (const disturb of [
-    () => change(source),
-    () => change('docs/start/new.md'),
-    () => change('node_modules/.package-lock.json'),
-    () => rmSync(join(root, bundle)),
-    () => rmSync(join(root, source)),
-    () => build(bundle, source),
-  ]) {
-    build(bundle, 'packages/shared/docs/page.md');
-    change('runs/first/losses.jsonl');
-    assert.ok(isBuildCurrent(root));
-    disturb();
-    assert.ok(!isBuildCurrent(root), String(disturb));
-  }
+  return { root, change, build };
+}
+
+describe('the stamp of a build', () => {
+  test('is stale after any change of sources, dependencies or bundles', (t) => {
+    const { root, change, build } = createClone(t);
+    assert.ok(!isBuildCurrent(root));
+    for (const disturb of [
+      () => change(source),
+      () => change('docs/start/new.md'),
+      () => change('packages/a/package.json'),
+      () => change('node_modules/.package-lock.json'),
+      () => rmSync(join(root, bundle)),
+      () => rmSync(join(root, source)),
+      () => build(bundle, source),
+      () => writeFileSync(join(root, 'packages/shared/dist/.build-stamp'), '{"sour'),
+    ]) {
+      build(bundle, 'packages/shared/docs/page.md');
+      for (const other of ['runs/first/losses.jsonl', 'packages/a/src/a.test.ts']) change(other);
+      assert.ok(isBuildCurrent(root));
+      disturb();
+      assert.ok(!isBuildCurrent(root), String(disturb));
+    }
+  });
+
+  test('holds for a copy with other times, until a content differs', (t) => {
+    const { root, build } = createClone(t);
+    build(bundle);
+    const copy = scratchDirectory(t);
+    cpSync(root, copy, { recursive: true });
+    for (const file of [source, bundle]) utimesSync(join(copy, file), 1, 1);
+    assert.ok(isBuildCurrent(copy));
+    writeFileSync(join(copy, source), 'y');
+    assert.ok(!isBuildCurrent(copy));
+  });
 });

@@ -3,23 +3,21 @@
  * backticks.
  */
 import assert from 'node:assert/strict';
-import { execFileSync } from 'node:child_process';
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { dirname, join, relative } from 'node:path';
 import { describe, test } from 'node:test';
 import { fileURLToPath } from 'node:url';
 import { portablePath } from '@lockstep/shared';
+import { projectFiles, withoutGit } from '../support/clean-copy.ts';
 
 const root = fileURLToPath(new URL('../..', import.meta.url));
-/** Paths of the project's Markdown files, tracked and new ones, as a clone would have them. */
-const listed = execFileSync('git', ['ls-files', '-co', '--exclude-standard', '-z', '*.md'], {
-  cwd: root,
-  encoding: 'utf8',
-});
-const documents = listed.split('\0').filter((path) => path !== '' && existsSync(join(root, path)));
+const files = withoutGit
+  ? []
+  : (await projectFiles()).filter((file) => existsSync(join(root, file)));
+const documents = files.filter((file) => file.endsWith('.md'));
 
 describe('links in the docs', () => {
-  test('links lead to existing files and headings', () => {
+  test('links lead to existing files and headings', { skip: withoutGit }, () => {
     const broken = documents.flatMap((document) =>
       linksIn(read(document))
         .filter((link) => !leadsSomewhere(document, link))
@@ -28,7 +26,7 @@ describe('links in the docs', () => {
     assert.deepEqual(broken, []);
   });
 
-  test('project paths in backticks exist', () => {
+  test('project paths in backticks exist', { skip: withoutGit }, () => {
     const missing = documents.flatMap((document) =>
       pathsIn(read(document))
         .filter((path) => !existsSync(join(root, path)))
@@ -37,22 +35,13 @@ describe('links in the docs', () => {
     assert.deepEqual(missing, []);
   });
 
-  test('files named in source comments exist', () => {
-    const files = execFileSync('git', ['ls-files', '-co', '--exclude-standard', '-z'], {
-      cwd: root,
-      encoding: 'utf8',
-    }).split('\0');
-    const sources = files.filter(
-      (file) =>
-        /^(packages|test|bench|scripts|deploy)\/.*\.m?ts$/.test(file) &&
-        existsSync(join(root, file)),
+  test('files named in source comments exist', { skip: withoutGit }, () => {
+    const sources = files.filter((file) =>
+      /^(packages|test|bench|scripts|deploy)\/.*\.m?ts$/.test(file),
     );
     const missing = sources.flatMap((source) =>
       filesIn(read(source))
-        .filter(
-          (name) =>
-            !files.some((file) => `/${file}`.endsWith(`/${name}`) && existsSync(join(root, file))),
-        )
+        .filter((name) => !files.some((file) => `/${file}`.endsWith(`/${name}`)))
         .map((name) => `${source}: ${name}`),
     );
     assert.deepEqual(missing, []);
@@ -64,7 +53,7 @@ describe('links in the docs', () => {
     assert.deepEqual(index.toSorted(), pages.toSorted());
   });
 
-  test('no placeholder or TODO is left', () => {
+  test('no placeholder or TODO is left', { skip: withoutGit }, () => {
     assert.deepEqual(
       documents.filter((document) => /^[A-Z]+(_[A-Z]+)+$|\bTODO\b/m.test(prose(read(document)))),
       [],

@@ -1,7 +1,10 @@
 /** scripts/test.mjs on the files of runner-cases/, which pass, fail, crash and hang. */
 import assert from 'node:assert/strict';
+import { rm } from 'node:fs/promises';
+import { dirname, join } from 'node:path';
 import { describe, test, type TestContext } from 'node:test';
-import { launch, within } from '../support/harness.ts';
+import { writeFiles } from '../../packages/data/src/testing.ts';
+import { launch, root, within } from '../support/harness.ts';
 
 const fileOf = (name: string): string => `test/repository/runner-cases/${name}.ts`;
 
@@ -18,6 +21,8 @@ describe('the test runner', () => {
     assert.deepEqual([code, counts], [1, '2 passed, 1 failed, 1 skipped']);
     assert.match(output, /^✔ \S+\/passes\.ts \(1 passed, 1 skipped, /m);
     assert.match(output, /^✖ \S+\/fails\.ts \(1 failed, 1 passed, /m);
+    // .ci/run reads these lines.
+    assert.match(output, /^Skipped:\n +1 {2}needs a GPU\n {12}\S+\/passes\.ts$/m);
     assert.match(output, /outer > fails \(in a subtest\) > inner\n +Error: the planned failure/);
 
     const [, file, pattern] = /Repeat: .* -- (\S+) --test-name-pattern "(.*)"/.exec(output)!;
@@ -27,7 +32,6 @@ describe('the test runner', () => {
 
   for (const [behaviour, names, message] of [
     ['exits with code 0 before its tests end', ['exits'], /code 0 before its tests ended/],
-    ['throws while a shared process loads', ['passes', 'throws-on-load'], /thrown while loading/],
     ['throws after its tests have passed', ['throws-late'], /thrown after the test/],
     ['hangs', ['hangs'], /No test has begun or ended for 1 s/],
   ] as const)
@@ -38,6 +42,20 @@ describe('the test runner', () => {
       assert.match(counts!, / [1-9]\d* failed/);
       assert.match(output, message);
     });
+
+  test('names the files that die while they load, and runs the others', async (t) => {
+    // Git ignores this folder, and the checks would refuse the file elsewhere.
+    const unbundled = 'test/repository/runner-cases/dist/unbundled.ts';
+    await writeFiles(root, { [unbundled]: "import './absent.ts';" });
+    t.after(() => rm(dirname(join(root, unbundled)), { recursive: true }));
+    const files = [...['exits-on-load', 'passes', 'throws-on-load'].map(fileOf), unbundled];
+    const { code, output } = await runTests(t, files);
+    assert.equal(code, 1);
+    assert.match(output, /^✔ \S+\/passes\.ts \(1 passed, 1 skipped, /m);
+    const failed = new Set(output.match(/(?<=^✖ )\S+/gm));
+    assert.deepEqual(failed, new Set(files.filter((file) => file !== fileOf('passes'))));
+    for (const cause of [/thrown while loading/, /Could not resolve/]) assert.match(output, cause);
+  });
 
   test('fails if --test-name-pattern selects no test', async (t) => {
     const { code, output } = await runTests(t, [fileOf('fails'), '--test-name-pattern', 'absent']);

@@ -12,15 +12,17 @@ import {
   sideFeatures,
   testRoots,
 } from '../suites.ts';
-import { projectFiles } from '../support/clean-copy.ts';
+import { projectFiles, withoutGit } from '../support/clean-copy.ts';
 import { root } from '../support/harness.ts';
 import { findTables, readSection } from './markdown.ts';
 
-const files = (await projectFiles()).filter((file) => /\.(test|spec)\.\w+$/.test(file));
+const files = (withoutGit ? [] : await projectFiles()).filter((file) =>
+  /\.(test|spec)\.\w+$/.test(file),
+);
 const suites = new Set(files.map(findSuite));
 
 describe('test suites', () => {
-  test('the runner finds every test file by its folder and suffix', () => {
+  test('the runner finds every test file by its folder and suffix', { skip: withoutGit }, () => {
     assert.deepEqual(
       files.filter(
         (file) => !testRoots.includes(file.split('/')[0]!) || !file.endsWith('.test.ts'),
@@ -29,7 +31,7 @@ describe('test suites', () => {
     );
   });
 
-  test('every suite and file that test/suites.ts names exists', () => {
+  test('every suite and file that test/suites.ts names exists', { skip: withoutGit }, () => {
     assert.deepEqual(
       [...quickSuites, ...sharingSuites].filter((name) => !suites.has(name)),
       [],
@@ -57,19 +59,23 @@ describe('test suites', () => {
     assert.deepEqual(sharesWithFirst('test/faults/a.test.ts', 'test/faults/b.test.ts'), [false]);
   });
 
-  test("a file that shares a process cannot affect other files' tests", () => {
-    const advise = (file: string): string[] => {
-      const source = readFileSync(join(root, file), 'utf8');
-      if (/^(before|beforeEach|afterEach)\(|^import .*support\/tensorflow\.ts/m.test(source))
-        return [`${file} has a top-level hook or loads TensorFlow: name it *.isolated.test.ts`];
-      if (/\bloadWasm\(/.test(source) && !file.endsWith('.wasm.test.ts'))
-        return [`${file} loads wasm: name it *.wasm.test.ts`];
-      return [];
-    };
-    assert.deepEqual(files.filter((file) => findGroup(file) !== file).flatMap(advise), []);
-  });
+  test(
+    "a file that shares a process cannot affect other files' tests",
+    { skip: withoutGit },
+    () => {
+      const advise = (file: string): string[] => {
+        const source = readFileSync(join(root, file), 'utf8');
+        if (/^(before|beforeEach|afterEach)\(|^import .*support\/tensorflow\.ts/m.test(source))
+          return [`${file} has a top-level hook or loads TensorFlow: name it *.isolated.test.ts`];
+        if (/\bloadWasm\(/.test(source) && !file.endsWith('.wasm.test.ts'))
+          return [`${file} loads wasm: name it *.wasm.test.ts`];
+        return [];
+      };
+      assert.deepEqual(files.filter((file) => findGroup(file) !== file).flatMap(advise), []);
+    },
+  );
 
-  test('CONTRIBUTING.md describes every suite', () => {
+  test('CONTRIBUTING.md describes every suite', { skip: withoutGit }, () => {
     const [table] = findTables(readSection('CONTRIBUTING.md', 'Where the tests are'));
     const described = table!.rows.map(([folder]) => findSuite(folder!.replaceAll('`', '')));
     assert.deepEqual(new Set(described), suites);

@@ -1,11 +1,19 @@
 /** The project as a clone has it, for tests that build it, or type commands into it. */
-import { execFile } from 'node:child_process';
-import { cp, mkdir, readdir, symlink } from 'node:fs/promises';
+import { execFile, spawnSync } from 'node:child_process';
+import { cp, mkdir, readdir, rm, symlink, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { promisify } from 'node:util';
 import { root } from './harness.ts';
 
 const execute = promisify(execFile);
+
+/**
+ * Why tests that list the project's files are skipped, for their `skip` option; false in a
+ * repository of git that has them.
+ */
+export const withoutGit =
+  spawnSync('git', ['ls-files', '--error-unmatch', 'package.json'], { cwd: root }).status !== 0 &&
+  'needs a clone, and git';
 
 /** Paths of the files that a clone would have: tracked files, and new ones that are not ignored. */
 export async function projectFiles(): Promise<string[]> {
@@ -43,4 +51,21 @@ export async function linkPackages(directory: string): Promise<void> {
   for (const name of await readdir(from))
     if (!['@lockstep', '.bin', '.cache'].includes(name))
       await symlink(join(from, name), join(to, name));
+}
+
+/** Puts a shell command in the place of TypeScript's compiler, in a copy with linked packages. */
+export async function replaceCompiler(directory: string, command: string): Promise<void> {
+  const folder = join(directory, 'node_modules/typescript');
+  await rm(folder, { recursive: true });
+  const files = {
+    'package.json': '{}',
+    compiler: `#!/bin/sh\n${command}\n`,
+    'lib/getExePath.js': `module.exports = () => ${JSON.stringify(join(folder, 'compiler'))};`,
+    // What releases up to 0.16.0 run.
+    'bin/tsc': '',
+  };
+  for (const [name, text] of Object.entries(files)) {
+    await mkdir(dirname(join(folder, name)), { recursive: true });
+    await writeFile(join(folder, name), text, { mode: 0o755 });
+  }
 }

@@ -1,11 +1,12 @@
 import { execFileSync } from 'node:child_process';
-import { mkdtempSync, rmSync } from 'node:fs';
+import { mkdtempSync, realpathSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { TestContext } from 'node:test';
 
+/** Returns its real path, as a process in it sees it: on macOS, the temporary folder has a link. */
 export function scratchDirectory(t: TestContext): string {
-  const directory = mkdtempSync(join(tmpdir(), 'lockstep-test-'));
+  const directory = realpathSync(mkdtempSync(join(tmpdir(), 'lockstep-test-')));
   t.after(() => rmSync(directory, { recursive: true, force: true }));
   return directory;
 }

@@ -52,7 +52,7 @@ export const errorTable = {
   },
   'backend-unavailable': {
     exitCode: 11,
-    meaning: 'the chosen backend cannot be loaded on this machine',
+    meaning: 'the chosen backend, or Lockstep itself, cannot be loaded on this machine',
   },
   'gpu-unavailable': {
     exitCode: 12,

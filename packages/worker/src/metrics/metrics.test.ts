@@ -35,7 +35,7 @@ async function standIn(t: {
     setScript: (script) =>
       writeFile(
         join(directory, 'nvidia-smi'),
-        `#!/bin/sh\necho asked >> ${directory}/asked\n${script}\n`,
+        `#!/bin/sh\necho asked >> "${directory}/asked"\n${script}\n`,
         { mode: 0o755 },
       ),
   };

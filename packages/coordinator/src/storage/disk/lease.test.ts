@@ -147,7 +147,7 @@ for (const hasLinks of [true, false])
       t.after(() => second.release());
       assert.match(
         warnings.join(),
-        /^Waiting up to 15 s to see whether process \d+ on \S+ still trains the run in \S+\.$/,
+        /^Waiting up to 15 s to see whether process \d+ on \S+ still trains the run in .+\.$/,
       );
       first.clock.tick();
       const error = await first.lease.lost;

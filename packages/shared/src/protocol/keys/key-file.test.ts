@@ -19,6 +19,8 @@ after(() => rm(directory, { recursive: true, force: true }));
 const path = join(directory, 'a.key');
 
 async function put(text: string, mode = 0o600): Promise<void> {
+  // Only root may write to a read-only file.
+  await rm(path, { force: true });
   await writeFile(path, text);
   await chmod(path, mode);
 }

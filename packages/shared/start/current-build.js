@@ -1,0 +1,52 @@
+// Keeps a build from running that is not the one of the sources, or of the installed version.
+import { spawnSync } from 'node:child_process';
+import { existsSync, readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { isBuildCurrent } from './build-stamp.js';
+import { bundles, isClone, manifest, root } from './places.js';
+
+/**
+ * Names the clone whose build a parent process has checked. Its children do not check again: a
+ * worker that is restarted after an edit must not replace the build under its coordinator.
+ */
+const checkedVariable = 'LOCKSTEP_CHECKED_CLONE';
+
+/**
+ * Returns why the build must not run, with the remedy; undefined if it may.
+ *
+ * @returns {string | undefined}
+ */
+export function whyNotCurrent() {
+  if (!isClone) return whyNotPacked();
+  if (process.env[checkedVariable] !== root && !isBuildCurrent(root))
+    return `Lockstep has not been built from its present sources: run 'npm run build' in ${root}.`;
+  process.env[checkedVariable] = root;
+  return undefined;
+}
+
+/** With `ignore-scripts`, npm packs whatever build there is, or none, without a word. */
+function whyNotPacked() {
+  const readVersion = (file) => JSON.parse(readFileSync(file, 'utf8')).version;
+  const file = join(bundles, 'version.json');
+  const version = readVersion(manifest);
+  if (existsSync(file) && readVersion(file) === version) return undefined;
+  return `Lockstep ${version} was packed without its build: run 'npm run build' in its clone, pack it with --ignore-scripts=false, and install that tarball.`;
+}
+
+/**
+ * Builds a clone whose build is missing or stale. Returns false if that fails: the build has then
+ * said why.
+ *
+ * @returns {boolean}
+ */
+export function buildIfChanged() {
+  if (!isClone || whyNotCurrent() === undefined) return true;
+  const command = [join(root, 'scripts/build.mjs'), '--if-changed'];
+  // Standard output belongs to the program.
+  const { status, signal, error } = spawnSync(process.execPath, command, {
+    stdio: ['ignore', 2, 2],
+  });
+  if (status === null) console.error(`The build of Lockstep has failed (${signal || error}).`);
+  if (status === 0) process.env[checkedVariable] = root;
+  return status === 0;
+}
