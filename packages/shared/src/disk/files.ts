@@ -105,8 +105,8 @@ const problems = [
 ] as const;
 
 /**
- * Makes a directory and its parents. Resolves with the outermost that was made; undefined if all
- * were there. Throws `disk`.
+ * Makes a directory and its parents, so that they survive power loss. Resolves with the outermost
+ * that was made; undefined if all were there. Throws `disk`.
  */
 export async function makeDirectory(path: string): Promise<string | undefined> {
   return onDisk(path, () => makeWithParents(resolve(path)));
@@ -132,6 +132,7 @@ async function makeWithParents(path: string): Promise<string | undefined> {
     if (code !== 'EEXIST' || !(await stat(path)).isDirectory()) throw error;
     return firstMade;
   }
+  await syncDirectory(dirname(path));
   return firstMade ?? path;
 }
 
@@ -309,13 +310,13 @@ export async function sync(path: string): Promise<void> {
 }
 
 /**
- * Makes renames in a directory survive power loss, where its file system can: some (network, FUSE)
- * cannot, and say so.
+ * Makes the names in a directory survive power loss, where that is possible: some file systems
+ * (network, FUSE) cannot, and a user may be allowed to write to a directory but not to open it.
  */
 export async function syncDirectory(path: string): Promise<void> {
   if (!system.syncsDirectories) return;
   const synced = withFile(path, 'r', (directory) => directory.sync());
-  await ignoring(synced, 'EINVAL', 'ENOTSUP', 'ENOSYS');
+  await ignoring(synced, 'EINVAL', 'ENOTSUP', 'ENOSYS', 'EACCES');
 }
 
 function removeAll(path: string): Promise<void> {

@@ -1,6 +1,7 @@
 /** Files of lines (JSON Lines): appended to in the background, and read back after a crash. */
 import { constants, createReadStream } from 'node:fs';
 import { type FileHandle, open, truncate } from 'node:fs/promises';
+import { dirname } from 'node:path';
 import {
   diskError,
   LockstepError,
@@ -8,6 +9,7 @@ import {
   onDisk,
   readAt,
   sync,
+  syncDirectory,
   systemErrorCode,
   writeAt,
 } from '@lockstep/shared';
@@ -140,6 +142,8 @@ async function openAtEnd(path: string): Promise<[file: FileHandle, end: number]>
       const end = await startOfLastLines(file, size, 0);
       // A crash has left the last line unfinished.
       if (end < size) await cutFile(path, end);
+      // The file may be new, and flushing its lines would not save its name.
+      if (size === 0) await syncDirectory(dirname(path));
       return [file, end];
     } catch (error) {
       await file.close();

@@ -12,6 +12,7 @@ import {
   onDisk,
   succeeds,
   sweepTemporaries,
+  syncDirectory,
   tokenizerName,
   valueIn,
   writeFileAtomically,
@@ -217,12 +218,20 @@ async function openRunDirectory(
     );
     appendEvent({ event: 'lines-lost', file: name, lines });
   };
-  const open = (name: string) =>
-    openLineFile(join(path, name), dropped(name), name === eventsName ? undefined : rewind);
+  const files: LineFile[] = [];
+  async function open(name: string): Promise<LineFile> {
+    try {
+      const before = name === eventsName ? undefined : rewind;
+      files.push(await openLineFile(join(path, name), dropped(name), before));
+      return files.at(-1)!;
+    } catch (error) {
+      await closeAll(files);
+      throw error;
+    }
+  }
   const losses = await open(lossesName);
-  const events = await open(eventsName);
   const evaluations = evaluates ? await open(evaluationsName) : undefined;
-  const files = [losses, ...(evaluations === undefined ? [] : [evaluations]), events];
+  const events = await open(eventsName);
   let handedOver = 0;
   const append = (file: LineFile, line: string): void => {
     file.append(line);
@@ -339,8 +348,9 @@ export async function claimRunDirectory(
     const path = attempt === 1 ? wanted : `${wanted}-${attempt}`;
     firstMade = (await makeDirectory(dirname(path))) ?? firstMade;
     // ENOENT: a coordinator that was refused has just removed the runs/ directory that it had made.
-    if (await onDisk(path, () => succeeds(mkdir(path), 'EEXIST', 'ENOENT')))
-      return { path, firstMade: firstMade ?? path };
+    if (!(await onDisk(path, () => succeeds(mkdir(path), 'EEXIST', 'ENOENT')))) continue;
+    await onDisk(path, () => syncDirectory(dirname(path)));
+    return { path, firstMade: firstMade ?? path };
   }
   const sentence = `${maximumAttempts} runs have begun in ${dirname(wanted)} in this second. Name a directory with --run-dir.`;
   throw new LockstepError('disk', sentence);
