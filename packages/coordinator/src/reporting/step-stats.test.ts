@@ -73,6 +73,17 @@ describe('step statistics', () => {
     );
   });
 
+  test('the parts that replicas report never exceed the round', () => {
+    let nowMs = 0;
+    const stats = createStepStats(undefined, () => nowMs);
+    stats.beginRound();
+    nowMs += 20;
+    stats.spent('data', 8);
+    stats.workerComputed(0.1);
+    const { reduce, apply, data, compute, wait } = milliseconds(stats.commit(committed));
+    assert.deepEqual([reduce, apply, data, compute, wait], [2, 3, 15, 0, 0]);
+  });
+
   test('time before the first round counts towards no round', () => {
     const stats = createStepStats(undefined, () => 0);
     stats.spent('send', 1);

@@ -74,22 +74,26 @@ export function createStepStats(
       record = withRound(record, round, occasionalPhases);
       const now = nowMs();
       const betweenSeconds = (roundStartMs - (lastCommitMs ?? roundStartMs)) / 1000;
-      const busySeconds = Object.values(timed).reduce(
-        (sum, seconds) => sum + seconds,
-        reduceSeconds + applySeconds,
-      );
-      // The rest was spent waiting for workers: the slowest one computed, or its messages were
-      // under way.
-      const leftSeconds = Math.max(0, (now - roundStartMs) / 1000 - busySeconds);
-      const compute = Math.min(slowestSeconds, leftSeconds);
+      // Replicas run ahead of their reports, so their parts may be longer than the round was here.
+      let leftSeconds = (now - roundStartMs) / 1000;
+      const take = (seconds: number): number => {
+        const taken = Math.min(seconds, leftSeconds);
+        leftSeconds -= taken;
+        return taken;
+      };
       lastCommitMs = now;
       return {
         idle: betweenSeconds,
-        ...timed,
-        compute,
-        wait: leftSeconds - compute,
-        reduce: reduceSeconds,
-        apply: applySeconds,
+        reduce: take(reduceSeconds),
+        apply: take(applySeconds),
+        checkpoint: take(timed.checkpoint),
+        data: take(timed.data),
+        serialise: take(timed.serialise),
+        send: take(timed.send),
+        // The rest was spent waiting for workers: the slowest one computed, or its messages were
+        // under way.
+        compute: take(slowestSeconds),
+        wait: leftSeconds,
       };
     },
     /**

@@ -133,7 +133,7 @@ export class Runtime {
     this.trainer = createTrainer(options);
     this.trainers = [this.trainer];
     this.fetches = createFetches({
-      send: transport.send,
+      send: (to, frames) => this.send(frames, to),
       release: (flat) => this.trainer.release(flat),
     });
     this.returns = createReturns({
