@@ -37,7 +37,6 @@ import { planRun } from '../../packages/coordinator/src/planning/plan-run.ts';
 import { root, temporaryDirectory } from '../support/harness.ts';
 import { trainHere } from '../support/here.ts';
 import { writeRecipeData } from '../support/recipe-data.ts';
-import { silentLog } from '../simulation/coordinator.ts';
 import { series, seriesRecipe } from './series-kind.ts';
 
 /** A built-in recipe for each kind. A new kind fails here until it has one. */
@@ -106,7 +105,7 @@ async function openContext(
       }),
     },
     seed: 0,
-    log: silentLog,
+    log: silentLogger,
     print: (text) => void printed.push(text),
     openModel: () => assert.fail('no flag names another run'),
   };

@@ -1,12 +1,11 @@
 /**
  * Bugs that are planted in the simulated programs are found: by the world that is known for each,
- * or by another one. Without a bug, the worlds keep their rules.
+ * or by another one.
  */
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import { type PlantedBug, plantedBugs } from '../simulation/planted-bugs.ts';
 import { huntPlantedBugs } from '../simulation/planted.ts';
-import { simulate } from '../simulation/simulate.ts';
 import { isLong } from '../support/form.ts';
 
 const worlds = 400;
@@ -23,8 +22,6 @@ function findBug(firstWords: string): PlantedBug {
   return plantedBugs.find(({ name }) => name.startsWith(firstWords))!;
 }
 
-const lastWorld = isLong ? 100 : 50;
-
 describe('planted bugs in the simulator', () => {
   test('the simulator finds the bugs that are planted in the programs', async () => {
     const lines: string[] = [];
@@ -36,9 +33,5 @@ describe('planted bugs in the simulator', () => {
     const bug = findBug('weights are sent');
     const nothing = { ...bug, replace: bug.find };
     assert.equal(await huntPlantedBugs({ bugs: [nothing], worlds: 3, logLine: () => {} }), 0);
-  });
-
-  test(`simulated runs 21 to ${lastWorld} keep their invariants`, async () => {
-    for (let seed = 21; seed <= lastWorld; seed += 1) await simulate(seed);
   });
 });

@@ -21,7 +21,6 @@ import {
   prepareOwnData,
 } from '../../packages/worker/src/compute/inputs/own-samples.ts';
 import { wasm } from '../support/numerics.ts';
-import { silentLog } from '../simulation/coordinator.ts';
 import { type Finished, start, temporaryDirectory, within } from '../support/harness.ts';
 import { cacheIn, trainHere } from '../support/here.ts';
 import { changedCopy } from '../support/small-gpt.ts';
@@ -349,7 +348,12 @@ describe('fine-tuning on changed data', () => {
       const { about } = JSON.parse(await readFile(join(second.directory, 'config.json'), 'utf8'));
       const recipe = (await openRecipe('small-classifier')).make(about.given).recipe;
       const run = { recipe: { name: recipe.name, hash: about.recipeHash, given: about.given } };
-      return openOwnData(await prepareOwnData({ path: grown }, runConfig), run, recipe, silentLog);
+      return openOwnData(
+        await prepareOwnData({ path: grown }, runConfig),
+        run,
+        recipe,
+        silentLogger,
+      );
     };
     const own = await openAsWorker(join(second.directory, 'config.json'));
     const labels = new Int32Array(2);

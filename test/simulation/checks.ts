@@ -15,35 +15,8 @@ import {
   shardsOwed,
   type State,
 } from '../../packages/coordinator/src/training/core/state.ts';
-import type { Settings } from './coordinator.ts';
-import { type Disk, readCheckpoint } from './disk.ts';
 import type { Reference } from './reference.ts';
 import { networks } from './training.ts';
-
-/**
- * Checks that a run's weights are bit for bit those of the undisturbed run after so many rounds
- * (I1, I2, I4, I6).
- */
-export function checkWeights(
-  trained: Iterable<{ readonly name: string; readonly weights: Float32Array }>,
-  rounds: number,
-  reference: Reference,
-): void {
-  const expected = reference.weightsAfter(rounds);
-  for (const { name, weights } of trained) {
-    const same = Buffer.from(weights.buffer, weights.byteOffset, weights.byteLength).equals(
-      bytesOf(expected.get(name)!),
-    );
-    assert.ok(
-      same,
-      `the weights of ${name} after ${rounds} rounds are not those of the undisturbed run`,
-    );
-  }
-}
-
-function bytesOf(flat: Float32Array): Uint8Array {
-  return new Uint8Array(flat.buffer, flat.byteOffset, flat.byteLength);
-}
 
 /**
  * Fails unless the condition holds, as `assert.ok`; it makes the sentence only then, since it is
@@ -59,9 +32,9 @@ export function must(holds: boolean, sentence: () => string): void {
  */
 export function checkState(state: State, reference: Reference, isDisturbed: boolean): void {
   if (state.stage === 'ended') return;
-  const versions = reference.versionsAfter(state.cursor.round);
+  const model = reference.modelAfter(state.cursor.round);
   must(
-    networks.every((network) => state.versions[network] === versions[network]),
+    networks.every((network) => state.versions[network] === model.get(network)!.version),
     () => `versions ${JSON.stringify(state.versions)} in round ${state.cursor.round}`,
   );
   must(
@@ -145,53 +118,4 @@ function checkTraining(state: State): void {
     );
   }
   must(!waits || !ready.some(isIdle), () => 'a shard waits although a worker is idle');
-}
-
-/** Checks a checkpoint that has just appeared, from which a resume would go on (I5, I6). */
-export function checkCheckpoint(disk: Disk, name: string, reference: Reference): void {
-  const { cursor, networks: saved, partial, roundsIntoStep } = readCheckpoint(disk, name);
-  assert.equal(
-    cursor.round,
-    reference.roundsAfter(cursor.step) + roundsIntoStep,
-    `the cursor of ${name}`,
-  );
-  checkWeights(saved, cursor.round, reference);
-  const versions = Object.fromEntries(saved.map((network) => [network.name, network.version]));
-  assert.deepEqual(versions, reference.versionsAfter(cursor.round), `the versions in ${name}`);
-  assert.ok(
-    disk.losses.length >= cursor.step,
-    `${name} is on disk before its lines of losses.jsonl, which end after step ${disk.losses.length}`,
-  );
-  checkLosses(disk.losses.slice(0, cursor.step), 0, reference);
-  assert.ok(
-    typeof partial === 'object' && partial !== null,
-    `the unfinished step's stats in ${name}`,
-  );
-}
-
-/** Checks losses.jsonl: it has the lines of an undisturbed run, each once (I6). */
-export function checkLosses(lines: readonly string[], from: number, reference: Reference): void {
-  for (let index = from; index < lines.length; index += 1)
-    assert.equal(lines[index], reference.lossLine(index + 1), `line ${index + 1} of losses.jsonl`);
-}
-
-/**
- * Checks evaluations.jsonl: it has the lines of an undisturbed run so far, each once (I6); all of
- * them once the run `isOver`.
- */
-export function checkEvaluations(
-  lines: readonly string[],
-  { totalSteps, evaluateEverySteps: every }: Pick<Settings, 'totalSteps' | 'evaluateEverySteps'>,
-  reference: Reference,
-  isOver: boolean,
-): void {
-  const isDue = (step: number): boolean =>
-    every !== undefined && (step === totalSteps || (every > 0 && step % every === 0));
-  const steps = Array.from({ length: totalSteps }, (_, index) => index + 1).filter(isDue);
-  const expected = steps.flatMap((step) => reference.evaluationLines(step));
-  assert.deepEqual(
-    lines,
-    isOver ? expected : expected.slice(0, lines.length),
-    'the lines of evaluations.jsonl',
-  );
 }

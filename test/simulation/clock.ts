@@ -98,7 +98,12 @@ function pop(heap: Entry[]): Entry | undefined {
  */
 export interface Process {
   readonly name: string;
+  readonly pid: number;
+  /** Processes of one host can share memory. */
+  readonly host: string;
   readonly clock: Clock;
+  /** The time that its own code has taken so far. */
+  busyMs(): number;
   isAlive(): boolean;
   isFrozen(): boolean;
   freeze(): void;
@@ -110,34 +115,57 @@ export interface Process {
   kill(): void;
 }
 
+interface OwnTime {
+  /** What its clock shows at the world's zero: monotonic clocks of two processes are unrelated. */
+  readonly startMs: number;
+  /** By how much its clock advances with each reading, so that its own work takes some time. */
+  readonly tickMs: number;
+}
+
 /**
- * Creates a simulated process. `startMs`: what its clock shows at the world's zero, since monotonic
- * clocks of two processes have nothing to do with each other.
+ * How many times later a timer runs that does not keep its process alive. Such timers poll files,
+ * and would be most of a world's events.
  */
-export function createProcess(name: string, world: Clock, startMs: number): Process {
+const backgroundFactor = 20;
+
+/** Creates a simulated process. `enter` is called before any of its code runs. */
+export function createProcess(
+  identity: Pick<Process, 'name' | 'pid' | 'host'>,
+  world: Clock,
+  { startMs, tickMs }: OwnTime,
+  enter: (process: Process) => void,
+): Process {
   let alive = true;
   let frozen = false;
   let held: (() => void)[] = [];
+  let busyMs = 0;
   const run = (callback: () => void): void => {
     if (!alive) return;
-    if (frozen) held.push(callback);
-    else callback();
+    if (frozen) return void held.push(callback);
+    enter(process);
+    callback();
   };
-  return {
-    name,
+  const process: Process = {
+    ...identity,
     clock: {
-      nowMs: () => world.nowMs() + startMs,
+      nowMs: () => world.nowMs() + startMs + (busyMs += tickMs),
       after(delayMs, callback) {
         let cancelled = false;
-        const timer = world.after(delayMs, () => run(() => void (cancelled || callback())));
+        const fire = (): void => run(() => void (cancelled || callback()));
+        let timer = world.after(delayMs, fire);
         return {
           cancel() {
             cancelled = true;
             timer.cancel();
           },
+          unref() {
+            timer.cancel();
+            timer = world.after(backgroundFactor * delayMs, fire);
+          },
         };
       },
     },
+    busyMs: () => busyMs,
     isAlive: () => alive,
     isFrozen: () => frozen,
     freeze: () => void (frozen = true),
@@ -152,6 +180,7 @@ export function createProcess(name: string, world: Clock, startMs: number): Proc
       held = [];
     },
   };
+  return process;
 }
 
 export function sleep(clock: Clock, delayMs: number): Promise<void> {

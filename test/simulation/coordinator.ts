@@ -1,201 +1,171 @@
 /**
- * A simulated coordinator process, from start to end: a real session, of a training or a pool, on a
- * simulated disk, network and clock.
+ * A simulated coordinator process, from its options to its end: `runTraining`, as the command has
+ * it, or a pool of workers. Only its two ports are the world's.
  */
-import type { Previewer } from '@lockstep/outputs';
+import { join } from 'node:path';
 import {
-  type Carriers,
+  dataInputsOf,
   defaultsOf,
   LockstepError,
-  type Logger,
-  type RunSettings,
+  type ServerTransport,
+  type Stop,
 } from '@lockstep/shared';
-import { createResidentBatches } from '../../packages/coordinator/src/training/data/batches.ts';
-import { createResidentHeldOut } from '../../packages/coordinator/src/training/data/held-out.ts';
-import type { Plan } from '../../packages/coordinator/src/training/core/plan.ts';
-import type { RunEvent } from '../../packages/coordinator/src/reporting/run-events.ts';
-import { planPhases } from '../../packages/coordinator/src/planning/stages/plan-schedule.ts';
-import { createMetrics } from '../../packages/coordinator/src/reporting/metrics/metrics.ts';
-import type { Progress } from '../../packages/coordinator/src/reporting/progress.ts';
-import type { Ending, Runtime } from '../../packages/coordinator/src/training/runtime.ts';
-import { WorkerPool } from '../../packages/coordinator/src/training/worker-pool.ts';
-import type { EvaluationLine } from '../../packages/coordinator/src/training/arithmetic/evaluation.ts';
+import { withCleanups } from '../../packages/coordinator/src/machine/cleanups.ts';
 import { optionTable } from '../../packages/coordinator/src/options/option-table.ts';
-import type { Addresses } from '../../packages/coordinator/src/reporting/announce.ts';
+import { placeWorkers } from '../../packages/coordinator/src/planning/place-workers.ts';
+import { readRequest } from '../../packages/coordinator/src/planning/request.ts';
 import type { Callback } from '../../packages/coordinator/src/reporting/callback.ts';
-import { keepBest } from '../../packages/coordinator/src/session/callbacks/keep-best.ts';
-import { findStart } from '../../packages/coordinator/src/session/find-start.ts';
-import type { Host } from '../../packages/coordinator/src/session/host.ts';
-import type { Job, JobFiles } from '../../packages/coordinator/src/session/job.ts';
+import { createConsole } from '../../packages/coordinator/src/reporting/console.ts';
+import type { Routes } from '../../packages/coordinator/src/reporting/http/routes.ts';
+import { createLogFile } from '../../packages/coordinator/src/reporting/log-file.ts';
+import type { RunEvent } from '../../packages/coordinator/src/reporting/run-events.ts';
+import { createHost, readAccess } from '../../packages/coordinator/src/session/host.ts';
+import type { Job } from '../../packages/coordinator/src/session/job.ts';
 import { createPoolJob } from '../../packages/coordinator/src/session/pool/pool-job.ts';
-import { prepareModel } from '../../packages/coordinator/src/session/prepare-model.ts';
+import type { TrainingProgram } from '../../packages/coordinator/src/session/program.ts';
+import { commandLineOf, streamTo } from '../../packages/coordinator/src/session/run-in-program.ts';
 import { openSession } from '../../packages/coordinator/src/session/session.ts';
-import { createBest } from '../../packages/coordinator/src/storage/run/best.ts';
-import type { RunDirectory } from '../../packages/coordinator/src/storage/run/run-directory.ts';
+import { runTraining } from '../../packages/coordinator/src/session/train.ts';
+import { checkpointRequestName } from '../../packages/coordinator/src/storage/run/checkpoint-request.ts';
+import { createResidentBatches } from '../../packages/coordinator/src/training/data/batches.ts';
+import { WorkerPool } from '../../packages/coordinator/src/training/worker-pool.ts';
+import { checkGenerated } from './check-files.ts';
+import { checkOutcome, checkScrape, checkSpeed } from './check-metrics.ts';
 import type { Process } from './clock.ts';
-import { type MountedDisk, openDirectory, openStore, readLatest } from './disk.ts';
-import { endpoint, type SimulatedNetwork } from './network.ts';
-import {
-  dataInputs,
-  dataset,
-  evaluationInputs,
-  datasetInfo,
-  networks,
-  phases,
-  recipe,
-  recipeOf,
-  usualBackend,
-} from './training.ts';
-
-/** Settings of a simulated run, as a real one gets them from its options. */
-export interface Settings {
-  readonly run: RunSettings;
-  readonly totalSteps: number;
-  readonly workersWanted: number;
-  readonly minWorkers: number;
-  readonly auditRate: number;
-  readonly isMesh: boolean;
-  readonly checkpointEverySteps: number;
-  readonly checkpointEveryMs: number | undefined;
-  readonly gridEverySteps: number;
-  /** Number of steps from one evaluation to the next; undefined: nothing is evaluated. */
-  readonly evaluateEverySteps: number | undefined;
-  /** Given if the run is planned longer than `totalSteps`, after which its patience must end it. */
-  readonly earlyStopping?: { readonly patience: number; readonly plannedSteps: number };
-  /** Whether a program drives a pool. It has no checkpoints, so each of its lives begins anew. */
-  readonly isPool?: true;
-  readonly hasLazyPhases?: boolean;
-}
+import { createLedger, type Ledger } from './ledger.ts';
+import { dataPath, dataset, recipePath, runPath } from './training.ts';
+import { keptCheckpoints, type Settings, type World } from './world.ts';
 
 /** Time-outs of a run, as the programs have them when nothing else is said. */
 export const joinTimeoutMs = 600_000;
 export const workerTimeoutMs = 120_000;
 export const stopTimeoutMs = 25_000;
-export const runId = 'simulated-run';
 
-export interface CoordinatorOptions {
-  readonly settings: Settings;
+interface Life {
+  readonly world: World;
   readonly process: Process;
-  readonly disk: MountedDisk;
-  readonly network: SimulatedNetwork;
-  readonly carriers: Carriers;
-  /** Called when the coordinator serves workers; `round` is the next one to train. */
-  readonly started: (runtime: Runtime, round: number) => void;
-  /**
-   * Called when a round was applied to the weights: by the coordinator, or by replicas.
-   */
-  readonly committed: (runtime: Runtime) => void;
-  /** Called when the run goes back to this round, since no replica has returned the model. */
-  readonly wentBack: (round: number) => void;
-  /** Called with each entry for events.jsonl. */
-  readonly recorded: (event: string) => void;
+  readonly stop: Promise<Stop>;
+  readonly onEvent: (event: RunEvent) => void;
 }
 
 /** Reason for which a coordinator's process ends. `done`: the run is complete, and safe on disk. */
-export type End = 'done' | 'disk' | Ending['outcome'] | NonNullable<Ending['code']>;
+export type End = 'done' | LockstepError['code'];
 
-export async function runCoordinator(options: CoordinatorOptions): Promise<End> {
+export async function runCoordinator(life: Life): Promise<End> {
+  const { world, process } = life;
+  const ledger = createLedger(world, process);
+  const program = createProgram(life, ledger);
   try {
-    return await (options.settings.isPool ? drivePool(options) : train(options));
+    return await (world.settings.isPool
+      ? drivePool(world, program)
+      : train(world, program, ledger));
   } catch (error) {
-    if (error instanceof LockstepError) return error.code;
-    throw error;
+    if (!(error instanceof LockstepError)) throw error;
+    program.log.error(error.message);
+    return error.code;
+  } finally {
+    program.logFile.close();
   }
 }
 
-async function train(options: CoordinatorOptions): Promise<End> {
-  const { settings, disk } = options;
-  const { run } = settings;
-  const store = openStore(disk);
-  const checkpoint = await readLatest(disk);
-  const step = checkpoint?.cursor.step ?? 0;
-  const directory = await openDirectory(disk, step, options.recorded);
-  const callbacks = stopEarly(options);
-  const totalSteps = callbacks.some((each) => each.hasEnded?.(step))
-    ? step
-    : (settings.earlyStopping?.plannedSteps ?? settings.totalSteps);
-  const evaluations = settings.evaluateEverySteps === undefined ? 0 : evaluationInputs.length;
-  if (step >= totalSteps && directory.evaluated.length >= evaluations) return 'done';
-  const job: Job = {
-    recipe,
-    async open() {
-      const plan = planOf({ ...settings, totalSteps }, await directory.recordStart({}));
-      const hasGrid = async (step: number): Promise<boolean> => disk.disk.grids.has(step);
-      const identity = { lockstepVersion: '0', run, datasetSha256: datasetInfo.sha256 };
-      return {
-        plan,
-        start: await findStart(plan, checkpoint, hasGrid, directory),
-        batches: createResidentBatches(dataInputs, dataset, run),
-        heldOut: createResidentHeldOut(evaluationInputs, [dataset, dataset], run.batchSize),
-        files: { ...filesIn(directory), store, identity, resumed: checkpoint },
-      };
-    },
-    begin: async () => {},
-    prepareModels: (carriers, record) =>
-      prepareModel(
-        { recipe, run, learningRate: undefined },
-        { checkpoint, directory, initialWeights: undefined },
-        carriers,
-        silentLog,
-        record,
-      ),
-  };
-  return runJob(job, callbacks, options);
+function optionsOf({ run, earlyStopping, checkpointEveryMs, ...settings }: Settings) {
+  const { workersWanted: workers, minWorkers, evaluateEverySteps } = settings;
+  return {
+    recipe: recipePath,
+    settings: { lazy: run.hasLazyPhases },
+    data: dataPath,
+    seed: run.seed,
+    batchSize: run.batchSize,
+    shards: run.shardCount,
+    onNonfinite: run.onNonfinite,
+    wire: run.wire,
+    steps: earlyStopping?.plannedSteps ?? settings.totalSteps,
+    ...(earlyStopping && { keepBest: 'held/score:min', patience: earlyStopping.patience }),
+    workers,
+    minWorkers,
+    audit: settings.auditRate,
+    // One worker is lent the model by default.
+    topology: settings.isMesh ? (workers === 1 ? 'auto' : 'mesh') : 'star',
+    checkpointEvery: settings.checkpointEverySteps,
+    checkpointWithin: (checkpointEveryMs ?? 0) / 1000,
+    keep: keptCheckpoints,
+    gridEvery: settings.gridEverySteps,
+    ...(evaluateEverySteps !== undefined && { evaluateEvery: evaluateEverySteps }),
+  } as const;
 }
 
-/** The callback of `--keep-best held/score:min --patience N`, if the world has early stopping. */
-function stopEarly({ settings: { earlyStopping }, disk }: CoordinatorOptions): Callback[] {
-  if (earlyStopping === undefined) return [];
-  const { patience, plannedSteps: totalSteps } = earlyStopping;
-  const best = createBest(
-    {
-      metric: 'held/score:min',
-      patience,
-      totalSteps,
-      lastEvaluation: 'seen',
-      log: silentLog,
-    },
-    disk.disk.evaluations.map((line) => JSON.parse(line) as EvaluationLine),
-  );
-  return [keepBest(best, silentLog)];
+/** A supervisor repeats the first command. A person leaves its options to config.json. */
+async function train(world: World, program: TrainingProgram, ledger: Ledger): Promise<End> {
+  const { head, settings, random } = world;
+  const options = head.term > 0 && random.chance(50) ? {} : optionsOf(settings);
+  const request = await readRequest(commandLineOf({ ...options, runDir: runPath, resume: true }));
+  const summary = await runTraining(request, program);
+  checkOutcome(ledger, summary === undefined ? 'stopped' : 'completed');
+  if (summary === undefined) return 'stopped';
+  checkSpeed(world, ledger, summary);
+  return 'done';
+}
+
+/** Does what `coordinator checkpoint` does. */
+export function requestCheckpoint({ head, system: { files, disk } }: World): void {
+  if (head.state !== undefined && disk.failure === undefined)
+    files.writeFileSync(join(runPath, checkpointRequestName), '');
 }
 
 /** A script that has a pool train two steps at a time, and closes it after the last. */
-async function drivePool(options: CoordinatorOptions): Promise<End> {
-  const { settings, disk } = options;
-  const { run, totalSteps } = settings;
-  const directory = await openDirectory(disk, 0, options.recorded);
-  const batches = createResidentBatches(dataInputs, dataset, run);
-  const setup = {
-    options: {
-      ...defaultsOf(optionTable),
-      minWorkers: settings.minWorkers,
-      audit: settings.auditRate,
-    },
-    devices: { workers: settings.workersWanted, gpus: [], cores: [] },
-    runId,
-    first: { recipe: recipeOf(settings), run },
+async function drivePool(world: World, program: TrainingProgram): Promise<End> {
+  const { settings, reference, head, system } = world;
+  const { recipe } = reference;
+  const { totalSteps } = settings;
+  const { log, logFile } = program;
+  const run = { ...reference.settings, onNonfinite: settings.run.onNonfinite };
+  const { workers, minWorkers, audit, topology, wire, seed } = optionsOf(settings);
+  const options = { ...defaultsOf(optionTable), workers, minWorkers, audit, topology, wire, seed };
+  const watched = { path: runPath, logFile, samples: dataset.count, onBegin() {} };
+  const first = { recipe, run };
+  const setup = { options, runId: 'pool', first, recipeFile: undefined, watched };
+  const workload = {
     recipeFile: undefined,
-    order: { backends: [], reason: '' },
+    run,
+    weights: [],
+    backends: { checkpoint: undefined, config: undefined },
   };
+  // A step of this recipe reads two batches, and a request has room for one.
+  const inputs = recipe.phases.map((phase) => dataInputsOf(recipe, phase));
+  const batches = createResidentBatches(inputs, dataset, run);
+  system.files.rmSync(runPath, { force: true });
   let ended!: Promise<End>;
-  const pool = new WorkerPool(setup.first, (driver, signal) => {
-    // A step of this recipe reads two batches, and a request has room for one.
-    const job = createPoolJob(setup, setup, { ...driver, batches }, silentLog);
-    const open: Job['open'] = async (...args) => {
-      const opened = await job.open(...args);
-      const { term, lending } = planOf(settings, await directory.recordStart({}));
-      return {
-        ...opened,
-        plan: { ...opened.plan, term, lending, dataSha256: datasetInfo.sha256 },
-        files: filesIn(directory),
+  const pool = new WorkerPool(first, (driver, signal) => {
+    return (ended = withCleanups(async (cleanups) => {
+      const placement = await placeWorkers(options, workload, log, cleanups);
+      const job = createPoolJob(setup, placement, { ...driver, batches }, log);
+      // Its workers outlive it here, and tell its lives apart by their terms.
+      const open: Job['open'] = async (...given) => {
+        const opened = await job.open(...given);
+        return {
+          ...opened,
+          plan: { ...opened.plan, term: head.term + 1, dataSha256: '0'.repeat(64) },
+        };
       };
-    };
-    return (ended = runJob({ ...job, open, begin: async () => {} }, [], options, signal));
+      const host = createHost(placement, await readAccess(options, log), program);
+      const session = await openSession({ ...job, open }, host, program.callbacks!);
+      cleanups.defer(session.close);
+      void program.stop.then(session.runtime.stop);
+      signal.addEventListener('abort', () =>
+        session.runtime.stop({ reason: 'the script has ended' }),
+      );
+      const { outcome, code } = await session.ended;
+      await session.recording!.directory.flush();
+      await session.close(outcome);
+      return code ?? 'stopped';
+    }));
   });
   try {
     while (pool.steps < totalSteps)
-      await pool.train({ batches: Array(Math.min(2, totalSteps - pool.steps)), bytes: 0 }, nothing);
+      await pool.train(
+        { batches: Array(Math.min(2, totalSteps - pool.steps)), bytes: 0 },
+        () => {},
+      );
   } catch {
     return ended;
   }
@@ -204,105 +174,73 @@ async function drivePool(options: CoordinatorOptions): Promise<End> {
   return 'done';
 }
 
-async function runJob(
-  job: Job,
-  callbacks: readonly Callback[],
-  options: CoordinatorOptions,
-  signal?: AbortSignal,
-): Promise<End> {
-  const onEvent = (event: RunEvent): void => {
-    if (event.do === 'time-round') options.committed(runtime);
-    if (event.do === 'write-off') options.wentBack(event.cursor.round);
-  };
-  const session = await openSession(job, createHost(options), [...callbacks, { onEvent }]);
-  const runtime: Runtime = session.runtime;
-  const { checkpoints, directory } = session.recording!;
-  try {
-    signal?.addEventListener('abort', () => runtime.stop({ reason: 'the script has ended' }));
-    options.started(runtime, runtime.state.cursor.round);
-    const { outcome, code } = await session.ended;
-    const failure = await checkpoints?.settled();
-    await directory.flush();
-    if (failure !== undefined) throw failure;
-    return outcome === 'completed' ? 'done' : (code ?? outcome);
-  } finally {
-    await session.close();
+function createProgram(life: Life, ledger: Ledger): TrainingProgram {
+  const { world, process, stop } = life;
+  const { trace, network, random } = world;
+  const logFile = createLogFile();
+  // Lines have the time of day, so they stay out of the trace's hash.
+  const output = streamTo((line) => trace.note(() => `log: ${line}`, new Uint8Array()));
+  let routes: Routes | undefined;
+  let [isScrapeDue, isClosing] = [false, false];
+  /** Has Prometheus come after a while, if the port is still open. Sooner, it would get the same text. */
+  function scrapeAfter(delayMs: number): void {
+    if (isScrapeDue) return;
+    isScrapeDue = true;
+    process.clock.after(250 + delayMs, () => {
+      isScrapeDue = false;
+      if (routes === undefined) return;
+      void checkScrape(world, ledger, routes);
+      if (isClosing) scrapeAfter(2000);
+    });
   }
-}
-
-function createHost({ process, network, carriers }: CoordinatorOptions): Host {
-  return {
-    clock: process.clock,
-    log: silentLog,
-    async listen(cleanups) {
-      const transport = await network.listen(process);
-      cleanups.defer(() => transport.close(0));
-      return { transport, endpoint };
+  const watcher: Callback = {
+    // The networks are small: slices and the model have segments all the same.
+    onStart: ({ plan }) =>
+      void Object.assign(plan.lending!, { segmentBytes: 64, modelSegmentBytes: 256 }),
+    onEvent(event) {
+      try {
+        life.onEvent(event);
+        ledger.note(event);
+        if (event.do === 'save-grid') checkGenerated(world, event);
+      } catch (error) {
+        world.failure ??= error;
+      }
+      const isNews = event.do === 'record' || event.do === 'report-step';
+      if (isNews && random.chance(ledger.scrapes === 0 ? 30 : 4)) scrapeAfter(random.below(100));
     },
-    report: async () => ({
-      metrics,
-      progress: noProgress,
-      livePage: {},
-      addresses: { endpoint } as Addresses,
-    }),
-    createCarriers: () => carriers,
+    onClose() {
+      isClosing = true;
+      scrapeAfter(0);
+    },
+  };
+  return {
+    ...createConsole('info', logFile, output),
+    logFile,
+    stop,
+    callbacks: [watcher],
+    listenForWorkers: async () => counting(await network.listen(process), ledger),
+    async startHttpServer(options) {
+      ({ routes } = options);
+      const { host, port } = options;
+      const url = `http://${host}:${port}`;
+      return { url, link: () => url, host, port, close: async () => void (routes = undefined) };
+    },
   };
 }
 
-function filesIn(directory: RunDirectory): JobFiles {
-  return { directory, dataset: datasetInfo, previewer, resumed: undefined, computesWith: nothing };
-}
-
-/** The simulated disk notes only the steps of previews, so they need no content. */
-const previewer: Previewer = {
-  title: 'Images',
-  format: 'png',
-  request: { count: 1 },
-  render: async () => ({ bytes: new Uint8Array() }),
-};
-
-function planOf(
-  { evaluateEverySteps: everySteps, isMesh, ...settings }: Settings,
-  term: number,
-): Plan {
-  const evaluations = recipe.evaluations!.map(({ name }) => ({ name, samples: dataset.count }));
+/** Counts the bytes of all messages, as a network card does. */
+function counting(transport: ServerTransport, { count }: Ledger): ServerTransport {
+  const note = (direction: string, frames: readonly Uint8Array[]): void => {
+    const bytes = frames.reduce((sum, { length }) => sum + length, 0);
+    count('transferred_bytes_total', { carrier: 'inline', direction }, bytes);
+  };
   return {
-    ...settings,
-    dataSha256: datasetInfo.sha256,
-    ...(everySteps === undefined ? {} : { evaluate: { everySteps, evaluations } }),
-    runId,
-    term,
-    phases: planPhases(recipeOf(settings)),
-    networks,
-    joinTimeoutMs,
-    workerTimeoutMs,
-    stopTimeoutMs,
-    gridSamples: 4,
-    allowMixedNumerics: false,
-    lending: {
-      // One worker is lent the model by default.
-      topology: isMesh ? (settings.workersWanted === 1 ? 'auto' : 'mesh') : 'star',
-      prefersStar: false,
-      sharesMemory: false,
-      // The networks are small: slices have segments all the same.
-      segmentBytes: 64,
-      modelSegmentBytes: 256,
-    },
-    backends: ['faster', usualBackend, 'slower'],
-    workerCommand: 'worker',
+    ...transport,
+    send: (peer, frames) => (note('sent', frames), transport.send(peer, frames)),
+    serve: (events) =>
+      transport.serve({
+        ...events,
+        message: (peer, frames) => (note('received', frames), events.message(peer, frames)),
+      }),
   };
 }
-
-/** Metrics of the coordinator, one object for all simulated worlds: nobody reads them. */
-const metrics = createMetrics({
-  recipe: { name: recipe.name, networks, phases: phases.map(({ name }) => name) },
-  runId,
-  version: '0',
-  seed: 1,
-  processMetrics: false,
-  nowMs: () => 0,
-});
-const nothing = (): void => {};
-
-const noProgress: Progress = { update: nothing, wrap: (write) => write, stop: nothing };
-export const silentLog: Logger = { debug: nothing, info: nothing, warn: nothing, error: nothing };

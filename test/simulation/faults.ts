@@ -2,11 +2,11 @@
  * Faults that happen to a simulated run, at random. Every fault that lasts ends by itself, so that
  * the run can end, too.
  */
-import { workerTimeoutMs } from './coordinator.ts';
-import { usualDiskMs } from './disk.ts';
+import { requestCheckpoint, workerTimeoutMs } from './coordinator.ts';
 import { usualDelayMs } from './network.ts';
 import { startHead, startPlace } from './supervisor.ts';
-import { examine, type Patient, type Place, type World } from './world.ts';
+import { usualFlushMs } from './system/disk.ts';
+import { examine, headHost, type Patient, type Place, type World } from './world.ts';
 
 type Fault = (world: World) => void;
 
@@ -21,7 +21,7 @@ const ofPlaces: Readonly<Record<string, (world: World, place: Place) => void>> =
   kill: (world, place) => kill(world, place, 0),
   /** Ends a worker together with its host: nobody closes its connection. */
   vanish: (world, place) => kill(world, place, heartbeatMs),
-  stop: (_, place) => place.stop('asked to stop'),
+  stop: (_, place) => place.stop(),
   /** Stops a worker's code; ZeroMQ's own thread still answers heartbeats. */
   stick: (world, place) => freeze(world, place, false),
   /** Stops a worker's whole process, as SIGSTOP does: heartbeats stop, too. */
@@ -55,9 +55,10 @@ const ofPlaces: Readonly<Record<string, (world: World, place: Place) => void>> =
 
 const ofAll: Readonly<Record<string, Fault>> = {
   'kill the coordinator': killHead,
-  'stop the coordinator': ({ head }) => head.runtime?.stop({ reason: 'asked to stop' }),
-  'replace the coordinator': ({ head }) =>
-    head.runtime?.stop({ reason: 'asked to stop', isPause: true }),
+  'cut the power': cutPower,
+  'ask for a checkpoint': requestCheckpoint,
+  'stop the coordinator': ({ head }) => head.stop(),
+  'replace the coordinator': ({ head }) => head.stop(true),
   'kill every worker': (world) => world.places.forEach((place) => kill(world, place, 0)),
   'freeze the coordinator': (world) => freeze(world, world.head, false),
   'delay what reaches the coordinator': (world) =>
@@ -70,12 +71,12 @@ const ofAll: Readonly<Record<string, Fault>> = {
 /** Faults of the disk, by name. None is an excuse for training to stop. */
 const ofDisk: Readonly<Record<string, Fault>> = {
   'fail the disk': (world) => {
-    world.disk.failure = world.random.pick(['ENOSPC', 'EIO']);
-    world.clock.after(duration(world), () => (world.disk.failure = undefined));
+    world.system.disk.failure = world.random.pick(['ENOSPC', 'EIO']);
+    world.clock.after(duration(world), () => (world.system.disk.failure = undefined));
   },
   'slow the disk': (world) => {
-    world.disk.delayMs = world.random.pick([500, 20 * second]);
-    world.clock.after(duration(world), () => (world.disk.delayMs = usualDiskMs));
+    world.system.disk.flushMs = world.random.pick([500, 20 * second]);
+    world.clock.after(duration(world), () => (world.system.disk.flushMs = usualFlushMs));
   },
 };
 
@@ -127,7 +128,7 @@ export function beginFaults(world: World): () => void {
   }
   if (world.plight === 'any') {
     scheduleFaults(world);
-    const aims = [aimAtLoans(world), aimAtRoundsAhead(world)];
+    const aims = [aimAtLoans(world), aimAtRoundsAhead(world), aimAtWrites(world)];
     return () => aims.forEach((aim) => aim());
   }
   // Not counted as a fault: the run is slow, but nothing may go wrong.
@@ -146,7 +147,7 @@ function corruptReplicas(world: World): () => void {
   const { random, trace } = world;
   const struck: object[] = [];
   return () => {
-    const { loan, cursor } = world.head.runtime?.state ?? {};
+    const { loan, cursor } = world.head.state ?? {};
     if (loan?.stage !== 'open' || loan.members.length < 2 || struck.includes(loan)) return;
     if (cursor === loan.start.cursor || struck.length === 2 || !random.chance(5)) return;
     struck.push(loan);
@@ -162,7 +163,7 @@ function corruptReplicas(world: World): () => void {
     });
     const stopped = random.pick(['the coordinator', 'a worker', 'nobody']);
     if (stopped === 'the coordinator') ofAll['stop the coordinator']!(world);
-    if (stopped === 'a worker') random.pick(world.places).stop('asked to stop');
+    if (stopped === 'a worker') random.pick(world.places).stop();
   };
 }
 
@@ -198,7 +199,7 @@ function aimAtLoans(world: World): () => void {
     fault(world);
   };
   return () => {
-    const loan = world.head.runtime?.state.loan;
+    const loan = world.head.state?.loan;
     if (loan === undefined || left === 0) return;
     // For a moment in each round, some members have reported it and others have not.
     const behind = loan.members.find(({ replica }) => replica?.reports.length === 0);
@@ -229,7 +230,7 @@ function aimAtRoundsAhead(world: World): () => void {
   const { random, trace } = world;
   let left = 3;
   return () => {
-    const { workers } = world.head.runtime?.state ?? {};
+    const { workers } = world.head.state ?? {};
     const busy = [...(workers?.values() ?? [])].find(
       ({ work, handedOut }) =>
         work !== undefined && handedOut !== undefined && handedOut.round < handedOut.endRound,
@@ -241,6 +242,31 @@ function aimAtRoundsAhead(world: World): () => void {
     const name = random.pick(['kill', 'stick', 'suspend', 'stop', 'cut', 'stop the coordinator']);
     trace.note(`fault in rounds that are handed out: ${name} ${place.name}`);
     (ofPlaces[name] ?? ofAll[name]!)(world, place);
+  };
+}
+
+/**
+ * Returns the function, to be called after each event, that aims faults between two changes of the
+ * disk: while a run directory is made or opened again, a checkpoint written, or a model exported.
+ */
+function aimAtWrites(world: World): () => void {
+  const { random, trace, head } = world;
+  const { disk } = world.system;
+  let left = random.pick([0, 0, 1, 2]);
+  let aimedAt = disk.changes + random.below(200);
+  return () => {
+    if (left === 0 || disk.changes < aimedAt || head.process === undefined) return;
+    left -= 1;
+    aimedAt = disk.changes + random.below(100);
+    world.faults += 1;
+    const name = random.pick([
+      'cut the power',
+      'cut the power',
+      'kill the coordinator',
+      'fail the disk',
+    ]);
+    trace.note(`fault between two writes: ${name}`);
+    (ofAll[name] ?? ofDisk[name]!)(world);
   };
 }
 
@@ -379,9 +405,16 @@ function killHead(world: World): void {
   forAWhile(world, head, 'dead', {
     begin() {
       process.kill();
-      Object.assign(head, { process: undefined, runtime: undefined });
+      Object.assign(head, { process: undefined, state: undefined });
       network.crash();
     },
     end: () => void (head.process === undefined && !world.isOver && startHead(world)),
   });
+}
+
+/** Ends all processes of the coordinator's host, and loses what they have not flushed. */
+function cutPower(world: World): void {
+  killHead(world);
+  for (const place of world.places) if (place.host === headHost) kill(world, place, heartbeatMs);
+  world.system.losePower();
 }

@@ -54,7 +54,8 @@ export interface SimulatedNetwork extends Pick<MemoryNetwork, 'cut'> {
   openListener(process: Process, link: Link): Promise<MeshListener>;
 }
 
-export const endpoint = 'memory://coordinator';
+/** Only a name: no socket is opened. */
+export const endpoint = 'tcp://127.0.0.1:5555';
 export const usualDelayMs = 2;
 /**
  * Size of the pieces that messages travel in. A WORK with weights takes several, so that

@@ -19,6 +19,7 @@ export interface PlantedBug {
 
 const core = 'packages/coordinator/src/training/core';
 const training = 'packages/coordinator/src/training/arithmetic';
+const storage = 'packages/coordinator/src/storage';
 const allReduce = 'packages/worker/src/mesh/all-reduce.ts';
 
 export const plantedBugs: readonly PlantedBug[] = [
@@ -425,6 +426,78 @@ export const plantedBugs: readonly PlantedBug[] = [
     find: 'round: message.round + 1,',
     replace: 'round: message.round + 1, samplePosition: _,',
     world: 4,
+  },
+  {
+    name: 'an array in shared memory is not written again for a new version',
+    file: 'packages/shared/src/protocol/carrier/shared-memory.ts',
+    find: 'if (slot.version === version) return slot;',
+    replace: 'if (slot.version !== undefined) return slot;',
+  },
+  {
+    name: 'two sums of one answer are made in the same shared memory',
+    file: 'packages/worker/src/wire/answers.ts',
+    find: 'sharing.memoryFor(String(sum), length, room)',
+    replace: "sharing.memoryFor('0', length, room)",
+  },
+  {
+    name: 'a worker goes on reading the shared memory of a coordinator that has died',
+    file: 'packages/worker/src/wire/sharing.ts',
+    find: 'if (theirs === undefined || region?.token !== theirToken) {',
+    replace: 'if (theirs === undefined) {',
+  },
+  {
+    name: 'every shard takes the first samples of its batch from shared memory',
+    file: 'packages/worker/src/compute/inputs/sample-table.ts',
+    find: 'samplePosition + starts[shard]!',
+    replace: 'samplePosition',
+  },
+  {
+    name: 'a checkpoint gets its name before its files are flushed',
+    file: 'packages/shared/src/disk/files.ts',
+    find: 'if (entry.isFile()) await ignoring(',
+    replace: 'if (entry.isDirectory()) await ignoring(',
+  },
+  {
+    name: 'the name of a checkpoint is not flushed',
+    file: 'packages/shared/src/disk/files.ts',
+    find: 'await syncDirectory(dirname(path));\n  if (hadOld)',
+    replace: 'if (hadOld)',
+  },
+  {
+    name: 'evaluations.jsonl is not flushed before a checkpoint',
+    file: `${storage}/run/run-directory.ts`,
+    find: 'for (const file of files) await file.flush();',
+    replace: 'for (const file of [losses, events]) await file.flush();',
+  },
+  {
+    name: 'the name of a new file of lines is not flushed',
+    file: `${storage}/disk/line-file.ts`,
+    find: 'if (size === 0) await syncDirectory(dirname(path));',
+    replace: '',
+  },
+  {
+    name: 'a run counts as done before its last evaluation',
+    file: 'packages/coordinator/src/session/train.ts',
+    find: '        isEvaluated &&\n',
+    replace: '',
+  },
+  {
+    name: 'a run that its patience has ended trains on when it is resumed',
+    file: 'packages/coordinator/src/session/train.ts',
+    find: 'planned = endingAt(planned, step);',
+    replace: ';',
+  },
+  {
+    name: 'the time of a step begins with its last round',
+    file: 'packages/coordinator/src/reporting/step-stats.ts',
+    find: 'stepStartMs ??= roundStartMs;',
+    replace: 'stepStartMs = roundStartMs;',
+  },
+  {
+    name: 'a worker counts its time in milliseconds',
+    file: 'packages/worker/src/compute/jobs.ts',
+    find: "observer.spent('compute', (computedMs - loadedMs) / 1000);",
+    replace: "observer.spent('compute', computedMs - loadedMs);",
   },
   {
     name: 'a cut connection is cut again, and the client is never told',

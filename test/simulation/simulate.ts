@@ -3,16 +3,9 @@
  * of its processes.
  */
 import assert from 'node:assert/strict';
-import { stepName } from '../../packages/coordinator/src/storage/checkpoint/name.ts';
 import { nextDeadlineMs } from '../../packages/coordinator/src/training/core/step.ts';
-import {
-  checkCheckpoint,
-  checkEvaluations,
-  checkLosses,
-  checkState,
-  checkWeights,
-  must,
-} from './checks.ts';
+import { checkFinishedRun, watchFiles } from './check-files.ts';
+import { checkState, must } from './checks.ts';
 import { joinTimeoutMs, workerTimeoutMs } from './coordinator.ts';
 import { beginFaults } from './faults.ts';
 import { startHead, startPlace } from './supervisor.ts';
@@ -43,21 +36,22 @@ const maximumEvents = 100_000;
  * happens. Throws `WorldFailure`.
  */
 export async function simulate(seed: number, emit?: (line: string) => void): Promise<Lived> {
-  const world = createWorld(seed, emit);
+  const world = await createWorld(seed, emit);
   const unhandled = (error: unknown): void => void (world.failure ??= error);
   process.on('unhandledRejection', unhandled);
   try {
-    return await live(world);
+    return await world.system.during(() => live(world));
   } catch (error) {
     throw new WorldFailure(seed, error, world.trace.last());
   } finally {
+    for (const compute of world.computes) compute.dispose();
     process.off('unhandledRejection', unhandled);
   }
 }
 
 async function live(world: World): Promise<Lived> {
   const { clock, trace, random } = world;
-  const examined: Examined = { losses: 0, evaluations: 0, checkpoints: new Map() };
+  const checkFiles = watchFiles(world);
   startHead(world);
   for (const place of world.places) {
     // Some workers start so late that nobody waits for them any more.
@@ -72,7 +66,8 @@ async function live(world: World): Promise<Lived> {
   for (; clock.runNext(); events += 1) {
     await everythingBegun();
     if (world.failure !== undefined) throw world.failure;
-    checkAll(world, examined);
+    checkFiles();
+    checkAll(world);
     aim();
     must(events < maximumEvents, () => `the run has not ended after ${events} events`);
   }
@@ -82,48 +77,25 @@ async function live(world: World): Promise<Lived> {
     [],
     'workers that wait for ever after the run',
   );
-  assert.equal(world.disk.losses.length, world.settings.totalSteps, 'lines of losses.jsonl');
-  checkEvaluations(world.disk.evaluations, world.settings, world.reference, true);
-  assert.ok(
-    world.settings.isPool || world.disk.checkpoints.has(stepName(world.settings.totalSteps)),
-    'the run is over without a checkpoint of its end',
-  );
+  checkFinishedRun(world);
   return { events, seconds: clock.nowMs() / 1000, hash: trace.hash() };
 }
 
 /**
- * Waits until the simulated programs have done all that they can before time moves on: they may
- * wait for turns of the event loop (`compute/jobs.ts`).
+ * Waits until the simulated programs have done all that they can before time moves on. They may
+ * wait for turns of the event loop (`compute/jobs.ts`), and for Node to load a module.
  */
 async function everythingBegun(): Promise<void> {
   do await new Promise((resolve) => void setImmediate(resolve));
-  while (process.getActiveResourcesInfo().includes('Immediate'));
+  while (
+    process.getActiveResourcesInfo().some((kind) => /^(Immediate|MessagePort)|Req/.test(kind))
+  );
 }
 
-/** Files of the run that were checked and found right, and have not changed since. */
-interface Examined {
-  losses: number;
-  evaluations: number;
-  /** The round of the coordinator's copy of the model. */
-  round?: number;
-  readonly checkpoints: Map<string, unknown>;
-}
-
-function checkAll(world: World, examined: Examined): void {
-  const { head, disk, reference, clock, working, settings } = world;
-  if (head.runtime !== undefined) checkState(head.runtime.state, reference, world.faults > 0);
-  checkModel(world, examined);
-  // The losses of a wrong replica may be there for a while, but not below a checkpoint.
-  if (world.plight !== 'bad memory')
-    checkLosses(disk.losses, Math.min(examined.losses, disk.losses.length), reference);
-  examined.losses = disk.losses.length;
-  if (disk.evaluations.length !== examined.evaluations)
-    checkEvaluations(disk.evaluations, settings, reference, false);
-  examined.evaluations = disk.evaluations.length;
-  for (const [name, files] of disk.checkpoints) {
-    if (examined.checkpoints.get(name) !== files) checkCheckpoint(disk, name, reference);
-    examined.checkpoints.set(name, files);
-  }
+function checkAll(world: World): void {
+  const { head, reference, clock, working } = world;
+  if (head.state !== undefined) checkState(head.state, reference, world.faults > 0);
+  checkRound(head);
   must(
     clock.pending() <= 40 * (2 + working.size + world.places.length),
     () => `${clock.pending()} things are under way`,
@@ -134,33 +106,25 @@ function checkAll(world: World, examined: Examined): void {
   checkProgress(world);
 }
 
-/**
- * Checks that the core stands where the reported rounds have led, and that its copy of the model is
- * right, also after a return (I1, I4).
- */
-function checkModel({ head: { runtime, nextRound }, reference }: World, examined: Examined): void {
-  const model = runtime?.model();
-  if (model === undefined || runtime!.state.stage === 'ended') return;
-  const { cursor, loan } = runtime!.state;
+/** Checks that the core stands where the reported rounds have led (I1). */
+function checkRound({ state, nextRound }: World['head']): void {
+  if (state === undefined || state.stage === 'ended') return;
   must(
-    cursor.round === nextRound,
-    () => `the core is in round ${cursor.round}, and ${nextRound} are committed`,
+    state.cursor.round === nextRound,
+    () => `the core is in round ${state.cursor.round}, and ${nextRound} are committed`,
   );
-  const { round } = loan?.start.cursor ?? cursor;
-  if (round !== examined.round) checkWeights(model.values(), round, reference);
-  examined.round = round;
 }
 
 /**
  * Checks that every worker that is well soon takes part, if the coordinator is well too: they never
  * wait for each other to speak.
  */
-function checkMembers({ head, places, clock, disk }: World): void {
-  const state = head.runtime?.state;
+function checkMembers({ head, places, clock }: World): void {
+  const { state } = head;
   if (state === undefined || state.stage === 'ended') return;
   for (const { name } of state.workers.values())
     must(
-      !disk.wrongWorkers.has(name),
+      !head.wrongWorkers.has(name),
       () => `${name} takes part, although an audit has found it wrong`,
     );
   for (const place of places) {
@@ -181,8 +145,8 @@ function checkMembers({ head, places, clock, disk }: World): void {
   }
 }
 
-function isWrong({ runtime }: World['head'], name: string): boolean {
-  return runtime?.state.wrong.has(name) ?? false;
+function isWrong({ state }: World['head'], name: string): boolean {
+  return state?.wrong.has(name) ?? false;
 }
 
 /**
@@ -190,7 +154,7 @@ function isWrong({ runtime }: World['head'], name: string): boolean {
  * coordinator that ends because they are missing.
  */
 function noteWait({ head, places, settings, clock }: World): void {
-  const stage = head.runtime?.state.stage;
+  const stage = head.state?.stage;
   if (stage === 'training') head.waiting = undefined;
   if (stage !== 'gathering' && stage !== 'starved') return;
   head.waiting ??= { sinceMs: clock.nowMs(), hadEnough: false };
@@ -204,16 +168,16 @@ function noteWait({ head, places, settings, clock }: World): void {
 }
 
 /** Checks that the coordinator's runtime notices each deadline of its core in time. */
-function checkDeadline({ head: { runtime, process, healthySinceMs }, clock }: World): void {
+function checkDeadline({ head: { state, process, healthySinceMs }, clock }: World): void {
   if (
-    runtime === undefined ||
+    state === undefined ||
     process === undefined ||
     healthySinceMs === undefined ||
-    runtime.state.stage === 'ended'
+    state.stage === 'ended'
   )
     return;
   const lateMs = Math.min(
-    process.clock.nowMs() - nextDeadlineMs(runtime.state)!,
+    process.clock.nowMs() - nextDeadlineMs(state)!,
     clock.nowMs() - healthySinceMs,
   );
   must(lateMs <= 5, () => `a deadline passed ${lateMs} ms ago, and nobody noticed`);
@@ -224,15 +188,10 @@ function checkDeadline({ head: { runtime, process, healthySinceMs }, clock }: Wo
  * bounded time.
  */
 function checkProgress({ head, places, settings, clock, isOver }: World): void {
-  const { runtime, healthySinceMs } = head;
-  if (
-    isOver ||
-    runtime === undefined ||
-    healthySinceMs === undefined ||
-    runtime.state.stage === 'ended'
-  )
+  const { state, healthySinceMs } = head;
+  if (isOver || state === undefined || healthySinceMs === undefined || state.stage === 'ended')
     return;
-  const isGathering = runtime.state.stage === 'gathering';
+  const isGathering = state.stage === 'gathering';
   if (!isGathering && !head.hasGathered)
     Object.assign(head, { hasGathered: true, progressMs: clock.nowMs() });
   const healthy = places

@@ -3,14 +3,15 @@
  * supervisor of processes does.
  */
 import assert from 'node:assert/strict';
-import { noSharing } from '../../packages/worker/src/wire/sharing.ts';
-import { checkWeights } from './checks.ts';
-import { createProcess, type Process } from './clock.ts';
+import type { Stop } from '@lockstep/shared';
+import type { RunEvent } from '../../packages/coordinator/src/reporting/run-events.ts';
+import type { State } from '../../packages/coordinator/src/training/core/state.ts';
+import { checkSaved, readEvents } from './check-files.ts';
+import type { Process } from './clock.ts';
 import { type End, joinTimeoutMs, runCoordinator } from './coordinator.ts';
-import { mount, newestRound } from './disk.ts';
 import { ailmentOf, usualBackend } from './training.ts';
 import { startWorker } from './worker.ts';
-import { examine, type Lie, type Place, type World } from './world.ts';
+import { examine, headHost, type Patient, type Place, type World } from './world.ts';
 
 const second = 1000;
 const troubles = [
@@ -28,45 +29,41 @@ const troubles = [
   'mesh-paused',
 ];
 
-export function startPlace(world: World, place: Place): void {
-  const { random, network } = world;
-  const process = newProcess(world, place.name);
-  const { workerName } = place;
-  const stopRequested = new Promise<string>((stop) => Object.assign(place, { process, stop }));
-  place.lives += 1;
-  world.working.add(process);
-  examine(world, place);
-  const slowness = (): number => place.slowness;
-  startWorker({
-    name: workerName,
-    backends: place.backends,
-    host: world.isSpread ? place.name : undefined,
-    process,
-    // No two processes begin at the same moment.
-    startedMs: world.clock.nowMs() + world.born / 1e6,
-    link: place.link,
-    network,
-    sharing: place.hasMailbox ? world.mailboxes.ofWorker(process) : noSharing,
-    random,
-    hasBuckets: world.hasBuckets,
-    compileMs: world.compileMs,
-    slowness,
-    wrongBit: () => wrongBit(world, place),
-    keeps: (replica) => void (place.process === process && (place.replica = replica)),
-    stopRequested,
-  })
-    .then(({ code, reason }) => workerEnded(world, place, { process, workerName }, code, reason))
-    .catch((error: unknown) => (world.failure ??= error));
+/** Runs a program in a new process, which `patient.stop` asks to stop. */
+function launch(
+  world: World,
+  patient: Patient,
+  process: Process,
+  main: (stopRequested: Promise<Stop>) => Promise<void>,
+): void {
+  const stopRequested = new Promise<Stop>((resolve) => {
+    patient.stop = (isPause) =>
+      void process.clock.after(0, () =>
+        resolve({ reason: 'asked to stop', ...(isPause && { isPause }) }),
+      );
+  });
+  patient.process = process;
+  world.trace.note(`${process.name} starts`);
+  process.clock.after(0, () => {
+    main(stopRequested).catch((error: unknown) => (world.failure ??= error));
+  });
 }
 
-/** Which bit of the gradient that a worker computes now must be wrong; undefined if none. */
-function wrongBit(world: World, place: Place): Lie['bit'] | undefined {
-  const { lie } = place;
-  if (lie === undefined) return undefined;
-  place.hasLied = true;
-  world.trace.note(`${place.name} computes a wrong bit`);
-  if (lie.isOnce) place.lie = undefined;
-  return lie.bit;
+export function startPlace(world: World, place: Place): void {
+  const process = world.system.createProcess(place.name, place.host);
+  const { workerName } = place;
+  launch(world, place, process, async (stopRequested) => {
+    const { code, reason } = await startWorker({
+      world,
+      place,
+      process,
+      workerName,
+      stopRequested,
+    });
+    workerEnded(world, place, { process, workerName }, code, reason);
+  });
+  world.working.add(process);
+  examine(world, place);
 }
 
 interface Life {
@@ -90,7 +87,7 @@ function workerEnded(
   const isFoundOut = code === 'numerics-mismatch' && place.hasLied;
   const isOdd = code === 'numerics-mismatch' && place.backends?.includes(usualBackend) === false;
   if (isOdd) {
-    assert.notEqual(world.head.runtime?.state.stage, 'gathering', 'it is refused before the start');
+    assert.notEqual(world.head.state?.stage, 'gathering', 'it is refused before the start');
     place.troubles.add('dead');
   }
   assert.ok(
@@ -123,70 +120,89 @@ function workerEnded(
   examine(world, place);
 }
 
+/** The time that passes between two readings of the coordinator's clock. */
+const tickMs = 2 ** -14;
+
 export function startHead(world: World): void {
-  const { head, settings, network, trace, random } = world;
-  const process = newProcess(world, 'coordinator');
-  head.process = process;
-  trace.note(`${process.name} starts`);
-  const disk = mount(world.disk, process, random, trace);
-  runCoordinator({
-    settings,
-    process,
-    disk,
-    network,
-    carriers: world.mailboxes.ofCoordinator(process),
-    started(runtime, round) {
-      trace.note(`${process.name} serves at round ${round}`);
-      Object.assign(head, {
-        runtime,
-        nextRound: round,
-        progressMs: world.clock.nowMs(),
-        hasGathered: false,
-        waiting: undefined,
-      });
-      examine(world, head);
-    },
-    recorded(event) {
-      trace.note(`events.jsonl: ${event}`);
-      const isTrouble = troubles.includes(event);
-      if (event === 'round-skipped') skipped(world);
-      assert.ok(!isTrouble || world.faults > 0, `${event}, although nothing has gone wrong yet`);
-    },
-    committed: (runtime) => {
-      const isLent = runtime.state.loan !== undefined;
-      head.nextRound += 1;
-      // A round of a star is reported once the next one has begun, or the run pauses before that.
-      if (!isLent)
-        assert.ok(
-          [0, 1].includes(head.nextRound - runtime.state.cursor.round),
-          'rounds commit once, in order',
-        );
-      head.progressMs = world.clock.nowMs();
-      trace.note(`round ${head.nextRound - 1} is committed${isLent ? ' by replicas' : ''}`);
-      if (!isLent) checkWeights(runtime.model()!.values(), head.nextRound, world.reference);
-    },
-    wentBack(round) {
-      trace.note(`the run goes back to round ${round}`);
-      head.nextRound = round;
-    },
-  })
-    .then((end) => headEnded(world, process, end))
-    .catch((error: unknown) => (world.failure ??= error));
+  const { head } = world;
+  const process = world.system.createProcess('coordinator', headHost, tickMs);
+  world.system.disk.writeBack();
+  const wrong = readEvents(world).filter(
+    ({ event, quarantined }) => event === 'worker-wrong' && quarantined === true,
+  );
+  head.wrongWorkers = new Set(
+    world.settings.isPool ? [] : wrong.map(({ worker }) => worker as string),
+  );
+  launch(world, head, process, async (stop) => {
+    const onEvent = (event: RunEvent): void => follow(world, event);
+    headEnded(world, process, await runCoordinator({ world, process, stop, onEvent }));
+  });
+}
+
+/** Notes how far the coordinator has come, and checks each step on the way. */
+function follow(world: World, event: RunEvent): void {
+  const { head, trace } = world;
+  if (event.do === 'change-state' && head.state === undefined) serving(world, event.state);
+  else if (event.do === 'time-round') committed(world);
+  else if (event.do === 'written-checkpoint') head.savedRound = checkSaved(world, event.path);
+  else if (event.do === 'fail-checkpoint') world.hasFailedCheckpoint = true;
+  else if (event.do === 'write-off') {
+    trace.note(`the run goes back to round ${event.cursor.round}`);
+    head.nextRound = event.cursor.round;
+  } else if (event.do === 'record') {
+    const { entry } = event;
+    trace.note(`events.jsonl: ${entry.event}`);
+    if (entry.event === 'round-skipped') skipped(world);
+    if (entry.event === 'worker-wrong' && entry.quarantined) head.wrongWorkers.add(entry.worker);
+    assert.ok(
+      !troubles.includes(entry.event) || world.faults > 0,
+      `${entry.event}, although nothing has gone wrong yet`,
+    );
+  }
+}
+
+function serving(world: World, state: State): void {
+  const { head, trace, clock } = world;
+  const { round } = state.cursor;
+  const { term } = state.plan;
+  trace.note(`${head.process!.name} serves at round ${round}`);
+  assert.ok(term > head.term, `term ${term} follows term ${head.term}`);
+  assert.ok(round >= head.savedRound, `the checkpoint of round ${head.savedRound} is lost`);
+  Object.assign(head, {
+    state,
+    term,
+    dataSha256: state.plan.dataSha256,
+    nextRound: round,
+    progressMs: clock.nowMs(),
+    hasGathered: false,
+    waiting: undefined,
+  });
+  examine(world, head);
+}
+
+/** Counts a round that was applied to the weights: by the coordinator, or by replicas. */
+function committed({ head, clock, trace }: World): void {
+  const { loan, cursor } = head.state!;
+  head.nextRound += 1;
+  // A round of a star is reported once the next one has begun, or the run pauses before that.
+  if (loan === undefined)
+    assert.ok([0, 1].includes(head.nextRound - cursor.round), 'rounds commit once, in order');
+  head.progressMs = clock.nowMs();
+  trace.note(`round ${head.nextRound - 1} is committed${loan === undefined ? '' : ' by replicas'}`);
 }
 
 /**
  * Checks a round that the coordinator has left out, and counts it. The coordinator's core has moved
  * on already.
  */
-function skipped({ head, clock, reference, settings }: World): void {
+function skipped({ head, clock, settings }: World): void {
   assert.ok(
     ailmentOf(settings.run, head.nextRound) !== undefined,
     `round ${head.nextRound} is left out, and nothing is wrong with it`,
   );
   head.nextRound += 1;
   head.progressMs = clock.nowMs();
-  assert.equal(head.runtime!.state.cursor.round, head.nextRound, 'one round is left out at a time');
-  checkWeights(head.runtime!.model()!.values(), head.nextRound, reference);
+  assert.equal(head.state!.cursor.round, head.nextRound, 'one round is left out at a time');
 }
 
 function headEnded(world: World, process: Process, end: End): void {
@@ -195,7 +211,7 @@ function headEnded(world: World, process: Process, end: End): void {
   const expected = [
     'done',
     'stopped',
-    'disk',
+    ...(world.faults > 0 ? ['disk'] : []),
     'workers-missing',
     ...(world.places.some(({ hasLied }) => hasLied) ? ['audit-failed'] : []),
   ];
@@ -208,20 +224,17 @@ function headEnded(world: World, process: Process, end: End): void {
     );
   }
   // The cursor is checkpointed, in the middle of a step too, if the run had chosen its workers.
-  if (end === 'stopped' && !world.settings.isPool && head.runtime?.state.fingerprint !== undefined)
-    assert.equal(newestRound(world.disk), head.nextRound, 'of the round it stopped at');
+  if (end === 'stopped' && !world.settings.isPool && head.state?.fingerprint !== undefined)
+    assert.equal(head.savedRound, head.nextRound, 'of the round it stopped at');
+  assert.deepEqual(world.system.heldBy(process), [], 'what it has left open (I8)');
   process.kill();
-  Object.assign(head, { process: undefined, runtime: undefined });
+  Object.assign(head, { process: undefined, state: undefined });
   examine(world, head);
+  head.diskFailures = end === 'disk' ? head.diskFailures + 1 : 0;
   if (end === 'done') world.isOver = true;
   else
     clock.after(
-      random.between(1, 10) * second,
+      random.between(1, 10) * second * 4 ** head.diskFailures,
       () => void (head.process === undefined && !head.troubles.has('dead') && startHead(world)),
     );
-}
-
-function newProcess(world: World, name: string): Process {
-  world.born += 1;
-  return createProcess(`${name}.${world.born}`, world.clock, world.random.below(1e6));
 }

@@ -1,131 +1,129 @@
 /**
- * A simulated worker process, from start to end: the real runtime, with arithmetic in place of a
- * backend.
+ * A simulated worker process, from start to end: the real runtime, shared memory, mesh, metrics and
+ * computations. The world adds the time that these take, and their mistakes.
  */
 import assert from 'node:assert/strict';
-import { bucketsOf, type RunSettings } from '@lockstep/shared';
-import type { Compute } from '../../packages/worker/src/compute/compute-interface.ts';
-import type { GradientAnswer } from '../../packages/worker/src/compute/gradient-job.ts';
+import { type RunSettings, silentLogger, type Stop } from '@lockstep/shared';
+import type { Compute, LocalCompute } from '../../packages/worker/src/compute/compute-interface.ts';
 import { readingSamples } from '../../packages/worker/src/compute/inputs/own-samples.ts';
 import { createHostReplica } from '../../packages/worker/src/compute/replica/host-replica.ts';
-import type { Replica } from '../../packages/worker/src/compute/replica/replica.ts';
 import { createMesh } from '../../packages/worker/src/mesh/mesh.ts';
+import { createMetrics } from '../../packages/worker/src/metrics/metrics.ts';
 import { type Outcome, runWorker } from '../../packages/worker/src/runtime.ts';
-import type { MemorySharing } from '../../packages/worker/src/wire/sharing.ts';
+import { createSharing } from '../../packages/worker/src/wire/sharing.ts';
+import { checkWorkerMetrics, type WorkDone } from './check-metrics.ts';
 import { type Process, sleep } from './clock.ts';
-import { silentLog, stopTimeoutMs } from './coordinator.ts';
-import { endpoint, type Link, type SimulatedNetwork } from './network.ts';
-import type { Random } from './random.ts';
-import type { Lie } from './world.ts';
+import { stopTimeoutMs } from './coordinator.ts';
+import { endpoint } from './network.ts';
 import {
+  ailmentOf,
+  buildCompute,
   dataset,
-  datasetInfo,
-  recipe,
   fingerprintOf,
+  networks,
   usualBackend,
-  gradientOfShards,
-  longestGradient,
-  manifests,
-  imagesOf,
-  phases,
-  roundedIn,
-  scoresOfShards,
+  withAilment,
 } from './training.ts';
+import type { Lie, Place, World } from './world.ts';
 
 /**
  * How long a worker looks for a lost coordinator, as `--reconnect-timeout` is when nothing else is
  * said.
  */
-export const reconnectTimeoutMs = 300_000;
+const reconnectTimeoutMs = 300_000;
 
 const longestPieceMs = 10_000;
 
 /** Votes for both phases from the start. */
 const forBuckets = { votes: () => [0, 1], note() {} };
 
-export interface WorkerOptions {
-  readonly name: string;
-  readonly backends: readonly string[] | undefined;
-  /** Without a host of its own, it is a worker of a release that knows no probes. */
-  readonly host: string | undefined;
+interface Life {
+  readonly world: World;
+  readonly place: Place;
   readonly process: Process;
-  readonly startedMs: number;
-  readonly link: Link;
-  readonly network: SimulatedNetwork;
-  readonly sharing: MemorySharing;
-  readonly random: Random;
-  /** Whether the worker can compute gradients in buckets. */
-  readonly hasBuckets: boolean;
-  /** How long it compiles for each set of shards that is new to it. */
-  readonly compileMs: number;
-  /** How many times longer than usual the worker computes. */
-  readonly slowness: () => number;
-  /** Which bit of the gradient that the worker computes now must be wrong; undefined if none. */
-  readonly wrongBit: () => Lie['bit'] | undefined;
-  /** Called with each replica that the worker creates. */
-  readonly keeps: (replica: Replica) => void;
-  readonly stopRequested: Promise<string>;
+  readonly workerName: string;
+  readonly stopRequested: Promise<Stop>;
 }
 
-export function startWorker(options: WorkerOptions): Promise<Outcome> {
-  const {
-    name,
-    process,
-    startedMs,
-    link,
-    network,
-    sharing,
-    host,
-    backends = [usualBackend],
-  } = options;
+export async function startWorker(life: Life): Promise<Outcome> {
+  const { world, place, process, workerName: name, stopRequested } = life;
+  const { network, isSpread, hasOwnComputes } = world;
+  const { link, backends = [usualBackend] } = place;
+  const { clock, pid } = process;
   let backend = backends[0]!;
-  const life = Number(process.name.split('.').at(-1));
-  const hasData = life % 3 === 1;
-  return runWorker({
+  const hasData = pid % 3 === 1;
+  const done: WorkDone = { jobs: [], isConnected: false, hadReplica: false };
+  const { registry, ...observer } = createMetrics({
+    backend,
+    device: 'none',
+    gpuEnvironment: undefined,
+    nowMs: clock.nowMs,
+  });
+  const outcome = await runWorker({
     endpoint,
-    connect: (events) => network.connect(process, process.name, link, events),
+    connect: (events) =>
+      network.connect(process, process.name, link, {
+        ...events,
+        up: () => ((done.isConnected = true), events.up()),
+        down: () => ((done.isConnected = false), events.down()),
+      }),
     identity: {
       peer: process.name,
       name,
-      host: host ?? 'host',
-      ...(host !== undefined && { version: '0' }),
+      // Without a host of its own, it is a worker of a release that knows no probes.
+      ...(isSpread ? { host: place.name, version: '0' } : { host: 'host' }),
       ...(backends.length > 1 && { followsRun: true }),
-      pid: 1,
+      pid,
       backend,
       device: 'none',
-      startedMs,
+      // No two processes begin at the same moment.
+      startedMs: world.clock.nowMs() + pid / 1e6,
     },
     reconnectTimeoutMs,
     stopTimeoutMs,
-    sharing,
+    sharing: createSharing(),
     // Every second life takes its answers for long ones.
-    longAnswerBytes: life % 2 === 0 ? Infinity : 1,
+    longAnswerBytes: pid % 2 === 0 ? Infinity : 1,
     openMesh: async () =>
-      createMesh(await network.openListener(process, link), process.clock, {
-        mayShare: false,
+      createMesh(await network.openListener(process, link), clock, {
         // Loans are too short here for most votes. Every fourth life votes as a real one.
-        ...(options.hasBuckets && life % 4 !== 3 && { newBallot: () => forBuckets }),
+        ...(hasOwnComputes && pid % 4 !== 3 && { newBallot: () => forBuckets }),
       }),
-    dataSha256: () => (hasData ? datasetInfo.sha256 : undefined),
+    dataSha256: () => (hasData ? world.head.dataSha256 : undefined),
     identify: () => ({ backend, device: 'none' }),
     async createCompute(run) {
       backend = run.backends?.find((each) => backends.includes(each)) ?? backend;
-      const compute = await createCompute(run, options);
+      const compute = await createCompute(run, life, done);
+      const { recipe } = world.reference;
       const reading = hasData ? readingSamples(compute, { dataset }, recipe, run) : compute;
       return {
         ...reading,
         fingerprint: async () => fingerprintOf(backend),
-        async createReplica(networks) {
-          const replica = await createHostReplica(reading, run, networks, process.clock);
-          options.keeps(replica);
+        async createReplica(lent) {
+          const replica = await createHostReplica(reading, run, lent, clock);
+          done.hadReplica = true;
+          if (place.process === process) place.replica = replica;
           return replica;
         },
       };
     },
-    clock: process.clock,
-    log: silentLog,
-    stopRequested: options.stopRequested.then((reason) => ({ reason })),
+    clock,
+    log: silentLogger,
+    observer,
+    stopRequested,
   });
+  await checkWorkerMetrics(world, registry, done);
+  return outcome;
+}
+
+/** Which bit of the gradient that a worker computes now must be wrong; undefined if none. */
+function takeWrongBit({ world, place }: Life): Lie['bit'] | undefined {
+  const { lie } = place;
+  if (lie === undefined) return undefined;
+  place.hasLied = true;
+  world.trace.note(`${place.name} computes a wrong bit`);
+  if (lie.isOnce) place.lie = undefined;
+  return lie.bit;
 }
 
 /**
@@ -137,85 +135,100 @@ function spoil(flat: Float32Array, bit: Lie['bit'], { wire }: RunSettings): void
   const words = new Uint32Array(flat.buffer, flat.byteOffset, flat.length);
   if (wire?.includes('int8') === true)
     return void (words[flat.findIndex((value) => value !== 0)]! ^= 1 << 31);
-  words[bit % words.length]! ^= 1 << (wire !== undefined ? 16 + (bit % 4) : bit % 20);
+  words[bit % words.length]! ^= 1 << (wire?.includes('bf16') === true ? 16 + (bit % 4) : bit % 20);
 }
 
-/** Hands out an answer bucket by bucket, from its end on. What is not computed yet is wrong. */
-function inBuckets(
-  answer: GradientAnswer,
-  compute: (work: () => void) => Promise<void>,
-): GradientAnswer {
-  const last = answer.flats.at(-1)!;
-  const right = last.slice();
-  last.fill(1);
-  const order = bucketsOf(last.length).toReversed();
-  const waiting = [...order];
-  const computeNext = (): Promise<void> =>
-    compute(() => {
-      const { start, end } = waiting.shift()!;
-      last.set(right.subarray(start, end), start);
-    });
-  return { ...answer, pending: { order, computeNext, close() {} } };
-}
-
-async function createCompute(
-  run: RunSettings,
-  { process, random, slowness, wrongBit, hasBuckets, compileMs }: WorkerOptions,
-): Promise<Compute> {
+/**
+ * Lets a worker use networks that others use too. Its weights are read where they lie, when it
+ * computes. It has no buckets, since others would compute between two of them.
+ */
+function takingTurns(shared: LocalCompute): LocalCompute {
   const weights = new Map<string, Float32Array>();
+  function withWeights(): LocalCompute {
+    for (const network of networks) shared.setWeights(network, 0, weights.get(network)!);
+    return shared;
+  }
+  return {
+    ...shared,
+    setWeights: (network, _version, flat) => void weights.set(network, flat),
+    async gradient(job, memory) {
+      const answer = await withWeights().gradient({ ...job, inBuckets: false }, memory);
+      return { ...answer, overlap: undefined };
+    },
+    generate: (job) => withWeights().generate(job),
+    evaluate: (job) => withWeights().evaluate(job),
+    dispose() {},
+  };
+}
+
+async function createCompute(run: RunSettings, life: Life, { jobs }: WorkDone): Promise<Compute> {
+  const { world, place, process } = life;
+  const { random, reference, settings, compileMs } = world;
   /**
    * Waits as long as the worker computes: in pieces, so that what was slow is fast again as soon as
    * it can be.
    */
   const busy = async (typicalMs: number): Promise<void> => {
     for (let left = random.below(typicalMs); left > 0;) {
-      const factor = slowness();
+      const factor = place.slowness;
       const pieceMs = Math.min(left * factor, longestPieceMs);
       await sleep(process.clock, pieceMs);
       left -= pieceMs / factor;
     }
   };
   await busy(2000);
+  const real = world.hasOwnComputes
+    ? await buildCompute(reference.recipe, run)
+    : takingTurns(reference.compute);
+  world.computes.push(real);
   let isComputing = false;
-  const compute = async <T>(typicalMs: number, work: () => T): Promise<T> => {
+  /** The work comes at the end of its time: whatever has overwritten its inputs by then shows. */
+  async function compute<T>(
+    task: WorkDone['jobs'][number]['task'],
+    typicalMs: number,
+    work: () => Promise<T>,
+    compilingMs = 0,
+  ): Promise<T> {
     assert.ok(!isComputing, 'two computations at once');
     isComputing = true;
+    const startMs = world.clock.nowMs();
+    if (compilingMs > 0) await sleep(process.clock, compilingMs);
     await busy(typicalMs);
     isComputing = false;
+    jobs.push({ task, startMs, endMs: world.clock.nowMs() });
+    place.jobSeconds.add((world.clock.nowMs() - startMs) / 1000);
     return work();
-  };
+  }
   const compiled = new Set<string>();
-  const compiling =
-    (gradient: Compute['gradient']): Compute['gradient'] =>
-    async (job) => {
-      const key = `${job.phase} ${job.shards.join()}`;
-      if (compileMs === 0 || compiled.has(key)) return gradient(job);
-      compiled.add(key);
-      await sleep(process.clock, compileMs);
-      return { ...(await gradient(job)), compileSeconds: compileMs / 1000 };
-    };
   return {
-    manifests,
-    longestGradient,
-    rounded: phases.map((_, phase) => roundedIn(run, phase)),
-    setWeights: (network, _version, flat) => void weights.set(network, flat),
-    gradient: compiling((job) =>
-      compute(100 * job.shards.length, () => {
-        const answer = gradientOfShards(run, weights, job);
-        const bit = wrongBit();
+    ...real,
+    gradient(job, memory) {
+      const key = `${job.phase} ${job.shards.join()}`;
+      const compilingMs = compiled.has(key) ? 0 : compileMs;
+      compiled.add(key);
+      const work: () => ReturnType<Compute['gradient']> = async () => {
+        const bit = takeWrongBit(life);
+        // A shard without samples is computed whole, whatever the others do. So is a mistake.
+        const isWhole =
+          bit !== undefined ||
+          ailmentOf(settings.run, job.round) !== undefined ||
+          random.chance(12);
+        const answer = await real.gradient(isWhole ? { ...job, inBuckets: false } : job, memory);
         if (bit !== undefined) spoil(answer.flats[0]!, bit, run);
-        if (!hasBuckets) return answer;
-        const overlap = { share: 1, hidesCopies: true };
-        // A shard without samples is computed whole, whatever the others do.
-        const isCut = job.inBuckets === true && random.below(8) > 0;
-        return isCut ? inBuckets(answer, (work) => compute(100, work)) : { ...answer, overlap };
-      }),
-    ),
-    workAhead() {},
-    generate: ({ count }) => compute(200, () => imagesOf(weights, count)),
-    evaluate: (job) => compute(50 * job.shards.length, () => scoresOfShards(run, weights, job)),
-    describe: () => Promise.reject(new Error('nobody asks for it here')),
-    fingerprint: async () => fingerprintOf(usualBackend),
+        const { pending } = answer;
+        return {
+          ...withAilment(answer, settings.run, job.round),
+          pending: pending && {
+            ...pending,
+            computeNext: () => compute('bucket', 100, pending.computeNext),
+          },
+          compileSeconds: compilingMs > 0 ? compilingMs / 1000 : undefined,
+        };
+      };
+      return compute('gradient', 100 * job.shards.length, work, compilingMs);
+    },
+    generate: (job) => compute('generate', 200, () => real.generate(job)),
+    evaluate: (job) => compute('evaluate', 50 * job.shards.length, () => real.evaluate(job)),
     dispose() {},
   };
 }

@@ -2,13 +2,9 @@
  * A simulated world: a run, its processes, network, disk and clock. Made from a seed; nothing else
  * decides anything.
  */
-import type { RunSettings } from '@lockstep/shared';
-import type { Runtime } from '../../packages/coordinator/src/training/runtime.ts';
+import type { State } from '../../packages/coordinator/src/training/core/state.ts';
 import type { Replica } from '../../packages/worker/src/compute/replica/replica.ts';
 import { createWorldClock, type Process, type WorldClock } from './clock.ts';
-import type { Settings } from './coordinator.ts';
-import { createDisk, type Disk } from './disk.ts';
-import { createMailboxes, type Mailboxes } from './mailboxes.ts';
 import {
   createSimulatedNetwork,
   type Link,
@@ -17,8 +13,28 @@ import {
 } from './network.ts';
 import { createRandom, type Random } from './random.ts';
 import { type Reference, referenceOf } from './reference.ts';
+import { createSystem, type System } from './system/system.ts';
 import { createTrace, type Trace } from './trace.ts';
-import { recipeHash, usualBackend } from './training.ts';
+import { type Run, usualBackend, writeInputs } from './training.ts';
+
+/** What the coordinator of a simulated run is asked to do. */
+export interface Settings {
+  readonly run: Run;
+  readonly totalSteps: number;
+  readonly workersWanted: number;
+  readonly minWorkers: number;
+  readonly auditRate: number;
+  readonly isMesh: boolean;
+  readonly checkpointEverySteps: number;
+  readonly checkpointEveryMs: number | undefined;
+  readonly gridEverySteps: number;
+  /** Number of steps from one evaluation to the next; undefined: nothing is evaluated. */
+  readonly evaluateEverySteps: number | undefined;
+  /** Given if the run is planned longer than `totalSteps`, after which its patience must end it. */
+  readonly earlyStopping?: { readonly patience: number; readonly plannedSteps: number };
+  /** Whether a program drives a pool. It has no checkpoints, so each of its lives begins anew. */
+  readonly isPool?: true;
+}
 
 /** A coordinator or worker that faults can happen to, and that recovers from them. */
 export interface Patient {
@@ -27,6 +43,8 @@ export interface Patient {
   readonly troubles: Set<string>;
   /** Time since which a simulated process has had no fault; undefined while it has one. */
   healthySinceMs: number | undefined;
+  /** Asks the process to stop, as a signal does. `isPause`: another one will take its place. */
+  stop: (isPause?: true) => void;
 }
 
 /**
@@ -46,8 +64,8 @@ export interface Place extends Patient {
   readonly link: Link;
   /** The backends that work here, if the machines differ. With several, it follows the run. */
   readonly backends?: readonly string[];
-  /** Whether it is on the coordinator's host, where rounds of a star are handed out ahead. */
-  readonly hasMailbox: boolean;
+  /** On the coordinator's host, tensors and the messages of most rounds are in shared memory. */
+  readonly host: string;
   /** How many times longer than usual the worker computes. */
   slowness: number;
   /** The mistake in the worker's next gradient, or in every one; undefined: none. */
@@ -55,18 +73,26 @@ export interface Place extends Patient {
   hasLied: boolean;
   /** The worker's newest replica. */
   replica?: Replica;
-  /** Asks the worker to stop, as SIGTERM does. */
-  stop: (reason: string) => void;
-  /** Number of workers started here so far. */
-  lives: number;
+  /** How long each job has taken that was computed here, in seconds. */
+  readonly jobSeconds: Set<number>;
   /** Time since which the coordinator has not counted on the worker here. */
   strangerSinceMs: number | undefined;
 }
 
 /** The place where the coordinator runs. */
 export interface Head extends Patient {
-  /** The coordinator's runtime, once it serves. */
-  runtime: Runtime | undefined;
+  /** The state of the coordinator's core, once it serves. */
+  state: State | undefined;
+  /** The hash of the run's data, which the workers with a copy of their own name too. */
+  dataSha256?: string | undefined;
+  /** The highest term that a coordinator has served workers in. */
+  term: number;
+  /** The round of the newest checkpoint that a coordinator has reported as written. */
+  savedRound: number;
+  /** Names of the workers that this coordinator, or events.jsonl at its start, knows to be wrong. */
+  wrongWorkers: Set<string>;
+  /** Number of coordinators in a row that have ended because of the disk. */
+  diskFailures: number;
   /** Number of the round that must be committed next. */
   nextRound: number;
   /** Time of the last commit, or from which the next one may be expected. */
@@ -89,22 +115,25 @@ export interface World {
   readonly plight: 'any' | 'narrow links' | 'bad memory' | 'mixed machines';
   /** Whether each worker names a host of its own, so that they probe their connections. */
   readonly isSpread: boolean;
-  /** Whether its workers can send gradients in buckets. */
-  readonly hasBuckets: boolean;
+  /**
+   * Whether each worker builds and compiles the networks itself, and so can send gradients in
+   * buckets. That takes longer than all else, so elsewhere they take turns with one copy.
+   */
+  readonly hasOwnComputes: boolean;
   /** How long its workers compile for each set of shards that is new to them. */
   readonly compileMs: number;
   readonly random: Random;
   readonly clock: WorldClock;
   readonly trace: Trace;
   readonly network: SimulatedNetwork;
-  readonly mailboxes: Mailboxes;
-  readonly disk: Disk;
+  readonly system: System;
   readonly reference: Reference;
   readonly head: Head;
   readonly places: readonly Place[];
   /** Worker processes that have not ended. */
   readonly working: Set<Process>;
-  born: number;
+  /** The networks that workers have built. A killed worker cannot free them, so the world does. */
+  readonly computes: { dispose(): void }[];
   /** Number of faults that have happened so far. */
   faults: number;
   /**
@@ -112,59 +141,55 @@ export interface World {
    * the round's own.
    */
   hadNaN: boolean;
+  hasFailedCheckpoint: boolean;
   /** Whether the run is complete, and safe on disk. */
   isOver: boolean;
   /** An error of a process that none may have; undefined while there is none. */
   failure: unknown;
 }
 
-export function createWorld(seed: number, emit?: (line: string) => void): World {
+export const headHost = 'head';
+/** The `--keep` of every run. */
+export const keptCheckpoints = 2;
+
+export async function createWorld(seed: number, emit?: (line: string) => void): Promise<World> {
   const random = createRandom(seed);
   const clock = createWorldClock(random);
   const trace = createTrace(clock.nowMs, emit);
-  const hasLazyPhases = drawsLazyPhases(seed);
-  const drawn = { ...drawSettings(random), hasLazyPhases };
+  const drawn = drawSettings(random, drawsLazyPhases(seed));
   const isMixed = drawsMixedMachines(seed);
   const settings = isMixed
     ? { ...drawn, workersWanted: mixedMachines.length, minWorkers: Math.min(3, drawn.minWorkers) }
     : drawn;
-  const {
-    seed: runSeed,
-    batchSize,
-    shardCount,
-    onNonfinite = 'stop',
-    wire = 'float32',
-  } = settings.run;
   const spares = random.chance(25) && !isMixed ? 1 : 0;
   const isLent = settings.isMesh && settings.auditRate === 0;
   const plight =
     (isLent && (['narrow links', 'bad memory', 'bad memory'] as const)[seed % 10]) || 'any';
-  const reference = referenceOf({
-    seed: runSeed,
-    batchSize,
-    shardCount,
-    onNonfinite,
-    wire,
-    hasLazyPhases,
-  });
+  const reference = await referenceOf(settings.run);
+  const system = createSystem(clock, random, trace);
+  writeInputs(system);
   return {
-    settings: chooseJob(seed, settings, reference),
+    settings: await chooseJob(seed, settings, reference),
     plight: isMixed ? 'mixed machines' : plight,
     isSpread: seed % 17 === 16,
-    hasBuckets: [5, 8].includes(seed % 9),
+    hasOwnComputes: seed % 9 === 8,
     compileMs: seed % 7 === 4 ? 1000 : 0,
     random,
     clock,
     trace,
     network: createSimulatedNetwork(random, trace),
-    mailboxes: createMailboxes(random, trace),
-    disk: createDisk(),
+    system,
     reference,
     head: {
       process: undefined,
       troubles: new Set(),
       healthySinceMs: undefined,
-      runtime: undefined,
+      stop() {},
+      state: undefined,
+      term: 0,
+      savedRound: 0,
+      wrongWorkers: new Set(),
+      diskFailures: 0,
       nextRound: 0,
       progressMs: 0,
       hasGathered: false,
@@ -176,40 +201,47 @@ export function createWorld(seed: number, emit?: (line: string) => void): World 
       ...(isMixed && { backends: mixedMachines[index]! }),
     })),
     working: new Set(),
-    born: 0,
+    computes: [],
     faults: 0,
     hadNaN: false,
+    hasFailedCheckpoint: false,
     isOver: false,
     failure: undefined,
   };
 }
 
 /** Two machines agree, one can follow them from a faster backend, and one cannot. */
-const mixedMachines = [[usualBackend], [usualBackend], ['faster', usualBackend], ['slower']];
-export const drawsMixedMachines = (seed: number): boolean => seed % 34 === 16;
+const mixedMachines = [[usualBackend], [usualBackend], ['jit', usualBackend], ['wasm']];
+const drawsMixedMachines = (seed: number): boolean => seed % 34 === 16;
 
 /** Whether the phases of a world have `every`, `from` and `sameBatch`. */
-export const drawsLazyPhases = (seed: number): boolean => [11, 14, 21].includes(seed % 23);
+const drawsLazyPhases = (seed: number): boolean => [11, 14, 21].includes(seed % 23);
 
 /** Makes a pool of one world in eleven, and gives early stopping to another. */
-function chooseJob(seed: number, settings: Settings, reference: Reference): Settings {
+async function chooseJob(
+  seed: number,
+  settings: Settings,
+  reference: Reference,
+): Promise<Settings> {
+  await reference.trainTo(settings.totalSteps);
   if (seed % 22 === 5 || seed % 22 === 15)
     return { ...settings, isPool: true, evaluateEverySteps: undefined };
   if (seed % 11 !== 0) return settings;
   const patience = 1 + (seed % 2);
   const scores: number[] = [];
   do {
-    const [line] = reference.evaluationLines(scores.length + 1);
+    await reference.trainTo(scores.length + 1);
+    const [line] = reference.step(scores.length + 1).evaluationLines;
     scores.push((JSON.parse(line!) as { metrics: { score: number } }).metrics.score);
   } while (scores.length - 1 - scores.indexOf(Math.min(...scores)) < patience);
   const earlyStopping = { patience, plannedSteps: scores.length + 3 };
   return { ...settings, totalSteps: scores.length, evaluateEverySteps: 1, earlyStopping };
 }
 
-function createPlace(name: string, hasMailbox: boolean): Place {
+function createPlace(name: string, isBesideHead: boolean): Place {
   return {
     name,
-    hasMailbox,
+    host: isBesideHead ? headHost : name,
     workerName: name,
     link: { silent: 'neither way', delayMs: usualDelayMs, damagePercent: 0, repeatPercent: 0 },
     slowness: 1,
@@ -217,32 +249,29 @@ function createPlace(name: string, hasMailbox: boolean): Place {
     hasLied: false,
     process: undefined,
     stop: () => {},
-    lives: 0,
+    jobSeconds: new Set(),
     strangerSinceMs: 0,
     troubles: new Set(),
     healthySinceMs: undefined,
   };
 }
 
-function drawSettings(random: Random): Settings {
+function drawSettings(random: Random, hasLazyPhases: boolean): Settings {
   const shardCount = random.between(1, 6);
   const workersWanted = random.between(1, 4);
   // Audits of some rounds only may let a wrong gradient pass: in such a run nobody computes one.
   const drawnAuditRate = workersWanted === 1 ? 0 : random.pick([0, 0, 0.5, 1, 1]);
-  const run: RunSettings = {
-    recipe: { name: 'simulated', hash: recipeHash },
-    seed: random.between(1, 3),
-    batchSize: random.pick([6, 7, 8]),
+  // These go by the shards, since the networks are compiled for each combination.
+  const wire = (['bf16', 'bf16-both', shardCount === 2 ? 'int8-both' : 'fp8-int8'] as const)[
+    shardCount % 3
+  ]!;
+  const run: Run = {
+    seed: 1 + (shardCount % 3),
+    batchSize: [8, 7, 6, 7, 6, 8][shardCount - 1]!,
     shardCount,
-    execution: 'graph',
-    ...(random.chance(30) ? { onNonfinite: 'skip' } : {}),
-    ...(random.chance(30)
-      ? {
-          wire: (['bf16', 'bf16-both', shardCount === 2 ? 'int8-both' : 'fp8-int8'] as const)[
-            shardCount % 3
-          ]!,
-        }
-      : {}),
+    onNonfinite: random.chance(30) ? 'skip' : 'stop',
+    wire: random.chance(30) ? wire : 'float32',
+    hasLazyPhases,
   };
   const totalSteps = random.between(1, 4);
   const minWorkers = random.between(drawnAuditRate > 0 ? 2 : 1, workersWanted);
@@ -250,7 +279,7 @@ function drawSettings(random: Random): Settings {
   const isMesh = random.chance(50);
   // Audits keep a star, so half as many of these runs have them. Elsewhere a loan should last some
   // steps.
-  const auditRate = isMesh && (drawnAuditRate < 1 || run.seed === 1) ? 0 : drawnAuditRate;
+  const auditRate = isMesh && (drawnAuditRate < 1 || random.chance(33)) ? 0 : drawnAuditRate;
   const stretch = isMesh && auditRate === 0 ? 3 : 1;
   return {
     run,
@@ -275,7 +304,11 @@ export function examine(world: World, patient: Patient): void {
   const isWell =
     patient.troubles.size === 0 &&
     patient.process !== undefined &&
-    ('runtime' in patient ? patient.runtime !== undefined : true);
+    ('state' in patient ? patient.state !== undefined : true);
   if (!isWell) patient.healthySinceMs = undefined;
   else patient.healthySinceMs ??= world.clock.nowMs();
 }
+
+/** The length that a run is started with. A pool has none. */
+export const plannedSteps = ({ isPool, earlyStopping, totalSteps }: Settings): number =>
+  isPool ? 0 : (earlyStopping?.plannedSteps ?? totalSteps);

@@ -9,7 +9,7 @@ import { readFile } from 'node:fs/promises';
 import { hostname } from 'node:os';
 import { join } from 'node:path';
 import type { TestContext } from 'node:test';
-import { connect, type Stop, systemClock } from '@lockstep/shared';
+import { connect, silentLogger, type Stop, systemClock } from '@lockstep/shared';
 import { runTraining } from '../../packages/coordinator/src/session/train.ts';
 import { parseCommandLine } from '../../packages/coordinator/src/options/command-line.ts';
 import { createConsole } from '../../packages/coordinator/src/reporting/console.ts';
@@ -26,7 +26,6 @@ import { openListener } from '../../packages/worker/src/mesh/listener.ts';
 import { runWorker } from '../../packages/worker/src/runtime.ts';
 import { createSharing } from '../../packages/worker/src/wire/sharing.ts';
 import { jit, wasm } from './numerics.ts';
-import { silentLog } from '../simulation/coordinator.ts';
 import {
   filesOf,
   type Finished,
@@ -215,7 +214,7 @@ async function work(
         ballot && { newBallot: () => ballot },
       ),
     clock: systemClock,
-    log: silentLog,
+    log: silentLogger,
     stopRequested,
   });
   if (code !== undefined) throw new Error(`Worker ${name} ended with ${code}: ${reason}`);

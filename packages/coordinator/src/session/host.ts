@@ -1,4 +1,4 @@
-/** What a session needs of its machine, and the real one. The simulator has a host of its own. */
+/** What a session needs of its machine: ports, a clock, shared memory, threads and local workers. */
 import { mkdtemp } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -81,7 +81,7 @@ export function createHost(
   program: Program,
   ports: PortChoices = onlyGivenPorts(options),
 ): Host {
-  const { log, whenNeeded, onWorkersLost } = program;
+  const { log, whenNeeded, onWorkersLost, listenForWorkers: listen = listenForWorkers } = program;
   const isInBackground = whenNeeded !== undefined;
   const clock = isInBackground ? backgroundClock : systemClock;
   compileUpdates(log.info);
@@ -94,7 +94,7 @@ export function createHost(
         const lock = await acquireLock('endpoint', bind);
         const listening = { options: { ...options, bind }, keys, whenNeeded, log };
         try {
-          return { lock, transport: await listenForWorkers(listening, refused) };
+          return { lock, transport: await listen(listening, refused) };
         } catch (error) {
           await lock.release();
           throw error;

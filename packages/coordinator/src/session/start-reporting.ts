@@ -52,7 +52,7 @@ export async function startReporting(
   workerTimes: () => WorkerTimes | undefined,
   cleanups: Cleanups,
 ): Promise<Reporting> {
-  const { log } = program;
+  const { log, startHttpServer: startServer = startHttpServer } = program;
   const { nowMs } = systemClock;
   const about = {
     name: recipe.name,
@@ -93,7 +93,7 @@ export async function startReporting(
   const lastScrape = createLastScrape();
   await program.earlyHealth?.close();
   const serve = (port: number): Promise<HttpServer> =>
-    startHttpServer({
+    startServer({
       host: options.metricsHost,
       port,
       publicUrl: options.metricsUrl,

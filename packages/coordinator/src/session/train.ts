@@ -67,6 +67,7 @@ export function runTraining(
       const host = createHost(placement, access, program, listPortChoices(planned));
       const session: Session = await openSession(job, host, [
         ...callbacks,
+        ...(program.callbacks ?? []),
         stopIfRenamed(run.rescue, () => session),
       ]);
       cleanups.defer(session.close);

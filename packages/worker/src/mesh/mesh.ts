@@ -20,8 +20,6 @@ const connectTimeoutMs = 10_000;
 export type Mesh = ReturnType<typeof createMesh>;
 
 export interface MeshOptions {
-  /** False if the members run within one process. */
-  readonly mayShare?: boolean;
   readonly newBallot?: () => Ballot;
 }
 
@@ -29,7 +27,7 @@ export interface MeshOptions {
 export function createMesh(
   listener: MeshListener,
   clock: Clock,
-  { mayShare = true, newBallot = createBallot }: MeshOptions = {},
+  { newBallot = createBallot }: MeshOptions = {},
 ) {
   const links = createLinks(listener.connect, clock);
   const inbox = createInbox(listener.server);
@@ -64,7 +62,7 @@ export function createMesh(
       const members = loan.members.map(({ peer }) => peer).join();
       if (kept?.members !== members) {
         kept?.buffers.close();
-        kept = { members, buffers: createBuffers(mayShare), ballot: newBallot() };
+        kept = { members, buffers: createBuffers(true), ballot: newBallot() };
       }
       const { group, greet } = createGroup(loan, { ...kept, links, inbox, clock });
       // This fires before the other members time out on this worker, since only this side can

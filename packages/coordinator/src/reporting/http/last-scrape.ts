@@ -5,6 +5,7 @@
  * Servers are told apart by their connections, which they keep between scrapes. One that connects
  * anew each time, as through some proxies, counts as many, and so gets the whole wait.
  */
+import { systemClock, type Timer } from '@lockstep/shared';
 
 /** Longest wait for the last scrapes. The Prometheus of deploy/ comes every two seconds. */
 const defaultTimeoutMs = 6_000;
@@ -32,15 +33,15 @@ export function createLastScrape(timeoutMs: number = defaultTimeoutMs) {
     async wait(): Promise<void> {
       const awaited = new Set(latest);
       if (awaited.size === 0) return;
-      let timer: NodeJS.Timeout | undefined;
+      let timer: Timer | undefined;
       await new Promise<void>((resolve) => {
         answered = (connection) => {
           awaited.delete(connection);
           if (awaited.size === 0) resolve();
         };
-        timer = setTimeout(resolve, timeoutMs);
+        timer = systemClock.after(timeoutMs, resolve);
       });
-      clearTimeout(timer);
+      timer?.cancel();
     },
   };
 }

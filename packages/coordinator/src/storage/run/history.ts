@@ -65,7 +65,7 @@ export async function readHistory(
 }
 
 /** Creates the history of a run as it was saved, or at its beginning. */
-export function createHistory(
+function createHistory(
   directory: string,
   { totalSteps = Infinity, info }: HistoryOptions,
   saved?: SavedHistory,

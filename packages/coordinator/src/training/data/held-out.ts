@@ -80,22 +80,7 @@ async function createScoreQuality(): Promise<NonNullable<HeldOut['scoreQuality']
   return (real, generated) => (scoresOf ??= createQualityScores(real))(generated);
 }
 
-/**
- * Cuts batches for evaluations from datasets that are in memory. `inputs`: what each evaluation
- * reads of its dataset.
- */
-export function createResidentHeldOut(
-  inputs: readonly (readonly DataInput[])[],
-  datasets: readonly Readable[],
-  batchSize: number,
-): Omit<HeldOut, 'close'> {
-  return {
-    ...joined(datasets.map((dataset, index) => residentSource(dataset, inputs[index]!))),
-    bytes: batchBytes(inputs, batchSize),
-  };
-}
-
-function joined(sources: readonly Omit<Source, 'close'>[]): Omit<HeldOut, 'bytes' | 'close'> {
+function joined(sources: readonly Source[]): Omit<HeldOut, 'bytes' | 'close'> {
   return {
     counts: sources.map(({ count }) => count),
     until: (batch) => sources[batch.evaluation]!.until(batch),

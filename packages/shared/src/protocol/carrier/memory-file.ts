@@ -20,10 +20,13 @@ import { windowsCalls } from './memory-file-windows.ts';
  */
 export type Views = (offset: number, length: number) => Float32Array | undefined;
 
+export interface SystemCalls extends MemoryCalls {
+  /** Returns the memory that `map` has mapped at an address. */
+  readonly view: (address: bigint, bytes: number) => ArrayBufferLike;
+}
+
 /** Undefined on other systems, and where koffi, which makes the calls, has no binary. */
-function loadCalls():
-  | (MemoryCalls & { readonly view: (address: bigint, bytes: number) => ArrayBuffer })
-  | undefined {
+function loadCalls(): SystemCalls | undefined {
   const callsOf = system.isLinux ? linuxCalls : system.api === 'win32' ? windowsCalls : undefined;
   const koffi = callsOf && loadKoffi();
   try {
@@ -34,9 +37,14 @@ function loadCalls():
   }
 }
 
-let loaded: { readonly calls: ReturnType<typeof loadCalls> } | undefined;
+let loaded: { readonly calls: SystemCalls | undefined } | undefined;
 /** Loads native code at the first call: a process that shares no memory needs none. */
 const systemCalls = () => (loaded ??= { calls: loadCalls() }).calls;
+
+/** Has the simulator's calls used in place of the system's, or with undefined those again. */
+export function useSystemCalls(calls: SystemCalls | undefined): void {
+  loaded = calls && { calls };
+}
 
 /**
  * Creates a file in memory that holds this token. Returns its descriptor; undefined where the
@@ -103,8 +111,8 @@ export function isSharedMemory(view: ArrayBufferView, access: 'read' | 'write' =
 }
 
 /** Unmaps a file's memory when no view of it is left. */
-const mapped = new FinalizationRegistry<{ address: bigint; bytes: number }>(({ address, bytes }) =>
-  systemCalls()!.unmap(address, bytes),
+const mapped = new FinalizationRegistry<{ calls: MemoryCalls; address: bigint; bytes: number }>(
+  ({ calls, address, bytes }) => calls.unmap(address, bytes),
 );
 
 /**
@@ -115,7 +123,7 @@ export function viewMemoryFile(descriptor: number, access: Access): Views | unde
   const calls = systemCalls();
   if (calls?.cannotShrink(descriptor) !== true) return undefined;
   /** The whole file, mapped again whenever it has grown. */
-  let memory = new ArrayBuffer(0);
+  let memory: ArrayBufferLike = new ArrayBuffer(0);
   const mapAll = (): void => {
     const bytes = fstatSync(descriptor).size;
     if (bytes <= memory.byteLength) return;
@@ -123,7 +131,7 @@ export function viewMemoryFile(descriptor: number, access: Access): Views | unde
     if (address === undefined) return;
     memory = calls.view(address, bytes);
     accessOfBuffers.set(memory, access);
-    mapped.register(memory, { address, bytes });
+    mapped.register(memory, { calls, address, bytes });
   };
   return (offset, length) => {
     const end = offset + length * 4;
