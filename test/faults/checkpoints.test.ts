@@ -32,7 +32,8 @@ const length = 5000;
  * under way.
  */
 const stores = 5;
-const kills = isLong ? 100 : 4;
+/** The simulator tries the moments between two writes. */
+const kills = 4;
 const cuts = isLong ? 100 : 10;
 const writes = isLong ? 200 : 40;
 const EIO = 5;

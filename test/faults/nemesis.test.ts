@@ -2,8 +2,8 @@
  * The nemesis: minutes of faults by chance, after which weights and losses are those of a run that
  * nothing disturbed, and nothing is left.
  *
- * `npm run test:all` runs a short one with both carriers mixed, `npm run test:faults -- --nemesis
- * 30m --carrier shm --seed 7` a long one.
+ * `npm run test:long` runs short ones, `npm run test:faults -- --nemesis 30m --carrier shm --seed 7`
+ * a long one. The gate leaves random faults to the simulator.
  */
 import assert from 'node:assert/strict';
 import { describe, test, type TestContext } from 'node:test';
@@ -22,17 +22,13 @@ import { actions } from './actions.ts';
 import { drawPlan, rage } from './nemesis.ts';
 import { traitsAsked } from './network.ts';
 import { undisturbed } from './play.ts';
-import { isLong } from '../support/form.ts';
+import { longOnly } from '../support/form.ts';
 
-const seconds = Number(process.env['LOCKSTEP_NEMESIS_SECONDS'] ?? (isLong ? 20 : 10));
-/**
- * Seed of the faults that are drawn. The default is 2: seed 1 has a fault that lasts longer than
- * the short form's ten seconds, and so none.
- */
+const seconds = Number(process.env['LOCKSTEP_NEMESIS_SECONDS'] ?? 20);
 const seed = Number(process.env['LOCKSTEP_NEMESIS_SEED'] ?? 2);
-const carriers = (
-  process.env['LOCKSTEP_NEMESIS_CARRIER'] ?? (isLong ? 'shm,inline,mixed' : 'mixed')
-).split(',') as CarrierMix[];
+const carriers = (process.env['LOCKSTEP_NEMESIS_CARRIER'] ?? 'shm,inline,mixed').split(
+  ',',
+) as CarrierMix[];
 const workers = ['a', 'b', 'c'];
 const endless = 2 ** 31;
 
@@ -110,7 +106,7 @@ async function statusOf(run: Run): Promise<{ workers: { live: number } }> {
   >;
 }
 
-describe('random faults', { concurrency: 1, skip: needsProc }, () => {
+describe('random faults', { concurrency: 1, skip: needsProc || longOnly }, () => {
   for (const carrier of carriers)
     test(`${seconds} s over ${carrier} leave weights and losses unchanged (seed ${seed})`, (t) =>
       survive(t, carrier));

@@ -9,11 +9,6 @@ import type { MessageType } from './frame-link.ts';
 export type Moment =
   /** The moment when the run has done so many steps. */
   | { readonly step: number }
-  /**
-   * A moment when the worker owes an answer of a round of this phase: it is stopped there, and
-   * continues unless what is done ends it.
-   */
-  | { readonly phase: string; readonly of: Target }
   /** The moment when the nth message of this type passes on the worker's link. */
   | { readonly message: MessageType; readonly nth: number; readonly of: Target }
   /** The moment when such an event is in events.jsonl, or so many of them. */

@@ -1,5 +1,5 @@
 /**
- * Mistakes that no simulated world reaches: in signals, sockets, files, shared memory, what is
+ * Mistakes that no simulated world reaches: in signals, sockets, spawned workers, what is
  * installed, data and exports. `npm run test:faults -- --planted` makes them one at a time in a
  * copy of the project, and the test that is named must fail. Those of the programs' logic are in
  * test/simulation/planted-bugs.ts.

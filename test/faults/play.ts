@@ -12,7 +12,7 @@ import {
   tinyRecipe,
   within,
 } from '../support/harness.ts';
-import { eventsNamed, hold, type Outcome, stepsDone } from '../support/scenarios.ts';
+import { eventsNamed, type Outcome, stepsDone } from '../support/scenarios.ts';
 import { assertNothingLeft, tracesOf } from '../support/processes.ts';
 import { type Cluster, shape, startCluster } from './cluster.ts';
 import { mountSmallDisk } from '../support/small-disk.ts';
@@ -99,8 +99,6 @@ export async function play(t: TestContext, planned: Scenario): Promise<void> {
     const passed = moments[index] && within(cluster.run, JSON.stringify(entry.at), moments[index]);
     await (passed ?? moment(cluster, entry.at));
     await actions[entry.do](cluster, entry);
-    if (entry.at !== undefined && 'phase' in entry.at && entry.do !== 'kill')
-      actions.continue(cluster, { to: entry.at.of });
   }
   const { weightsSha256 } = await cluster.run.completed();
   assert.deepEqual(weightsSha256, (await expected).weightsSha256);
@@ -145,8 +143,7 @@ async function moment(cluster: Cluster, at: Entry['at']): Promise<void> {
   if ('says' in at) {
     const program = programOf(cluster, at.by);
     await eventually(program, String(at.says), () => at.says.test(program.output()));
-  } else if ('phase' in at)
-    await hold(run, { pid: programOf(cluster, at.of).child.pid!, name: at.of }, at.phase);
+  }
 }
 
 async function isShown(cluster: Cluster, evidence: Evidence): Promise<boolean> {

@@ -43,6 +43,7 @@ const own = (file: string, name: string): TestReference => ({
   file: `test/faults/${file}.test.ts`,
   name,
 });
+const inWorlds = own('simulated-worlds', 'keep their invariants, and one replays exactly');
 const beside = (file: string, name: string): TestReference => ({
   file: `packages/${file}.test.ts`,
   name,
@@ -55,18 +56,6 @@ export const faults: readonly Fault[] = [
     expected:
       'Noticed at once by its lost connection; its shards go to others in the same round. It may come back at any time.',
     scenarios: {
-      'after HELLO': {
-        entries: [
-          { at: { message: 'hello', nth: 1, of: 'b' }, do: 'kill', to: 'b' },
-          { do: 'start', to: 'b' },
-        ],
-      },
-      'after READY': {
-        entries: [
-          { at: { message: 'ready', nth: 1, of: 'b' }, do: 'kill', to: 'b' },
-          { do: 'start', to: 'b' },
-        ],
-      },
       'as WORK arrives': {
         entries: [
           { at: { message: 'work', nth: 10, of: 'b' }, do: 'kill', to: 'b' },
@@ -75,26 +64,12 @@ export const faults: readonly Fault[] = [
         shows: [lost('b')],
       },
     },
-    tests: [own('kills', 'kills at random times')],
+    tests: [inWorlds],
   },
   {
     id: 2,
     fault: 'kill -9 of a worker that computes a gradient, in either phase',
     expected: 'Others compute its shards; nothing partial is summed.',
-    scenarios: {
-      'in both phases': {
-        args: waitForLate,
-        entries: [
-          { at: { step: 10 }, do: 'nothing', to: coordinator },
-          { at: { phase: 'discriminator', of: 'b' }, do: 'kill', to: 'b' },
-          { do: 'start', to: 'b' },
-          { at: { phase: 'generator', of: 'a' }, do: 'kill', to: 'a' },
-          { do: 'start', to: 'a' },
-        ],
-        shows: [{ event: 'shards-reassigned', with: { worker: 'b' } }, lost('a')],
-        inMesh: { shows: [lost('b'), lost('a')] },
-      },
-    },
     tests: [
       inSuite(
         'lifecycle/late-worker',
@@ -106,16 +81,7 @@ export const faults: readonly Fault[] = [
     id: 3,
     fault: 'kill -9 of a worker that has just sent its gradient',
     expected: 'The gradient counts once.',
-    simulated: true,
-    scenarios: {
-      'after RESULT': {
-        entries: [
-          { at: { message: 'result', nth: 20, of: 'a' }, do: 'kill', to: 'a' },
-          { do: 'start', to: 'a' },
-        ],
-        shows: [lost('a')],
-      },
-    },
+    tests: [inWorlds],
   },
   {
     id: 4,
@@ -462,39 +428,9 @@ export const faults: readonly Fault[] = [
           { do: 'start', to: coordinator },
         ],
       },
-      'in either phase': {
-        args: waitForLate,
-        entries: [
-          { at: { step: 10 }, do: 'nothing', to: coordinator },
-          { at: { phase: 'discriminator', of: 'b' }, do: 'kill', to: coordinator },
-          { do: 'start', to: coordinator },
-          { do: 'continue', to: 'b' },
-          { at: { step: 30 }, do: 'nothing', to: coordinator },
-          { at: { phase: 'generator', of: 'a' }, do: 'kill', to: coordinator },
-          { do: 'start', to: coordinator },
-          { do: 'continue', to: 'a' },
-        ],
-        // In a mesh a run never waits for one worker alone, so none can be held in a phase.
-        inMesh: {
-          entries: [
-            { at: { message: 'round', nth: 20, of: 'b' }, do: 'kill', to: coordinator },
-            { do: 'start', to: coordinator },
-            { at: { message: 'round', nth: 61, of: 'a' }, do: 'kill', to: coordinator },
-            { do: 'start', to: coordinator },
-          ],
-        },
-      },
-      'as it starts again': {
-        entries: [
-          { at: { step: 50 }, do: 'kill', to: coordinator },
-          { do: 'start', to: coordinator },
-          { at: { says: /Resuming after/, by: coordinator }, do: 'kill', to: coordinator },
-          { do: 'start', to: coordinator },
-        ],
-      },
     },
     tests: [
-      own('kills', '${runs} runs survive ${runs * killsOfEach} coordinator kills at random times'),
+      inWorlds,
       inSuite(
         'lifecycle/lifecycle',
         'manually started workers outlive a killed coordinator and finish with the next one',
@@ -565,9 +501,12 @@ export const faults: readonly Fault[] = [
   },
   {
     id: 27,
-    fault: 'kill -9 while a checkpoint is written',
+    fault: 'kill -9 or a power loss while a checkpoint is written',
     expected: 'Every checkpoint that is there is whole.',
-    tests: [own('checkpoints', 'survive ${kills * stores} kill -9 at random times during writes')],
+    tests: [
+      own('checkpoints', 'survive ${kills * stores} kill -9 at random times during writes'),
+      inWorlds,
+    ],
   },
   {
     id: 28,
@@ -825,10 +764,7 @@ export const faults: readonly Fault[] = [
     fault: 'All replicas die at once',
     expected:
       'The steps of the loan, about a minute at most, are computed again, and reported once.',
-    simulated: true,
-    tests: [
-      inSuite('network/mesh', 'recompute lost steps and report them once if all replicas die'),
-    ],
+    tests: [inWorlds],
   },
   {
     id: 48,

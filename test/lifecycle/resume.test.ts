@@ -1,9 +1,9 @@
 /**
- * `--resume` wherever a run may have been interrupted: before it began, between two writes, after
- * the last step; moved, or with lost files.
+ * `--resume` wherever a run may have been interrupted: before it began, or after the last step;
+ * moved, or with lost files.
  */
 import assert from 'node:assert/strict';
-import { cp, mkdir, readdir, readFile, rm, writeFile } from 'node:fs/promises';
+import { cp, readdir, readFile, rm, writeFile } from 'node:fs/promises';
 import { createServer } from 'node:net';
 import { join, relative } from 'node:path';
 import { describe, test, type TestContext } from 'node:test';
@@ -198,40 +198,6 @@ describe('--resume without an existing run', { concurrency: 2 }, () => {
     assert.match(second.output(), /nothing is missing/);
     assert.equal((await readdir(join(scratch, 'runs'))).length, 1);
   });
-
-  for (const [name, kept] of [
-    ['the directory was made', []],
-    ['its folders were made', ['grids', 'checkpoints', 'model']],
-    ['half of config.json was written', ['grids', 'checkpoints', 'model', '.tmp-config.json']],
-    ['config.json was written', ['grids', 'checkpoints', 'model', 'config.json']],
-    ['losses.jsonl was made', ['grids', 'checkpoints', 'model', 'config.json', 'losses.jsonl']],
-  ] as const) {
-    test(
-      `starts the run when it was killed after ${name}`,
-      { skip: !name.startsWith('half') && longOnly },
-      async (t) => {
-        const begun = await startRun(t, { args: [...quick, ...length] });
-        await begun.endpoint();
-        begun.child.kill('SIGKILL');
-        await exitOf(begun);
-        const directory = join(await temporaryDirectory(t), 'run');
-        await mkdir(directory);
-        for (const each of kept) {
-          const from = each === '.tmp-config.json' ? 'config.json' : each;
-          await cp(join(begun.directory, from), join(directory, each), { recursive: true });
-        }
-        const run = await trainHere(t, {
-          directory,
-          args: ['--resume', ...quick, ...length, '--recipe', tinyRecipe],
-        });
-        assert.deepEqual(
-          (await run.completed()).weightsSha256,
-          (await undisturbed(t)).weightsSha256,
-        );
-        assert.deepEqual(await run.losses(), (await undisturbed(t)).losses);
-      },
-    );
-  }
 });
 
 describe('a stopped run', { concurrency: 2 }, () => {

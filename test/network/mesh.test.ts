@@ -8,7 +8,6 @@ import { join } from 'node:path';
 import { describe, test, type TestContext } from 'node:test';
 import { isLong } from '../support/form.ts';
 import {
-  eventually,
   needsSignals,
   pauseVariable,
   type Program,
@@ -118,20 +117,6 @@ describe('data-parallel replicas', { concurrency: false }, () => {
       assert.deepEqual(await eventsNamed(run, 'loan-lost'), []);
     },
   );
-
-  test('recompute lost steps and report them once if all replicas die', async (t) => {
-    const { run, workers } = await withWorkers(t, ['a', 'b']);
-    await stepsDone(run, 5);
-    for (const { child } of workers) child.kill('SIGKILL');
-    const lost = await eventually(
-      run,
-      'the loss of the loan',
-      async () => (await eventsNamed(run, 'loan-lost'))[0],
-    );
-    assert.ok(Number(lost['steps']) >= 5);
-    await worker(t, run, 'c');
-    assert.deepEqual(await resultOf(run), await undisturbed(t));
-  });
 
   test(
     'save the model when all processes are stopped, and resume as a parameter server',
