@@ -23,6 +23,7 @@ export const quickFiles: readonly string[] = [
   'packages/worker/src/networks/recurrent/scan.test.ts',
   'test/compatibility/jit-runs.test.ts',
   'test/jit/calling-convention.test.ts',
+  'test/jit/operations.test.ts',
   'test/jit/random-graphs.test.ts',
   'test/jit/random-programs.test.ts',
   'test/jit/sweeps.test.ts',

@@ -114,6 +114,16 @@ describe('layers that workers compose', () => {
       }
     });
 
+  test('a convolution with its channels first stays as it is', async () => {
+    const settings = {
+      name: 'last',
+      filters: 2,
+      kernelSize: 2,
+      dataFormat: 'channelsFirst',
+    } as const;
+    assert.ok(!(await compareWithStock((tf) => tf.layers.conv2d(settings), 'channelsFirst')));
+  });
+
   test('attention has the outputs and gradients of its plain operations', async () =>
     assert.ok(
       await compareWithStock(

@@ -74,7 +74,8 @@ function drawRecipe(
         loss({ tf, networks, x, z }) {
           const y = networks['model']!(z as Tensor, x as Tensor);
           return {
-            loss: tf.mean(tf.square(tf.sub(y, 0.7))),
+            // Sums of such small gradients would be denormal, which only generated code flushes.
+            loss: tf.mul(tf.mean(tf.square(tf.sub(y, 0.7))), index % 4 === 3 ? 1e-35 : 1),
             metrics: { largest: tf.mean(tf.max(y, 1)) },
           };
         },
@@ -113,7 +114,7 @@ describe("a worker's sum of its shards on jit", () => {
   test('has the bits of whole gradients that are added in their tree, in every way', async (t) => {
     const backend = await jit();
     const taken = new Set<string>();
-    for (let index = 0; index < scaleRuns(12); index += 1) {
+    for (let index = 0; index < scaleRuns(16); index += 1) {
       const random = createRandom(index);
       const { recipe, words, length } = drawRecipe(random, index);
       // The first shards have one sample more than the last one.

@@ -18,6 +18,7 @@ import {
 import { rareCalls } from '../numerics/rare-calls.ts';
 import { isLong } from '../support/form.ts';
 import { seed } from '../support/seed.ts';
+import { mayRunUncompiled } from '../support/uncompiled.ts';
 import { withoutRule } from './without-rule.ts';
 
 /** The calls that `wasm` has computed within compiled functions. */
@@ -139,7 +140,8 @@ describe('operations on jit', () => {
   });
 
   for (const [name, argsOf] of Object.entries(operations))
-    it(`${name} and its gradients are compiled, and agree with wasm`, () => {
+    it(`${name} and its gradients are compiled, and agree with wasm`, (t) => {
+      if (readingValues.test(name)) mayRunUncompiled(t);
       const problems = Array.from({ length: callCount }, () => problemsOf(name, argsOf())).flat();
       assert.deepEqual(problems.slice(0, 3), []);
     });

@@ -55,8 +55,17 @@ const emptyTensors: RareCall[] = [
   ]),
 ];
 
+/** The last argument of these operations decides whether a window that juts out counts, as PyTorch's `ceil_mode` does. */
+const roundedSizes = ['round', 'ceil'].flatMap((mode): RareCall[] => [
+  ['conv2d', floats(2, 6, 8, 2), floats(3, 3, 2, 3), 2, 1, 'NHWC', 1, mode],
+  ['depthwiseConv2d', floats(2, 6, 8, 2), floats(3, 3, 2, 1), 2, 1, 'NHWC', 1, mode],
+  ['maxPool', floats(2, 6, 8, 2), 3, 2, 0, mode],
+  ['avgPool', floats(2, 6, 8, 2), 3, 2, 0, mode],
+]);
+
 export const rareCalls: Readonly<Record<string, readonly RareCall[]>> = {
   'convolutions that give a single column': singleColumns,
+  'windows with a rounding mode': roundedSizes,
   'crops that are not resized': crops,
   'operations on empty tensors': emptyTensors,
 };

@@ -146,7 +146,8 @@ const firstVersions = {
 
   /**
    * On jit, the gradient of a convolution's input is right where the padding is as long as the window.
-   * In version 12, it could be shifted. And a negative padding crops, which jit ignored before.
+   * In version 12, it could be shifted. And a negative padding crops, and windows may jut out with
+   * `dimRoundingMode`. Before, most backends got these wrong.
    */
   correctsPadding: 13,
   /**

@@ -7,7 +7,7 @@ import { type Arithmetic, arithmeticHas, type Tensor, type Tf } from '@lockstep/
 import type { Conv2DAttrs } from '@tensorflow/tfjs';
 import { takesCorrection } from './current-arithmetic.ts';
 import { geometryOf } from './geometry.ts';
-import { findCrop } from './negative-padding.ts';
+import { findCrop, findOverhang, type Padded } from './padding.ts';
 import { along, paddingBefore, type Pooling, type Sizes } from './pooling.ts';
 
 type Inputs = Readonly<Record<string, Tensor>>;
@@ -409,6 +409,21 @@ function checkWindow(
   );
 }
 
+function findRepadding(
+  tf: Tf,
+  arithmetic: Arithmetic,
+  name: string,
+  inputs: Inputs,
+  attributes: Padded,
+): ReturnType<typeof findCrop> {
+  const crop = findCrop(tf, inputs, attributes);
+  const found =
+    crop ?? (/Argmax|Dilation/.test(name) ? undefined : findOverhang(tf, name, inputs, attributes));
+  // A maximum that juts out has been right on jit, so a run is not told of it.
+  const takes = crop === undefined && name.startsWith('Max') ? arithmeticHas : takesCorrection;
+  return found && takes(arithmetic, 'correctsPadding') ? found : undefined;
+}
+
 interface Engine {
   readonly backendName: string;
   runKernel?(name: string, inputs: Inputs, attributes?: object): Tensor;
@@ -430,12 +445,12 @@ export function setCorrections(tf: Tf, arithmetic: Arithmetic): void {
   engine.runKernel = (name, inputs, attributes) => {
     const isSliding = sliding.test(name);
     if (isSliding) checkWindow(name, inputs, attributes as Pooling);
-    const crop =
-      isSliding || name === 'PadV2' ? findCrop(inputs['x']!.shape, attributes!) : undefined;
-    if (crop !== undefined && takesCorrection(arithmetic, 'correctsPadding')) {
-      const x = tf.slice(inputs['x']!, crop.start, crop.size);
-      return engine.runKernel!(name, { ...inputs, x }, crop.attributes);
-    }
+    const repadded =
+      isSliding || name === 'PadV2'
+        ? findRepadding(tf, arithmetic, name, inputs, attributes!)
+        : undefined;
+    if (repadded !== undefined)
+      return repadded((x, own) => engine.runKernel!(name, { ...inputs, x }, own));
     if (
       name.endsWith('MatMul') &&
       [inputs['a'], inputs['b']].some((factor) => factor?.shape.slice(0, -2).includes(0))

@@ -170,6 +170,41 @@ describe('fastConvolutions', () => {
     assert.deepEqual(sharesOf(1, 16, 32, same([7, 7], 3)), [1, 1, 1]);
   });
 
+  // Each algorithm rounds in its own way, so stored runs depend on the choice.
+  it('keep their choice for every size', () => {
+    const counts = { direct: 0, 'shift-add': 0, winograd: 0 };
+    let checksum = 0;
+    const noting = chooseConvolutions(
+      (cheapest) => {
+        counts[cheapest] += 1;
+        checksum = (31 * checksum + cheapest.length) % 1_000_003;
+        return 'direct';
+      },
+      { convolve: (x) => x, filterGradient: (x) => x, inputGradient: (x) => x },
+    );
+    const channels = [1, 3, 7, 8, 31, 32, 64, 512];
+    const windows = [1, 2, 3, 5, 7].flatMap((taps) =>
+      [1, 2].map((stride) => [taps, stride] as const),
+    );
+    for (const batch of [1, 4, 32])
+      for (const side of [2, 7, 28])
+        for (const [taps, stride] of windows)
+          for (const [inputs, outputs] of channels.flatMap((from) =>
+            channels.map((to) => [from, to] as const),
+          )) {
+            const slides = same([side, side + 1], taps, stride);
+            const [x, filter, dy] = shapesOf(batch, inputs, outputs, slides).map((shape) =>
+              input(0, shape),
+            ) as [Node, Node, Node];
+            noting.convolve(x, filter, slides);
+            noting.inputGradient(dy, filter, slides);
+          }
+    assert.deepEqual(
+      { ...counts, checksum },
+      { direct: 10_405, 'shift-add': 828, winograd: 287, checksum: 187_510 },
+    );
+  });
+
   it('stay direct for the gradient of an image whose padding is as long as the window', () => {
     const [rows, columns] = same([16, 16], 3) as [Slide, Slide];
     const shareWith = (before: number) => sharesOf(8, 32, 32, [{ ...rows, before }, columns])[2]!;

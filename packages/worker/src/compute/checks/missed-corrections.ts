@@ -10,7 +10,7 @@ import { missedCorrections } from '@lockstep/tensorflow';
 
 const faults: Partial<Record<ArithmeticSwitch, string>> = {
   correctsPadding:
-    'a padding that is negative, or as long as the window of its convolution, gives a wrong gradient on jit',
+    'a padding that is negative, rounded up, or as long as the window of its convolution, gives a wrong gradient',
   keepsCountsExact:
     'a convolution that counts, as that of a mask does, can give small numbers in place of zeros',
   runsOwnClasses:
