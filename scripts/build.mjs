@@ -30,7 +30,7 @@ try {
 } catch (error) {
   if (!['EACCES', 'EPERM', 'EROFS'].includes(error.code)) throw error;
   fail(
-    `Lockstep has to be built, but this user cannot write to ${dirname(error.path)}: have somebody who can run 'npm run build' in ${root}.`,
+    `Lockstep has to be built, but this user cannot write to ${dirname(error.path)}: ask its owner to run 'npm run build' in ${root}.`,
   );
 }
 if (!existsSync(join(root, 'node_modules/esbuild')))

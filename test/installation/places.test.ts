@@ -1,7 +1,7 @@
 /** In another runtime or under a limit, Lockstep trains, or ends with one sentence that has the remedy. */
 import assert from 'node:assert/strict';
-import { execFileSync } from 'node:child_process';
-import { cpSync, existsSync, mkdirSync, writeFileSync } from 'node:fs';
+import { execFileSync, spawnSync } from 'node:child_process';
+import { chmodSync, cpSync, existsSync, mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, test, type TestContext } from 'node:test';
 import { errorTable } from '@lockstep/shared';
@@ -78,6 +78,21 @@ describe('limits of the system', { skip: notLinux }, () => {
 
   test('too few open files are named', (t) =>
     assertRefused(t, [...under('-n 64'), process.execPath, bins.worker], /is 64: .*ulimit -n/));
+
+  test('too few processes for the workers are named', async (t) => {
+    // The limit does not hold for root.
+    const user = ['--reuid=54321', '--regid=54321', '--clear-groups'];
+    const coordinator = [process.execPath, bins.coordinator];
+    if (spawnSync('setpriv', [...user, ...coordinator, '--version']).status !== 0)
+      return t.skip('needs root, and a Node and a clone that other users can read');
+    const HOME = await temporaryDirectory(t);
+    chmodSync(HOME, 0o777);
+    const flags = '--spawn --workers 2 --bind tcp://127.0.0.1:0 --metrics-port 0'.split(' ');
+    const command = ['prlimit', '--nproc=30', ...coordinator, ...flags, '--run-dir', `${HOME}/run`];
+    const { code, output } = await run(t, ['setpriv', ...user, ...command], { HOME });
+    assert.match(output, /raise this user's limit of 30 .*ulimit -u.* lower --workers/);
+    assert.equal(code, errorTable['workers-missing'].exitCode);
+  });
 
   test('a file system with noexec is named', async (t) => {
     const disk = smallDisk(t, 1024);

@@ -10,12 +10,14 @@ function find(limit: number | string, files: Readonly<Record<string, string>> = 
     '/proc/self/limits': `Max processes             ${limit}                   ${limit}     processes\n`,
     '/proc/self/status': status(1000, 15),
     '/proc/self/cgroup': '0::/job/step\n',
+    '/proc/loadavg': '0.10 0.20 0.30 1/555 4\n',
     '/proc/1/status': status(0, 500),
     '/proc/2/status': status(1000, 15),
     '/proc/3/status': status(1000, 40),
     ...files,
   };
   return findProcessLimit(
+    32,
     (path) => all[path] ?? '',
     () => ['1', '2', '3', '4', 'self'],
   );

@@ -1,9 +1,18 @@
-import { findLauncher, type Logger, makeDirectory, msg, option } from '@lockstep/shared';
+import {
+  findLauncher,
+  findProcessLimit,
+  LockstepError,
+  type Logger,
+  makeDirectory,
+  msg,
+  option,
+} from '@lockstep/shared';
 import type { Options } from '../../options/option-table.ts';
 import type { Runtime } from '../../training/runtime.ts';
 import type { RunKeys } from '../keys/run-keys.ts';
 import { type Devices, planLocalWorkers, reachableLocally } from './plan-local-workers.ts';
 import { type LocalWorkers, type SpawnOptions, startLocalWorkers } from './processes.ts';
+import { threadsOfWorker } from './worker-process.ts';
 
 /** How long workers have to end by themselves when their run is over. */
 export const workerGraceMs = 800;
@@ -36,8 +45,15 @@ export async function spawnWorkers(
     recipeFile,
     key: keys?.spawned,
   };
+  const workers = planLocalWorkers(flags, devices);
+  const limit = findProcessLimit(workers.length * threadsOfWorker.least);
+  if (limit !== undefined)
+    throw new LockstepError(
+      'workers-missing',
+      msg`Each worker needs at least ${threadsOfWorker.least} threads: raise ${limit}, end other programs, or lower ${option('workers')}.`,
+    );
   return startLocalWorkers({
-    workers: planLocalWorkers(flags, devices),
+    workers,
     launcher: await findLauncher(),
     logDirectory,
     logLine: log.warn,

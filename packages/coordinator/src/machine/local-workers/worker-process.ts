@@ -49,6 +49,8 @@ export interface WorkerProcess {
 
 const program = workerFile('bin', 'worker.js');
 const boundLogEveryMs = 10_000;
+/** Those of Node and ZeroMQ alone, and with those that compute. */
+export const threadsOfWorker = { least: 13, usual: 32 } as const;
 
 /**
  * Makes the C library of Linux use pages of 2 MB, if it is set before a process starts. A backend
@@ -106,7 +108,7 @@ export function startWorkerProcess(
         code,
         how: lackedMemory ? 'killed for lack of memory' : how,
         lackedMemory,
-        processLimit: hasCrashed ? findProcessLimit() : undefined,
+        processLimit: hasCrashed ? findProcessLimit(threadsOfWorker.usual) : undefined,
         failure,
         lastLines: quoteLog(logPath, earlierBytes),
       });
