@@ -239,6 +239,10 @@ const probes: Readonly<Record<ArithmeticSwitch, Probe>> = {
     'jit',
     computing([12, 12, 32], (tf, y) => tf.conv2d(y, tf.ones([3, 3, 32, 32]), 1, 'same')),
   ),
+  composesOperations: on(
+    'tensorflow',
+    computing([3], (tf, y, { x }) => tf.mul(y, tf.einsum('bi,bi->bi', x!, x!))),
+  ),
   runsOwnClasses: on(
     'wasm',
     endingIn((tf) => {

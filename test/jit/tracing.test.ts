@@ -149,13 +149,9 @@ describe('tracing on jit', () => {
     }));
 
   test('a function that fails uncompiled says first why it was not compiled', () => {
-    const filter = tf.tensor5d([1], [1, 1, 1, 1, 1]);
-    const convolve = (x: Tensor): Tensor => tf.square(tf.conv3d(x as never, filter, 1, 'valid'));
-    const x = tf.ones([1, 1, 1, 1, 1]);
-    assert.deepEqual([...compiled(tf.grad(convolve), x)], [2]);
-    const reading: Compute = (each) => tf.mul(each.dataSync()[0]!, tf.grad(convolve)(each));
-    assert.throws(() => compiled(reading, x), {
-      message: /^A loss reads a tensor's value .* failed too: the gradient of conv3d's input/,
+    const reading: Compute = (x) => tf.add(tf.tensor([0, x.dataSync()[0]!]), tf.ones([3]));
+    assert.throws(() => compiled(reading, tf.ones([1])), {
+      message: /^A loss reads a tensor's value .* failed too: .*broadcast/,
     });
   });
 });

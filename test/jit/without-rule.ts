@@ -10,7 +10,8 @@ const reasons = {
     'NonMaxSuppressionV3 NonMaxSuppressionV4 NonMaxSuppressionV5 SparseFillEmptyRows SparseReshape SparseSegmentMean SparseSegmentSum StringNGrams StringSplit StringToHashBucketFast Unique',
   'it sorts, searches or draws, which no nest of fixed loops can': 'Multinomial SearchSorted TopK',
   'it has no gradient in TF.js, so it only prepares inputs and metrics':
-    'Bincount CropAndResize DenseBincount Diag GatherNd RotateWithOffset ScatterNd SparseToDense TensorScatterUpdate',
+    'Bincount CropAndResize DenseBincount Diag RotateWithOffset SparseToDense',
+  'it only moves elements, and checks each coordinate': 'GatherNd ScatterNd TensorScatterUpdate',
 };
 
 export const withoutRule: ReadonlyMap<string, string> = new Map(

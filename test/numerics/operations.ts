@@ -524,7 +524,8 @@ export const unchecked: Readonly<Record<string, RegExp>> = {
     /^(batchNorm|concat|pad|reverse|slice)\dd$|^multiRNNCell$|^ensureShape$/,
   'recipes get their random numbers as inputs': /^rand|^dropout$|^multinomial$|^truncatedNormal$/,
   'they take no tensor of numbers': /^eye$|^broadcastArgs$|Window$|^string\./,
-  'phases cannot compute with complex numbers': /fft$|stft$|^complex$|^real$|^imag$/,
+  'they compute with complex numbers, which added-gradients.ts checks':
+    /fft$|stft$|^complex$|^real$|^imag$/,
   'they read values or give shapes that depend on them, which phases cannot':
     /^ragged|^sparse\.|nonMaxSuppression|^image\.threshold$/,
 };

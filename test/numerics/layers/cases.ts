@@ -55,9 +55,6 @@ const volume = [4, 4, 4, 2];
 const film = [3, 4, 4, 2];
 const name = 'it';
 
-const wrongConv3dGradient =
-  "TensorFlow.js's kernels for the gradients of `conv3d` are wrong on `wasm`. Use the backend `jit` or `tensorflow`";
-
 /**
  * Uses of layers, each by the layer's name in `tf.layers`, or in what recipes import; what follows
  * a comma says which use.
@@ -144,25 +141,23 @@ export const layerCases: Readonly<Record<string, LayerCase>> = {
       tf.layers.conv2dTranspose({ name, filters: 2, kernelSize: 4, strides: 2, padding: 'same' }),
     ),
   },
-  'conv3d, first': {
+  'conv3d, dilated': {
     shape: volume,
-    isFirst: true,
-    apply: through((tf) => tf.layers.conv3d({ name, filters: 2, kernelSize: 2 })),
+    apply: through((tf) =>
+      tf.layers.conv3d({ name, filters: 2, kernelSize: 2, dilationRate: 2, padding: 'same' }),
+    ),
   },
   conv3d: {
-    limitation: wrongConv3dGradient,
     shape: volume,
     apply: through((tf) => tf.layers.conv3d({ name, filters: 2, kernelSize: 2 })),
   },
   'conv3d, strides 2': {
-    limitation: wrongConv3dGradient,
     shape: volume,
     apply: through((tf) =>
       tf.layers.conv3d({ name, filters: 2, kernelSize: 3, strides: 2, padding: 'same' }),
     ),
   },
   conv3dTranspose: {
-    limitation: wrongConv3dGradient,
     shape: volume,
     apply: through((tf) => tf.layers.conv3dTranspose({ name, filters: 2, kernelSize: 2 })),
   },

@@ -160,6 +160,11 @@ const firstVersions = {
    * `className` of a built-in class was replaced by that.
    */
   runsOwnClasses: 13,
+  /**
+   * TensorFlow and WebGPU compute `einsum`, complex numbers and a dilated `conv3d` by operations that
+   * have gradients. Before, they took kernels that have none.
+   */
+  composesOperations: 13,
 } as const;
 
 export type ArithmeticSwitch = keyof typeof firstVersions;

@@ -5,10 +5,12 @@
  */
 import { type Arithmetic, arithmeticHas, type Tensor, type Tf } from '@lockstep/shared';
 import type { Conv2DAttrs } from '@tensorflow/tfjs';
+import { composeOperation } from './composed-operations.ts';
 import { takesCorrection } from './current-arithmetic.ts';
 import { geometryOf } from './geometry.ts';
 import { findCrop, findOverhang, type Padded } from './padding.ts';
 import { along, paddingBefore, type Pooling, type Sizes } from './pooling.ts';
+import { findKernel } from './replace-kernel.ts';
 
 type Inputs = Readonly<Record<string, Tensor>>;
 
@@ -102,6 +104,14 @@ const corrections = new Map<string, Correction>([
         ? asFloats(call)
         : undefined,
   ],
+  // TF.js's gradient knows of one batch axis only.
+  [
+    'GatherV2',
+    (call: Call<{ axis: number; batchDims: number }>) =>
+      call.attributes.batchDims > 1 || call.tf.getBackend() === 'wasm'
+        ? gatherInBatches(call)
+        : undefined,
+  ],
   ['Round', ({ tf, inputs: { x } }) => (x!.dtype === 'int32' ? tf.clone(x!) : undefined)],
   [
     'Cast',
@@ -141,7 +151,6 @@ const correctionsOfWasm = new Map<string, Correction>([
   // Lockstep's own products broadcast.
   ...forAll('BatchMatMul _FusedMatMul', () => undefined),
   ['StridedSlice', sliceOfPositions],
-  ['GatherV2', gatherInBatches],
   ['Sum', sumOfEmpty],
   ['Transpose', transposeOfEmpty],
   [
@@ -158,8 +167,9 @@ const correctionsOfTensorFlow = new Map<string, Correction>(
   forAll('Conv2D FusedConv2D DepthwiseConv2dNative FusedDepthwiseConv2D', convolveSingleColumn),
 );
 
+/** `jit` has these kernels too, so the message names neither backend. */
 const refuseOnWasm = (what: string): never =>
-  refuse(`${what} gives wrong results in TF.js's wasm backend: use the backend tensorflow`);
+  refuse(`${what} gives wrong results on this backend: use the backend tensorflow`);
 
 function refuse(problem: string): never {
   throw new Error(problem);
@@ -252,7 +262,7 @@ function sliceOfPositions({ tf, inputs: { x }, run }: Call<unknown>): Tensor | u
 }
 
 /**
- * With `batchDims`, the kernel takes other rows than it is asked for. So all batches become one
+ * With `batchDims`, the kernel of `wasm` takes other rows than it is asked for. So all batches become one
  * list of rows.
  */
 function gatherInBatches({
@@ -425,7 +435,7 @@ function findRepadding(
 }
 
 interface Engine {
-  readonly backendName: string;
+  readonly backendName?: string;
   runKernel?(name: string, inputs: Inputs, attributes?: object): Tensor;
 }
 
@@ -442,7 +452,16 @@ export function setCorrections(tf: Tf, arithmetic: Arithmetic): void {
     ? correctionsOfTensorFlow
     : undefined;
   const runKernel = engine.runKernel!.bind(engine);
+  // Before the first kernel, TF.js may not have chosen its backend.
+  const lacks = (kernel: string): boolean =>
+    engine.backendName !== undefined && findKernel(tf, kernel, engine.backendName) === undefined;
+  const composesAll = arithmeticHas(arithmetic, 'composesOperations');
   engine.runKernel = (name, inputs, attributes) => {
+    // The backend `cpu` trains nothing, and is the reference of tests.
+    if (lacks('FFT') || (composesAll && engine.backendName !== 'cpu')) {
+      const composed = composeOperation(tf, name, inputs, attributes);
+      if (composed !== undefined) return composed as Tensor;
+    }
     const isSliding = sliding.test(name);
     if (isSliding) checkWindow(name, inputs, attributes as Pooling);
     const repadded =
@@ -465,8 +484,11 @@ export function setCorrections(tf: Tf, arithmetic: Arithmetic): void {
       corrections.get(name) ??
       (backendName === 'wasm' ? correctionsOfWasm.get(name) : undefined) ??
       (backendName === 'tensorflow' ? ofTensorFlow : correctionsOfTfjs)?.get(name);
+    // TF.js would name its own backend, which for `jit` and `cuda` is another than the user's.
     const run = (own: Inputs, ownAttributes: object | undefined = attributes): Tensor =>
-      runKernel(name, own, ownAttributes);
+      lacks(name)
+        ? refuse(`Kernel '${name}' not registered for this backend: use other operations`)
+        : runKernel(name, own, ownAttributes);
     return correct?.({ tf, inputs, attributes: attributes as never, run }) ?? run(inputs);
   };
 }

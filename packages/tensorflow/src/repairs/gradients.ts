@@ -8,6 +8,7 @@ import {
 } from '@lockstep/shared';
 import { foldBorders, gatherResized } from './banded-gradients.ts';
 import { dilatedGradient } from './dilated-gradient.ts';
+import { broadcastProductGradient } from './einsum.ts';
 import { addMissingGradients, averagePoolGradient } from './missing-gradients.ts';
 import { repairTape } from './tape.ts';
 
@@ -157,6 +158,9 @@ const unstackGradient: GradientOf = (_, stock) => (dy, saved, attributes) =>
  */
 const gradients: readonly (readonly [string, ArithmeticSwitch | 'always', GradientOf])[] = [
   ['Conv2D', 'always', dilatedGradient],
+  ['Conv3D', 'always', dilatedGradient],
+  ['DepthwiseConv2dNative', 'always', dilatedGradient],
+  ['BatchMatMul', 'always', broadcastProductGradient],
   ['AvgPool', 'always', averagePoolGradient],
   ['AvgPool3D', 'always', averagePoolGradient],
   ['Unpack', 'always', unstackGradient],

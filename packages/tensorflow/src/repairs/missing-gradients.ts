@@ -3,6 +3,7 @@
  * differentiates in a double backward pass. They change no result, so every arithmetic has them.
  */
 import type { Tensor, Tensor4D, Tf } from '@lockstep/shared';
+import { pickingGradients } from './picking-gradients.ts';
 import { along, paddingBefore, type Pooling } from './pooling.ts';
 
 type Gradient = ReturnType<Tf['getGradient']>;
@@ -14,7 +15,7 @@ const run = (tf: Tf, kernel: string, inputs: Record<string, Tensor>, attributes?
 /** Registers the gradients. A kernel that has one keeps it. */
 export function addMissingGradients(tf: Tf): void {
   const missing = [
-    ...decisions(tf),
+    ...pickingGradients(tf),
     depthToSpaceGradient(tf),
     eluSecondDerivative(tf),
     resizeSecondDerivative(tf, 'ResizeBilinear'),
@@ -35,24 +36,6 @@ export function addMissingGradients(tf: Tf): void {
   for (const gradient of missing)
     if ((tf.getGradient(gradient.kernelName) as Gradient | undefined) === undefined)
       tf.registerGradient(gradient);
-}
-
-/** Operations that give true or false have a gradient of zero. */
-function decisions(tf: Tf): Gradient[] {
-  const ofZeros = (kernelName: string, inputsToSave: string[]): Gradient => ({
-    kernelName,
-    inputsToSave,
-    gradFunc: (_dy, saved) =>
-      Object.fromEntries(
-        inputsToSave.map((name, index) => [name, () => tf.zeros(saved[index]!.shape)]),
-      ),
-  });
-  return [
-    ...['Equal', 'NotEqual', 'Greater', 'Less', 'LessEqual', 'LogicalAnd', 'LogicalOr'].map(
-      (kernel) => ofZeros(kernel, ['a', 'b']),
-    ),
-    ...['LogicalNot', 'Any', 'All'].map((kernel) => ofZeros(kernel, ['x'])),
-  ];
 }
 
 /** The gradient of pixel shuffle moves each block of pixels back into the channels. */

@@ -1,9 +1,12 @@
 /** Repairs how TF.js's gradient tape records an operation. */
 import type { Tensor, Tf } from '@lockstep/shared';
 
+type Inputs = Readonly<Record<string, Tensor>>;
+type Gradient = (dys: Tensor[]) => Record<string, () => Tensor>;
+
 interface TapeNode {
   readonly outputs: readonly Tensor[];
-  gradient?: unknown;
+  gradient?: Gradient;
 }
 
 interface Engine {
@@ -14,7 +17,7 @@ interface Engine {
   };
   addTapeNode?(
     name: string,
-    inputs: Readonly<Record<string, Tensor>>,
+    inputs: Inputs,
     outputs: readonly Tensor[],
     gradient: unknown,
     saved: readonly Tensor[],
@@ -23,7 +26,7 @@ interface Engine {
 }
 
 /**
- * Has the tape explain a missing gradient. With `isOrdered`, it also lists an operation before the
+ * Has the tape complete each gradient, and explain one that is missing. With `isOrdered`, it also lists an operation before the
  * copies of its results that its gradient reads. TF.js lists them first, and so takes them for
  * constants: of a gradient within a loss, such as a penalty on the slope of a network with tanh, it
  * would differentiate only a part.
@@ -44,13 +47,48 @@ export function repairTape(tf: Tf, isOrdered: boolean): void {
     const isUnsaved = name === 'logSigmoid__op' && '0' in inputs;
     const saved = isUnsaved ? [tf.keep(tf.clone(inputs[0]!))] : given;
     add(name, inputs, outputs, gradient, saved, ...rest);
-    tape.at(-1)!.gradient ??= refusal(name, engine);
+    const node = tape.at(-1)!;
+    const isDiscrete = !outputs.some(({ dtype }) => dtype === 'float32' || dtype === 'complex64');
+    node.gradient =
+      node.gradient !== undefined || isDiscrete
+        ? completed(tf, inputs, isDiscrete, node.gradient)
+        : refusal(name, engine);
     if (!isOrdered) return;
     let place = tape.length - 1;
     const copies = new Set(saved);
     while (place > 0 && copies.has(tape[place - 1]!.outputs[0]!)) place -= 1;
     tape.splice(place, 0, tape.pop()!);
   };
+}
+
+/**
+ * Adds what PyTorch does for every operation. Indices and decisions change in steps, so they have a
+ * gradient of zero and pass that on. The gradient of an input that was broadcast is summed.
+ */
+function completed(tf: Tf, inputs: Inputs, isDiscrete: boolean, gradient?: Gradient): Gradient {
+  return (dys) => {
+    const found = gradient?.(dys) ?? {};
+    for (const [name, input] of Object.entries(inputs)) {
+      const compute = found[name];
+      if (input && (compute !== undefined || isDiscrete || input.dtype !== 'float32'))
+        found[name] = () => {
+          const dx = compute?.();
+          const isNone = dx === undefined || (dx.dtype !== 'float32' && dx.dtype === input.dtype);
+          return isNone ? tf.zeros(input.shape) : sumToShape(tf, dx, input.shape);
+        };
+    }
+    return found;
+  };
+}
+
+/** Sums over the axes along which `shape` was broadcast. TF.js refuses any other difference. */
+function sumToShape(tf: Tf, dx: Tensor, shape: number[]): Tensor {
+  const added = dx.rank - shape.length;
+  const isBroadcast =
+    added >= 0 && shape.every((size, axis) => size === 1 || size === dx.shape[added + axis]);
+  if (!isBroadcast || tf.util.arraysEqual(dx.shape, shape)) return dx;
+  const axes = tf.backend_util.getReductionAxes(shape, dx.shape);
+  return tf.reshape(axes.length > 0 ? tf.sum(dx, axes) : dx, shape);
 }
 
 /**

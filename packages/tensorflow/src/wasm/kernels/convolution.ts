@@ -3,16 +3,14 @@
  * that of the input by a scalar loop at a tenth of the speed, and lets XNNPACK pack the filter anew
  * after each update of the weights. `direct/` computes all three.
  */
-import { arithmeticHas, type Tf } from '@lockstep/shared';
+import type { Tf } from '@lockstep/shared';
 import type {
   backend_util,
   Conv2DAttrs,
   Conv2DBackpropFilterAttrs,
   Conv2DBackpropInputAttrs,
-  Conv3DBackpropFilterV2Attrs,
   TensorInfo,
 } from '@tensorflow/tfjs';
-import { arithmeticOf } from '../../repairs/current-arithmetic.ts';
 import { type Geometry, geometryOf, type Shape4 } from '../../repairs/geometry.ts';
 import { type BoundedCache, createBoundedCache } from './direct/bounded-cache.ts';
 import { type Plan, planFilterGradient, planForward, planInputGradient } from './direct/plans.ts';
@@ -39,27 +37,6 @@ export function repairConvolutions(tf: Tf): void {
   repairForward(tf);
   repairInputGradient(tf);
   addFilterGradient(tf);
-  refuseVolumeGradients(tf);
-}
-
-/** The kernels refuse, and not `corrections.ts`: `jit` compiles these calls, and never runs them. */
-function refuseVolumeGradients(tf: Tf): void {
-  replaceKernel(
-    tf,
-    'Conv3DBackpropFilterV2',
-    (_host, _inputs, { strides }: Conv3DBackpropFilterV2Attrs) => {
-      const isStrided = [strides].flat().some((stride) => stride > 1);
-      if (!isStrided || !arithmeticHas(arithmeticOf(tf), 'correctsOperations')) return undefined;
-      throw new Error(
-        "the gradient of conv3d with strides gives wrong results in TF.js's wasm backend: use the backend jit or tensorflow",
-      );
-    },
-  );
-  replaceKernel(tf, 'Conv3DBackpropInputV2', () => {
-    throw new Error(
-      "the gradient of conv3d's input is wrong in TF.js's wasm backend: let conv3d be the first layer with weights, or use the backend jit or tensorflow",
-    );
-  });
 }
 
 /** Returns the cache of a kernel's plans for a backend, which has a new heap if it starts again. */

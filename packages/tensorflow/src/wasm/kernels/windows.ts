@@ -1,17 +1,20 @@
 /**
- * The gradients of depthwise convolutions, which TF.js lacks, and those of max pooling, and max
- * pooling in 3D: TF.js starts each maximum at the smallest positive number, so a window without a
- * positive number loses its gradient, and in 3D its maximum.
+ * The gradients of depthwise convolutions, which TF.js lacks, and of 3D ones, which it gets wrong.
+ * Also those of max pooling, and max pooling in 3D: TF.js starts each maximum at the smallest positive
+ * number, so a window without a positive number loses its gradient, and in 3D its maximum.
  */
-import { elementCount, type Tf } from '@lockstep/shared';
+import { arithmeticHas, elementCount, type Tf } from '@lockstep/shared';
 import type {
   backend_util,
+  Conv3DBackpropFilterV2Attrs,
+  Conv3DBackpropInputV2Attrs,
   DepthwiseConv2dNativeBackpropFilterAttrs,
   DepthwiseConv2dNativeBackpropInputAttrs,
   MaxPool3DAttrs,
   MaxPoolGradAttrs,
   TensorInfo,
 } from '@tensorflow/tfjs';
+import { arithmeticOf } from '../../repairs/current-arithmetic.ts';
 import { geometryOf } from '../../repairs/geometry.ts';
 import { type Inputs, type KernelHost, replaceKernel } from './kernel-host.ts';
 
@@ -19,6 +22,7 @@ type Geometry = backend_util.Conv2DInfo | backend_util.Conv3DInfo;
 
 export function repairWindows(tf: Tf): void {
   addDepthwiseGradients(tf);
+  repairVolumeGradients(tf);
   repairMaxPooling(tf);
 }
 
@@ -75,6 +79,60 @@ function addDepthwiseGradients(tf: Tf): void {
             weight += 1, change += 1
           )
             sums[channel]! += weights[weight]! * changes[change]!;
+      });
+      return result;
+    },
+  );
+}
+
+function repairVolumeGradients(tf: Tf): void {
+  type Shape5 = [number, number, number, number, number];
+  /** Calls `each` for every term of a convolution, with its places in input, filter and result. */
+  function visitTerms(
+    shapes: readonly [input: number[], filter: number[]],
+    { strides, pad }: Omit<Conv3DBackpropInputV2Attrs, 'inputShape'>,
+    each: (pixel: number, weight: number, change: number) => void,
+  ): void {
+    const geometry = tf.backend_util.computeConv3DInfo(
+      ...(shapes as [Shape5, Shape5]),
+      strides,
+      1,
+      pad,
+    );
+    const { inChannels, outChannels } = geometry;
+    visit(geometry, (input, output, tap) => {
+      let weight = tap * inChannels * outChannels;
+      for (let pixel = input * inChannels; pixel < (input + 1) * inChannels; pixel += 1)
+        for (let channel = 0; channel < outChannels; channel += 1, weight += 1)
+          each(pixel, weight, output * outChannels + channel);
+    });
+  }
+  replaceKernel(
+    tf,
+    'Conv3DBackpropFilterV2',
+    (host, { x, dy }: Inputs<'x' | 'dy'>, attributes: Conv3DBackpropFilterV2Attrs) => {
+      const isStrided = [attributes.strides].flat().some((stride) => stride > 1);
+      if (!isStrided || !arithmeticHas(arithmeticOf(tf), 'correctsOperations')) return undefined;
+      const result = host.allocate(attributes.filterShape);
+      const [pixels, changes, sums] = [host.view(x), host.view(dy), host.view(result).fill(0)];
+      visitTerms([x.shape, result.shape], attributes, (pixel, weight, change) => {
+        sums[weight]! += pixels[pixel]! * changes[change]!;
+      });
+      return result;
+    },
+  );
+  replaceKernel(
+    tf,
+    'Conv3DBackpropInputV2',
+    (host, { dy, filter }: Inputs<'dy' | 'filter'>, attributes: Conv3DBackpropInputV2Attrs) => {
+      const result = host.allocate(attributes.inputShape);
+      const [weights, changes, sums] = [
+        host.view(filter),
+        host.view(dy),
+        host.view(result).fill(0),
+      ];
+      visitTerms([result.shape, filter.shape], attributes, (pixel, weight, change) => {
+        sums[pixel]! += weights[weight]! * changes[change]!;
       });
       return result;
     },

@@ -1,0 +1,16 @@
+import { describe, test } from 'node:test';
+import { newestArithmetic } from '@lockstep/shared';
+import { useArithmetic } from '../../packages/tensorflow/src/index.ts';
+import { tfjsNodeBackend } from '../../packages/tensorflow/src/native/graph/backend.ts';
+import { addedGradientTests } from '../numerics/added-gradients.ts';
+import { loadNative } from '../support/tensorflow.ts';
+
+describe('added gradients on tensorflow', () => {
+  for (const [title, run] of addedGradientTests)
+    test(title, async (t) => {
+      const tf = await loadNative(t);
+      if (tf === undefined) return;
+      useArithmetic(tf, newestArithmetic);
+      run(tfjsNodeBackend('tensorflow', 'CPU', tf));
+    });
+});
