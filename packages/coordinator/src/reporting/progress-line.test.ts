@@ -8,7 +8,7 @@ const view: ProgressView = {
   step: 1234,
   steps: 4680,
   epoch: 2.637,
-  epochs: 10,
+  epochs: 9.998,
   imagesPerSecond: 3412.4,
   remainingSeconds: 133,
   losses: { discriminator: 0.6949, generator: 1.2041 },
@@ -55,6 +55,7 @@ describe('progress line', () => {
       losses: {},
     };
     assert.equal(formatProgress(first), 'step 0/4680  epoch 0.0/10  0%  workers 3/4');
+    assert.equal(formatProgress({ ...first, epochs: 1.28 }), 'step 0/4680  0%  workers 3/4');
     assert.equal(
       formatProgress({ ...first, waiting: 'waiting for 1 of 4 workers' }),
       `waiting for 1 of 4 workers  ${formatProgress(first)}`,

@@ -132,7 +132,8 @@ function parts(view: ProgressView, style: Style): string[] {
   const shown: string[] = [];
   if (waiting !== undefined) shown.push(printable(waiting));
   shown.push(`${style.step}${step}/${steps}`);
-  if (style.epoch !== 'none')
+  // In a run of less than two epochs, a fraction of an epoch says no more than the percentage.
+  if (style.epoch !== 'none' && epochs >= 2)
     shown.push(
       `epoch ${epoch.toFixed(1)}${style.epoch === 'of-all' ? `/${formatEpochs(epochs)}` : ''}`,
     );
@@ -211,8 +212,9 @@ function formatRate(perSecond: number, unit: string): string {
   return `${perSecond < 10 ? perSecond.toFixed(1) : grouped(Math.round(perSecond))} ${unit}`;
 }
 
+/** A run's steps are whole, so its five epochs are really 4.998. They are written as '5'. */
 function formatEpochs(epochs: number): string {
-  return Number.isInteger(epochs) ? String(epochs) : epochs.toFixed(1);
+  return String(Number(epochs.toFixed(1)));
 }
 
 /** Writes 1234567 as '1,234,567', in every locale. */
