@@ -1,4 +1,4 @@
-# A coordinator and two workers beside Prometheus and Grafana, on this machine (docs/guides/clusters.md says how the image is built):
+# A coordinator and two workers beside Prometheus and Grafana, on this machine (docs/guides/schedulers.md says how the image is built):
 #
 #   docker compose --file deploy/compose/monitoring.yaml --file deploy/compose/training.yaml up
 #

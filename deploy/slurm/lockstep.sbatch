@@ -1,6 +1,6 @@
 #!/bin/bash
 # One run as one job: a worker for each node, with all of its GPUs, and the coordinator on the first. Submit it from a directory that has
-# Lockstep installed, on a disk that all nodes share; what follows the script's name are options of the coordinator (docs/guides/clusters.md):
+# Lockstep installed, on a disk that all nodes share; what follows the script's name are options of the coordinator (docs/guides/schedulers.md):
 #
 #   sbatch --nodes=2 --ntasks-per-node=1 --gpus-per-node=8 --cpus-per-task=32 lockstep.sbatch --batch-size 1024 --shards 16 --keys keys --run-dir runs/mine
 #

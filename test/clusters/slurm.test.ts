@@ -73,7 +73,7 @@ describe('Slurm', { skip: skipWithoutSlurm, concurrency: false }, () => {
   test("the manual's command trains one run on the tasks of a job step", async (t) => {
     const { environment } = await startSlurm(t);
     const files = await runFiles(t);
-    const manual = readFileSync(join(root, 'docs/guides/clusters.md'), 'utf8');
+    const manual = readFileSync(join(root, 'docs/guides/schedulers.md'), 'utf8');
     const [, layout, command] = /^ {4}srun (.*) (coordinator slurm .*)$/m.exec(manual)!;
     assert.equal(layout, '--nodes=2 --ntasks-per-node=1 --gpus-per-node=8 --cpus-per-task=32');
     const here = command!

@@ -531,7 +531,7 @@ for (const [code, byName] of Object.entries(cases) as [
 describe('--help and --version', { concurrency: 2 }, () => {
   for (const [program, example] of [
     ['coordinator', 'coordinator --workers 4 --spawn'],
-    ['worker', 'worker --gpu 1 --connect tcp://trainer:5555'],
+    ['worker', 'worker --gpu 1 --connect tcp://trainer:5555 --key worker.key'],
   ] as const) {
     test(`${program} --help shows examples, ${program} --version the version`, async (t) => {
       const help = await refusal(t, program, ['--help']);

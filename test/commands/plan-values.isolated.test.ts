@@ -16,6 +16,7 @@ import type {
   OpenData,
   OpenDataOptions,
 } from '../../packages/coordinator/src/training/data/open-data.ts';
+import { findTables, readPage, type Table } from '../repository/markdown.ts';
 import { fewDigits } from '../support/few-digits.ts';
 import { isLong } from '../support/form.ts';
 import { root, temporaryDirectory } from '../support/harness.ts';
@@ -146,6 +147,22 @@ describe('planned hyperparameters', () => {
     assert.ok(advised.size >= 4);
     for (const flags of advised)
       assert.deepEqual(await sizeOf('gpu', flags), [7031, 32, 2048], flags);
+  });
+
+  test('four-gpus.md gives the sizes of the default run on both kinds of device', async () => {
+    const [{ rows }] = findTables(readPage('docs/start/four-gpus.md')) as [Table];
+    for (const [index, device] of (['cpu', 'gpu'] as const).entries()) {
+      const { values, totalSteps } = await plan(device);
+      assert.deepEqual(
+        rows[index]!.slice(1).map((cell) => Number(cell.replace(',', ''))),
+        [
+          (await sizeOf(device, ''))[1],
+          values['batchSize']!.value,
+          values['epochs']!.value,
+          totalSteps,
+        ],
+      );
+    }
   });
 
   test('the documented flags restore the former plan on GPUs', async () => {

@@ -14,7 +14,7 @@ const introduction = `# Fault tolerance
 <!-- Made from test/faults/table.ts by \`npm run test:faults -- --write\`, which runs every test it names. Do not edit. -->
 
 What can go wrong with a run, and what happens then. "Survived": its tests, with real or simulated processes, end with the weights and losses of an undisturbed
-run, or with the sentence and exit code that are described. Rows 1 to 45 describe a star, and the others what differs for [replicas](../../docs/guides/gpus.md#star-or-replicas). See also [what a run does not survive](#what-a-run-does-not-survive).
+run, or with the sentence and exit code that are described. Rows 1 to 45 describe a star, and the others what differs for [replicas](../../docs/reference/topologies.md). See also [what a run does not survive](#what-a-run-does-not-survive).
 
 To try it on a run of your own that trains with \`--spawn\`:
 

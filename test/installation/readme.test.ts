@@ -71,6 +71,8 @@ const commands: Record<string, (checkout: Checkout, t: TestContext) => Promise<v
       text.match(/(?<=Weights \(SHA-256\):.*) \w+ [0-9a-f]{8}/g) ?? [];
     assert.equal(weightsIn(output).length, 2, output);
     assert.match(output, /Recipe conv-gan: [^]*Evaluation quality after step 4: fid/);
+    const [, sevens] = /^ {2}(npx .* sample --class 7)$/m.exec(output) ?? [];
+    await prints(sevens!, /seed-0-7/)(checkout);
     const [, again] =
       /^Try next:$[^]*^ {2}(npx .* --workers 1 --spawn)$.*the same weights, bit for bit$/ms.exec(
         output,
@@ -85,7 +87,6 @@ const commands: Record<string, (checkout: Checkout, t: TestContext) => Promise<v
     assert.equal(code, 0, output);
     assert.match(output, /^ {2}lockstep-native --cuda$/m);
   },
-  'coordinator sample --class 7': prints('coordinator sample --class 7', /seed-0-7/),
   'coordinator --help': async (checkout) =>
     assert.match(
       (await checkout.run('coordinator --help')).output,
@@ -329,7 +330,6 @@ const commands: Record<string, (checkout: Checkout, t: TestContext) => Promise<v
 const firstCommands = [
   'npm ci && npm start',
   'npm run link',
-  'coordinator sample --class 7',
   'coordinator --help',
   'worker --help',
   'coordinator recipe --list',

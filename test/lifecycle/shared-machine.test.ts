@@ -95,7 +95,7 @@ describe('worker --persistent', () => {
 
 test("the guide's sweep with train() outlives a rate that diverges", async (t) => {
   const directory = await temporaryDirectory(t);
-  const guide = await readFile(join(root, 'docs/guides/gpus.md'), 'utf8');
+  const guide = await readFile(join(root, 'docs/guides/sweeps.md'), 'utf8');
   const small = {
     recipe: join(root, 'test/fixtures/fragile.mjs'),
     data: fewDigits[1],

@@ -82,7 +82,7 @@ describe('figures in the docs', () => {
     const models = readFigures(readResults('models')[0], /^(?!geometric)/, 'jit / PyTorch');
     const [least, second] = models.map(Number).toSorted((left, right) => left - right);
     checkConclusion(
-      'README.md',
+      benchmarks,
       'nine are faster than with PyTorch, and one is level',
       models.length === 10 && Math.abs(least! - 1) <= 0.05 && second! > 1.05,
     );
@@ -126,7 +126,7 @@ describe('figures in the docs', () => {
     const [own, peer] = [/^training: Lockstep/, /^training: DDP/].map((row) =>
       readNumber(steps, row, '2 workers'),
     );
-    checkQuote('README.md', 'takes # times as long as with DDP', [(own! / peer!).toFixed(2)]);
+    checkQuote(benchmarks, 'takes # times as long as with DDP', [(own! / peer!).toFixed(2)]);
 
     // Without one of four workers, a step takes 4 / 3 as long.
     const slowed = readFigures(readResults('stragglers')[0], /, one /, 'ratio').map(Number);

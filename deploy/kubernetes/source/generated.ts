@@ -1,6 +1,6 @@
 /**
  * The files of deploy/kubernetes, as they should be. What is meant is explained in
- * docs/guides/clusters.md.
+ * docs/guides/schedulers.md.
  */
 import { fileURLToPath } from 'node:url';
 import { PodMonitor } from '@kubernetes-models/prometheus-operator/monitoring.coreos.com/v1/PodMonitor';

@@ -41,14 +41,14 @@ const presentTable = { ...sourceTable, ...dryRunTable, ...optionTable };
 const shortHelp: Readonly<Record<OptionGroup, HelpGroup<keyof typeof presentTable>>> = {
   model: {
     title: 'Model and data',
-    common: ['recipe', 'data', 'epochs', 'batchSize', 'learningRate', 'seed'],
+    common: ['recipe', 'data', 'epochs', 'steps', 'batchSize', 'shards', 'learningRate', 'seed'],
   },
   workers: { title: 'Workers', common: ['spawn', 'workers', 'bind', 'keys'] },
   start: {
     title: 'Start and continue',
     common: ['runDir', 'resume', 'initFrom', 'config', 'dryRun'],
   },
-  progress: { title: 'Progress', common: ['evaluateEvery'] },
+  progress: { title: 'Progress', common: ['evaluateEvery', 'metricsPort'] },
   arithmetic: { title: 'Arithmetic', common: [] },
   privacy: { title: 'Differential privacy', common: [] },
   speed: { title: 'Speed', common: [] },
@@ -65,17 +65,17 @@ const usage = {
   name: 'coordinator',
   synopsis: '[COMMAND] [OPTIONS]',
   purpose:
-    "Trains a model on several workers: processes or GPUs, on one machine or many. The same seed gives the same weights, bit for bit, whatever the number of workers.\n\nTo train a GAN on MNIST with four GPUs, start 'coordinator --workers 4', and 'worker --gpu 0' for GPUs 0 to 3. Prometheus finds their metrics through port 9464.",
+    "Trains a model on several workers: processes or GPUs, on one machine or many. The same seed gives the same weights, bit for bit, whatever the number of workers.\n\nTo train a GAN on MNIST with four GPUs, start 'coordinator --workers 4', and 'worker --gpu 0' for GPUs 0 to 3. Prometheus finds their metrics through port 9464. See docs/start/four-gpus.md.",
   commands: commandPurposes,
   groups,
   examples: [
     ['coordinator --workers 4 --spawn', 'train on this machine with four workers'],
     ['coordinator --data photos --spawn', 'train a model of a folder of images, on every GPU'],
     [
-      'coordinator --workers 4 --bind tcp://0.0.0.0:5555 --keys keys',
-      'wait for four workers from any machine that has a key',
+      'coordinator keys\ncoordinator --workers 4 --bind tcp://0.0.0.0:5555 --keys keys',
+      'wait for four workers from machines that have a copy of keys/worker.key',
     ],
-    ['coordinator --resume --epochs 20', 'continue the newest run, to 20 epochs in total'],
+    ['coordinator --resume --spawn --epochs 20', 'continue the newest run, to 20 epochs in total'],
     ['coordinator --config runs/mine/config.json --spawn', 'repeat a run, with the same weights'],
   ],
 } as const;

@@ -121,11 +121,11 @@ const fixedTable = {
     check: whole(1, 2 ** 20),
   },
   shards: {
-    group: 'arithmetic',
+    group: 'model',
     defaultDescription:
       "on GPUs by the recipe's size of a shard; else one for each 64 samples, from 4 to 64",
     describe:
-      'Number of micro-batches in a batch. One worker may compute several; workers beyond this number are spares',
+      'Number of micro-batches (shards) into which each batch is split. One worker may compute several; workers beyond this number are spares',
     check: whole(1, maximumShardsOption),
   },
   seed,
@@ -279,15 +279,14 @@ const fixedTable = {
 const changeableTable = {
   workers: {
     group: 'workers',
-    defaultDescription:
-      '1; with --spawn, one for each free NVIDIA GPU, or else for each CPU core, as far as shards and memory allow',
+    defaultDescription: '1, or as many as --spawn starts',
     describe: 'Start training when this many workers have joined',
     check: whole(1, 1024),
   },
   spawn: {
     group: 'workers',
     describe:
-      'Also start the workers here: one for each free NVIDIA GPU, or else for each CPU core, as far as shards and memory allow',
+      'Also start the workers here: one for each free NVIDIA GPU, or else for each CPU core, but no more than --shards, or than fit into memory',
     check: truth,
   },
   gpus: {
@@ -516,7 +515,7 @@ const changeableTable = {
     group: 'speed',
     default: 'auto',
     describe:
-      'Which process averages the gradients and updates the weights: the coordinator (star, a parameter server), every worker in a replica of its own (mesh, an all-reduce), or as the recipe and the workers suggest (auto; see docs/guides/gpus.md). The weights are the same',
+      'Which process averages the gradients and updates the weights: the coordinator (star, a parameter server), every worker in a replica of its own (mesh, an all-reduce), or as the recipe and the workers suggest (auto; see docs/reference/topologies.md). The weights are the same',
     check: choice(['auto', 'star', 'mesh'] as const),
   },
   threads: {

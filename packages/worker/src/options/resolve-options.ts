@@ -52,14 +52,14 @@ const usage = {
   groups,
   examples: [
     ['worker --gpu 0', 'join the coordinator on this machine with GPU 0'],
-    ['worker --gpu 1 --connect tcp://trainer:5555', 'join a coordinator on another machine'],
+    ['worker', 'the same with a free GPU, or with the CPU if there is no GPU'],
     [
-      'worker --processes 0 --connect tcp://trainer:5555',
-      'the same with all GPUs or cores of this machine as one worker',
+      'worker --gpu 1 --connect tcp://trainer:5555 --key worker.key',
+      "join the host 'trainer', with a copy of its keys/worker.key",
     ],
     [
-      'worker --connect tcp://trainer:5555 --key worker.key',
-      'join a coordinator that asks for keys',
+      'worker --processes 0 --connect tcp://trainer:5555 --key worker.key',
+      'the same with all GPUs or cores of this machine as one worker',
     ],
     ['worker --backend webgpu', 'use the first GPU of any vendor'],
     ['worker --backend wasm', 'use one CPU core, without any native library'],

@@ -16,7 +16,9 @@ export function describePlan(cluster: PlannedCluster, samples: number): string {
   const { threads: known } = costsWith(costs, threads);
   const count = (number: number): string => (number === 1 ? 'one thread' : `${number} threads`);
   const assumed =
-    known === threads ? '' : `; for ${count(threads)} by arithmetic (docs/guides/gpus.md)`;
+    known === threads
+      ? ''
+      : `; for ${count(threads)} by arithmetic (docs/benchmarks/communication.md)`;
   const measured = `Constants of ${costs.machine}, measured with ${count(known)} (${costs.date})${assumed}.`;
   const batches = batchesFor(cluster, best, samples);
   const gpus = cluster.hosts * cluster.gpus;

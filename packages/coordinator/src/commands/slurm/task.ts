@@ -26,7 +26,7 @@ export function taskOf(environment: NodeJS.ProcessEnv, role: Role | undefined) {
     if (value === undefined)
       throw new LockstepError(
         'usage',
-        `coordinator slurm needs the environment variable ${name}: start it as a Slurm task, with srun (docs/guides/clusters.md).`,
+        `coordinator slurm needs the environment variable ${name}: start it as a Slurm task, with srun (docs/guides/schedulers.md).`,
       );
     return value;
   };

@@ -1,6 +1,6 @@
 /**
  * Whether rounds run in a star or in replicas, and which workers borrow the model. Either way gives
- * the same bits (docs/guides/clusters.md).
+ * the same bits (docs/reference/topologies.md).
  */
 import {
   deviceKindOf,
