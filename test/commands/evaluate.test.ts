@@ -26,8 +26,8 @@ async function scoresOf(t: TestContext, runDir: string, ...flags: string[]): Pro
 }
 
 /** A recipe without names or lists of inputs. Its metric is the mean index of a field's classes. */
-const recipeOn = (field: string): string => `export default ({ data }) => ({
-  batchSize: 4, epochs: 1, data: { ${field}: data.${field} },
+const recipeOn = (field: string, more = ''): string => `export default ({ data }) => ({
+  batchSize: 4, epochs: 1, data: { ${field}: data.${field} }, ${more}
   networks: { line: (tf) => tf.sequential({ layers: [tf.layers.dense({ units: 1, inputShape: [1] })] }) },
   phases: [{ loss: ({ networks, ${field} }) => networks.line(${field}.toFloat().expandDims(1)).square() }],
   evaluations: [{ metrics: ({ ${field} }) => ({ index: ${field} }) }],
@@ -82,7 +82,8 @@ describe('evaluate, for the evaluations of a recipe', () => {
     const own = join(folder, 'faces.csv');
     await writeFiles(folder, {
       ...others,
-      'recipe.mjs': recipeOn('label'),
+      // For a recipe without images, a cell of pixels is a column like any other.
+      'recipe.mjs': recipeOn('label', 'real: { shape: [8, 8, 1], range: [0, 1] },'),
       'faces.csv': packed(',Usage', ...training, rows(6, 'glad', ',PublicTest')),
     });
     const args = ['--recipe', join(folder, 'recipe.mjs'), '--data', own, '--steps', '2'];
