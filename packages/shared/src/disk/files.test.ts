@@ -204,6 +204,7 @@ describe('file helpers', () => {
       'EIO',
       'EMFILE',
       'ENFILE',
+      'EFBIG',
       'ENOTDIR',
       'EEXIST',
       'ENOENT',

@@ -95,6 +95,12 @@ const problems = [
     unixAdvice('Raise the limit (ulimit -n)', 'End other programs'),
   ],
   [
+    /^EFBIG$/,
+    'write',
+    'a file is larger than allowed',
+    `${unixAdvice('Raise the limit (ulimit -f)', 'Format the disk with NTFS')}, or ${move}`,
+  ],
+  [
     /^(ENOTDIR|EEXIST)$/,
     'use',
     'there is a file where a directory is needed',
