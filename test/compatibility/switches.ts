@@ -243,6 +243,19 @@ const probes: Readonly<Record<ArithmeticSwitch, Probe>> = {
     'tensorflow',
     computing([3], (tf, y, { x }) => tf.mul(y, tf.einsum('bi,bi->bi', x!, x!))),
   ),
+  tracksInnerLayers: on(
+    'wasm',
+    endingIn((tf) => {
+      class Holder extends tf.layers.Layer {
+        static readonly className = 'Holder';
+        private readonly inner = tf.layers.dropout({ rate: 0.5, seed: 1 });
+        override call(inputs: Tensor | Tensor[], kwargs: object): Tensor {
+          return this.inner.apply(inputs, kwargs) as Tensor;
+        }
+      }
+      return new Holder({ name: 'last' });
+    }),
+  ),
   runsOwnClasses: on(
     'wasm',
     endingIn((tf) => {

@@ -1,4 +1,4 @@
-/** Workers rebuild every layer of TensorFlow.js from what `fit` sends, or refuse it by name. */
+/** Workers copy every layer of TensorFlow.js from what `fit` sends, or refuse it by name. */
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import { compileFunction } from 'node:vm';
@@ -27,32 +27,10 @@ async function rebuild(model: LayersModel): Promise<void> {
 }
 
 describe('layers in fit', () => {
-  test("every layer's config reaches the workers", async () => {
+  test('every layer reaches the workers', async () => {
     const refused: Record<string, string> = {};
     for (const [name, layer] of Object.entries(layerCases))
       await rebuild(modelOf(layer)).catch((error: Error) => (refused[name] = error.message));
     assert.deepEqual(Object.keys(refused), ['randomWidth'], JSON.stringify(refused));
-  });
-
-  test('a layer may store its constructor argument if getConfig() returns the settings', async () => {
-    type Config = { factor?: number; offset?: number; inputShape?: number[]; name?: string };
-    class Gain extends tf.layers.Layer {
-      static className = 'Gain';
-      private readonly config: Config;
-      constructor(config: Config) {
-        super(config);
-        this.config = config;
-      }
-      override getConfig() {
-        return { ...super.getConfig(), factor: this.config.factor ?? 1 };
-      }
-    }
-    const rebuildWith = (config: Config): Promise<void> =>
-      rebuild(
-        modelOf({ shape: [3], apply: (_, input) => new Gain(config).apply(input) } as LayerCase),
-      );
-    for (const config of [{}, { factor: 3 }, { factor: 3, name: 'mine' }, { inputShape: [3] }])
-      await rebuildWith(config);
-    await assert.rejects(rebuildWith({ offset: 2 }), /its 'config.offset' is 2 in the script/);
   });
 });

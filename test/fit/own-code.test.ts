@@ -92,21 +92,14 @@ describe("fit, with a class that has the className of one of TensorFlow.js's", (
   const [x, y] = [normal([8, 3], 1), normal([8, 1], 2)];
   const args = { ...quiet, epochs: 2, batchSize: 4 };
 
-  test("trains it, and the script's next model with the built-in class", async () => {
-    for (const make of [() => new Halving({}), () => tf.layers.dropout({ rate: 0 })]) {
-      const [ours, theirs] = twins(() => build(make()));
+  test("trains it beside the built-in class, and the script's next model with that alone", async () => {
+    const builtIn = (): Layer => tf.layers.dropout({ rate: 0 });
+    for (const make of [() => [new Halving({}), builtIn()], () => [builtIn()]]) {
+      const [ours, theirs] = twins(() => build(...make()));
       assertClose(
         (await fit(ours, x, y, { ...args, lockstep })).history,
         (await theirs.fit(x, y, args)).history,
       );
     }
   });
-
-  test('refuses a model that has both classes', () =>
-    assert.rejects(
-      fit(build(new Halving({}), tf.layers.dropout({ rate: 0 })), x, y, { ...args, lockstep }),
-      {
-        message: /class Halving needs a name that no other class of the model has/,
-      },
-    ));
 });

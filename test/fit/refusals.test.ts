@@ -17,19 +17,6 @@ function withLayers(...layers: unknown[]): LayersModel {
   return model;
 }
 
-/** A layer whose setting matters in training only, and is missing in its configuration. */
-class Forgetful extends tf.layers.Layer {
-  static className = 'Forgetful';
-  private readonly factor: number;
-  constructor(config: { factor?: number; name?: string }) {
-    super(config);
-    this.factor = config.factor ?? 1;
-  }
-  override call(inputs: Tensor | Tensor[], { training }: { training?: boolean }): Tensor {
-    return tf.mul([inputs].flat()[0]!, training === true ? this.factor : 1);
-  }
-}
-
 class Coin extends tf.layers.Layer {
   static className = 'Coin';
   override call(inputs: Tensor | Tensor[], { training }: { training?: boolean }): Tensor {
@@ -37,12 +24,14 @@ class Coin extends tf.layers.Layer {
   }
 }
 
-/** Its inner layer gets weights at its first use, which are not among the model's. */
-class Residual extends tf.layers.Layer {
-  static className = 'Residual';
-  private readonly inner = tf.layers.dense({ units: 1 });
+class Counting extends tf.layers.Layer {
+  static className = 'Counting';
+  override build(): void {
+    this.addWeight('seen', [], 'float32', tf.initializers.zeros(), undefined, false);
+  }
   override call(inputs: Tensor | Tensor[]): Tensor {
-    return tf.add([inputs].flat()[0]!, this.inner.apply(inputs) as Tensor);
+    this.weights[0]!.write(this.weights[0]!.read().clone().mul(1));
+    return [inputs].flat()[0]!;
   }
 }
 
@@ -76,33 +65,6 @@ const refused: Record<string, [model: () => LayersModel, says: RegExp, args?: Fi
       }),
     /^The variable '(hidden|x)', which 'loss' uses, is an object of the class WeakMap/,
   ],
-  'a weight of the model in a loss': [
-    () => {
-      const model = dense(sgd);
-      const [kernel] = model.getWeights();
-      model.compile({
-        optimizer: 'sgd',
-        loss: (_: Tensor, output: Tensor) => tf.add(output, tf.sum(kernel!)),
-      });
-      return model;
-    },
-    /'kernel', which 'loss' uses, is a weight of the model/,
-  ],
-  'a layer in two nested models': [
-    () => {
-      const shared = tf.layers.dense({ inputShape: [1], units: 1 });
-      const nested = () => {
-        const inputs = tf.input({ shape: [1] });
-        return tf.model({ inputs, outputs: shared.apply(inputs) as typeof inputs });
-      };
-      return withLayers(nested(), nested());
-    },
-    /is in two nested models/,
-  ],
-  'a setting that getConfig leaves out': [
-    () => withLayers(new Forgetful({ factor: 2, name: 'mine' })),
-    /^Workers cannot rebuild the layer 'mine': its 'factor' is 2 in the script, and 1 when/,
-  ],
   'a loss that counts its calls': [
     () => {
       let calls = 0;
@@ -116,9 +78,9 @@ const refused: Record<string, [model: () => LayersModel, says: RegExp, args?: Fi
     () => withLayers(new Coin({ name: 'mine' })),
     /^The layer 'mine' calls Math\.random\(\)/,
   ],
-  'a layer that builds another at its first use': [
-    () => withLayers(new Residual({ name: 'mine' })),
-    /^The layer 'mine' holds a weight that is not among those of the model/,
+  'a layer that writes a weight': [
+    () => withLayers(new Counting({ name: 'mine' })),
+    /^A layer or a loss writes the weight 'mine\/seen'/,
   ],
   'a loss that uses this': [
     () => dense(sgd, { loss: new Scaled().loss }),

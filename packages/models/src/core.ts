@@ -93,9 +93,11 @@ export {
   allLayers,
   isModel,
   layerSettings,
+  listedWeights,
+  withHeldLayers,
   type Weight,
   weightsInOrder,
-} from './recipes/layer-settings.ts';
+} from './inference/layer-settings.ts';
 export { maximumRecipeBytes } from './recipes/recipe-modules.ts';
 export { chooseToken } from './inference/choose-token.ts';
 export {
@@ -116,6 +118,7 @@ export {
   isOwnClass,
 } from './inference/built-in-class.ts';
 export { innerLayers, inputOf, isLayer, type Layer, layersOf } from './inference/layer.ts';
+export { trackHeldWeights } from './inference/held-weights.ts';
 export { configOf } from './inference/model-config.ts';
 export { correctRepeatedInputs } from './inference/repeated-inputs.ts';
 export { isAutomaticName, nameWeights, topologyOf } from './inference/topology.ts';
@@ -140,6 +143,15 @@ export {
   type NetworkBuilder,
 } from './inference/trained-networks.ts';
 export { type NextLogits, writeTexts } from './inference/write-texts.ts';
-export { outerVariables } from './recipes/outer-variables.ts';
+export {
+  type Accessors,
+  type CopiedValues,
+  type Entry,
+  libraryRoots,
+  type Members,
+  type Properties,
+  type Reference,
+} from './recipes/copied-values.ts';
+export { bindingOf, outerVariables, privateFieldsOf } from './recipes/outer-variables.ts';
 export { rememberVariables } from './recipes/recipe-variables.ts';
 export { type StatefulCall, watchCalls } from './recipes/watch-calls.ts';

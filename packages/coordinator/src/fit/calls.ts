@@ -4,6 +4,7 @@ import { type Journal, openJournal } from './journal.ts';
 import { type Call, ModelTrainer } from './model-trainer.ts';
 import { checkOptions, type FitOptions } from './options.ts';
 import { compiledOf, internalsOf, tensorFlowOf } from './script-tf.ts';
+import { settleLayers } from './settle-layers.ts';
 
 export interface Context {
   readonly tf: Tf;
@@ -48,6 +49,7 @@ export async function inCall<Result>(
       'usage',
       'This model is already being trained: await the other call first.',
     );
+  settleLayers(tf, model);
   if (!known.has(given))
     known.set(given, { tf, trainer: new ModelTrainer(tf, model.optimizer.iterations) });
   const { trainer } = known.get(given)!;

@@ -6,6 +6,8 @@ import { allLayers, isModel, type Layer } from '@lockstep/models/core';
 import { elementCount, type LayersModel } from '@lockstep/shared';
 import type { Field } from './rows.ts';
 
+type Shapes = readonly Pick<Field, 'shape'>[];
+
 const budgetElements = 2 ** 20;
 
 /** The elements of one sample, in which an axis of any length counts as 1. */
@@ -15,7 +17,7 @@ const sampleSize = ({ shape }: { readonly shape: readonly (number | null)[] }): 
 const sumOf = (sizes: readonly number[]): number => sizes.reduce((sum, size) => sum + size, 0);
 
 /** How many times as large these inputs are as `sampleSize` says. */
-function growthOf(model: LayersModel, fields: readonly Field[]): number {
+function growthOf(model: LayersModel, fields: Shapes): number {
   const inputs = fields.slice(0, model.inputs.length);
   return (
     sumOf(inputs.map(({ shape }) => elementCount(shape))) / sumOf(model.inputs.map(sampleSize))
@@ -37,7 +39,7 @@ function countRecurrentResults(layer: Layer): number {
 }
 
 /** Estimates the elements that all layers of a model compute for one sample. */
-export function countActivations(model: LayersModel, fields: readonly Field[]): number {
+export function countActivations(model: LayersModel, fields: Shapes): number {
   const layers = allLayers(model);
   const outputs = layers.flatMap(({ inboundNodes }) =>
     inboundNodes.flatMap(({ outputTensors }) => outputTensors),
@@ -49,7 +51,7 @@ export function countActivations(model: LayersModel, fields: readonly Field[]): 
 }
 
 /** Estimates the elements that a model returns for one sample. */
-export const countOutputs = (model: LayersModel, fields: readonly Field[]): number =>
+export const countOutputs = (model: LayersModel, fields: Shapes): number =>
   sumOf(model.outputs.map(sampleSize)) * growthOf(model, fields);
 
 /** The samples of this size that the budget has room for: at least `fewest`, and at most `most`. */
@@ -57,5 +59,5 @@ export const affordableSamples = (elements: number, fewest: number, most: number
   Math.min(most, Math.max(fewest, Math.floor(budgetElements / elements)));
 
 /** Whether a single sample exceeds the budget. */
-export const isLarge = (model: LayersModel, fields: readonly Field[]): boolean =>
+export const isLarge = (model: LayersModel, fields: Shapes): boolean =>
   countActivations(model, fields) > budgetElements;

@@ -66,7 +66,7 @@ export async function compareLosses(
   // A model that draws noise outside of training differs from itself, and cannot be compared.
   if (!agrees(theirs!) && compute() === ours)
     refuse(
-      `Workers compute the loss ${theirs} for the first samples, but the script's model computes ${ours}, so the workers' copy of the model differs. Does a layer or a loss depend on something that is neither in getConfig() nor in a variable?`,
+      `Workers compute the loss ${theirs} for the first samples, but the script's model computes ${ours}, so the workers' copy of the model differs. Does a layer or a loss depend on something that is neither in a field nor in a variable, such as a change to TensorFlow.js?`,
     );
   return { scriptMs };
 }

@@ -214,6 +214,12 @@ export function chooseSharding(
     warnOnce(
       'Weight constraints are applied after each update, as in Keras. model.fit ignores them.',
     );
+  const listed = internalsOf(model).collectedTrainableWeights;
+  const twice = listed.find((weight, index) => listed.indexOf(weight) !== index);
+  if (twice !== undefined)
+    warnOnce(
+      `The model lists the weight '${twice.originalName}' twice. It is updated once in a step, as in Keras. model.fit would update it twice.`,
+    );
 
   const forNormalization = normalizes
     ? Math.max(1, Math.floor(batchSize / normalizedSamples))

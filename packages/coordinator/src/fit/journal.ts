@@ -10,6 +10,7 @@ import { configOf, weightsInOrder } from '@lockstep/models/core';
 import { type LayersModel, LockstepError, makeDirectory, sha256, type Tf } from '@lockstep/shared';
 import { acquireLock } from '../storage/disk/lock.ts';
 import type { Results } from './pool/turn.ts';
+import { describeAsFormerly } from './former-setup.ts';
 import { type JournalFiles, openJournalFiles } from './journal-files.ts';
 import { isDisposed, restoreModel, saveModel } from './model-file.ts';
 import { describeModel } from './model-recipe.ts';
@@ -55,13 +56,30 @@ function hashOfRows({ fields }: Rows): string {
   return hash.digest('hex').slice(0, 16);
 }
 
-function hashOfSetup({ tf, call: { model, options } }: Script, args: unknown): string {
+const hashOf = ({ call: { model, options } }: Script, description: unknown[], args: unknown) => {
   const { seed, shards, precision, wire } = options;
-  const connections = (configOf(model)['layers'] as { inboundNodes: unknown }[]).map(
-    (each) => each.inboundNodes,
-  );
-  const parts = [describeModel(tf, model), connections, learningRateOf(model.optimizer), args];
+  const parts = [...description, learningRateOf(model.optimizer), args];
   return sha256(JSON.stringify([...parts, seed, shards, precision, wire])).slice(0, 16);
+};
+
+/** Hashes of releases after 0.16.0 begin with this. */
+const setupPrefix = '2:';
+
+/** Hashes a call. If the entry that is due is of an earlier release, it hashes as that did. */
+function hashOfSetup(script: Script, args: unknown, due: Entry | undefined): string {
+  const { tf } = script;
+  const { model } = script.call;
+  if (due === undefined || due.setup.startsWith(setupPrefix))
+    return setupPrefix + hashOf(script, [describeModel(tf, model)], args);
+  const description = describeAsFormerly(tf, model);
+  if (description === undefined) {
+    warnOnce(
+      "An earlier release has written the run directory, so Lockstep cannot check that the script's own layers, losses and arguments are still the same.",
+    );
+    return due.setup;
+  }
+  const layers = configOf(model)['layers'] as { inboundNodes: unknown }[];
+  return hashOf(script, [description, layers.map(({ inboundNodes }) => inboundNodes)], args);
 }
 
 const journals = new Map<string, Journal>();
@@ -118,7 +136,11 @@ export class Journal {
       );
     if (!this.models.some((each) => each.given === given)) this.models.push({ tf, given });
     const model = this.models.findIndex((each) => each.given === given);
-    const identity = { setup: hashOfSetup(script, args), data: rows && hashOfRows(rows), model };
+    const identity = {
+      setup: hashOfSetup(script, args, this.files.entries[this.replayed]),
+      data: rows && hashOfRows(rows),
+      model,
+    };
     const usingWeights = new Set<number>();
     for (let at = this.replayed; this.files.entries[at]?.setup === identity.setup; at += 1) {
       const entry = this.files.entries[at]!;

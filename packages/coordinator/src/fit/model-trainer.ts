@@ -209,7 +209,7 @@ export class ModelTrainer {
     unwatched(() => refuseOwnState(tf, model, fields, batchSize));
     // The script's layers have been called, and may have filled caches.
     const description = describeModel(tf, model);
-    const key = modelKey(tf, model, description);
+    const key = modelKey(model, description);
     // Workers keep both forms of a model that changes back and forth.
     const isCostly = known?.steps === steps - 1 && key !== this.formerKey;
     this.changesInARow = isCostly ? this.changesInARow + 1 : 0;

@@ -2,17 +2,11 @@
  * Refuses code of a script that does something else in each call. Workers record a step once and
  * repeat it, so a counter would stand still, and a coin be tossed once.
  */
-import { watchCalls } from '@lockstep/models/core';
+import { watchCalls, weightsInOrder } from '@lockstep/models/core';
 import type { LayersModel, Tf } from '@lockstep/shared';
 import { withCompiledKernels } from '@lockstep/tensorflow';
 import { describeModel, firstChange } from './model-recipe.ts';
-import {
-  distinctLayerProbes,
-  hasBuiltInLosses,
-  layerProbes,
-  lossProbe,
-  runProbe,
-} from './probes.ts';
+import { distinctLayerProbes, hasBuiltInLosses, lossProbe, runProbe } from './probes.ts';
 import type { Field } from './rows.ts';
 import { refuse } from './script-tf.ts';
 
@@ -32,24 +26,30 @@ export function refuseOwnState(
   const ofLoss = hasBuiltInLosses(model)
     ? []
     : [['A loss or a metric', lossProbe(tf, model, fields, 1)] as const];
-  const ofLayers = layerProbes(tf, model);
+  const ofLayers = distinctLayerProbes(tf, model);
   if (ofLoss.length + ofLayers.length === 0) return;
-  const callAll = (layers: typeof ofLayers): void => {
-    const named = layers.map(([{ name }, probe]) => [`The layer '${name}'`, probe] as const);
+  const callAll = (): void => {
+    const named = ofLayers.map(([{ name }, probe]) => [`The layer '${name}'`, probe] as const);
     for (const [subject, probe] of [...ofLoss, ...named])
       if (callsRandom(tf, () => runProbe(tf, probe, 2) ?? runProbe(tf, probe, batchSize)))
         refuse(
           `${subject} calls Math.random(), and workers would repeat its first result in every step. Draw a number for each sample with tf.randomUniform, and compute with that tensor.`,
         );
   };
-  // The first call may fill a cache, or build a layer within a layer, which `describeModel`
-  // refuses.
+  const weights = weightsInOrder(model);
+  const values = weights.map(({ val }) => val.dataId);
+  // The first call may fill a cache.
   const change = withCompiledKernels(tf, () => {
-    callAll(ofLayers);
+    callAll();
     const before = describeModel(tf, model);
-    callAll(distinctLayerProbes(tf, model));
+    callAll();
     return firstChange(before, describeModel(tf, model));
   });
+  const written = weights.find(({ val }, index) => val.dataId !== values[index]);
+  if (written !== undefined)
+    refuse(
+      `A layer or a loss writes the weight '${written.originalName}', and workers change weights only by the optimizer and by batch normalization. Write it in a callback, such as onBatchEnd.`,
+    );
   if (change !== undefined)
     refuse(
       `${change} changes whenever the model is computed, but on workers it would keep its first value. Change it from outside, between two calls, such as those of a loop with epochs: 1.`,

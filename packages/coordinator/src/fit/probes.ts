@@ -103,13 +103,32 @@ export const hasBuiltInLosses = ({ loss, metrics }: LayersModel): boolean =>
     .every((each) => typeof each !== 'function');
 
 /** Whether a layer runs code of the script: as its own, in its activation, or in a cell or a layer that it wraps. */
-const hasOwnCode = (layer: Layer): boolean =>
+export const hasOwnCode = (layer: Layer): boolean =>
   [layer, ...allLayers(layer)]
     .flatMap((each): unknown[] => [each, Reflect.get(each, 'activation')])
     .some(
       (each) =>
         (each === layer || classNameOf(each) !== undefined) && builtInClassOf(each) === undefined,
     );
+
+/**
+ * Batch normalization within the layer uses its moving averages, and so leaves them unchanged:
+ * `chooseSharding` has a rule of its own for it.
+ */
+function callInTraining(layer: Layer, inputs: Tensor[]): Tensor | Tensor[] {
+  const normalizing = allLayers(layer).filter(
+    (each) => builtInClassOf(each) === 'BatchNormalization',
+  );
+  for (const each of normalizing) {
+    const call = each.call.bind(each);
+    each.call = (given) => call(given, { training: false });
+  }
+  try {
+    return layer.call(inputs, { training: true });
+  } finally {
+    for (const each of normalizing) Reflect.deleteProperty(each, 'call');
+  }
+}
 
 /** What a built-in layer does with the script's code in two time steps, it does in all. */
 const probedSteps = 2;
@@ -127,7 +146,7 @@ export function layerProbes(tf: Tf, model: LayersModel): [Layer, Probe][] {
     const probe: Probe = {
       make: (samples) => sizes.map((shape, index) => madeUp(tf, samples, shape, index)),
       compute(inputs) {
-        const outputs = [layer.call(inputs, { training: true })].flat();
+        const outputs = [callInTraining(layer, inputs)].flat();
         // One row for each sample, from all outputs whose first axis is the batch.
         const ofSamples = outputs.filter(
           (_, index) => index === 0 || outputTensors[index]?.shape[0] === shapes[0]![0],

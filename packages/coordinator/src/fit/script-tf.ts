@@ -63,5 +63,7 @@ export function compiledOf(tf: Tf, model: LayersModel): LayersModel {
 
 /** The weights that `model.fit` trains: those of `compile`, unless their layer was frozen since. */
 export function trainedWeights(model: LayersModel): Weight[] {
-  return internalsOf(model).collectedTrainableWeights.filter(({ val }) => val.trainable);
+  return [...new Set(internalsOf(model).collectedTrainableWeights)].filter(
+    ({ val }) => val.trainable,
+  );
 }

@@ -5,7 +5,6 @@ import type { Network } from '../training/arithmetic/model.ts';
 import { prepareToChange } from '../training/arithmetic/sent-weights.ts';
 import type { ModelChange } from '../training/core/events.ts';
 import { assign, learningRateOf, optimizerState, setIterations } from './script-optimizer.ts';
-import { refuse } from './script-tf.ts';
 
 type Variable = Weight['val'];
 
@@ -28,11 +27,7 @@ function placesOf(
     ]),
   );
   const places = weightsInOrder(model).map((weight, index) => {
-    const found = parameters.get(names[index]!);
-    if (found?.shape.join() !== weight.shape.join())
-      refuse(
-        `Workers build the weight '${weight.originalName}' with a shape other than [${weight.shape.join(', ')}]. Let the layer's getConfig() return all its settings.`,
-      );
+    const found = parameters.get(names[index]!)!;
     const kind = 'frozen' in found ? 'frozen' : 'momentum' in found ? 'moving average' : 'trained';
     return [
       weight,

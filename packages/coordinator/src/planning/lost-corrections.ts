@@ -59,6 +59,7 @@ function describeFaults({
     correctsPadding: false,
     keepsCountsExact: false,
     runsOwnClasses: false,
+    tracksInnerLayers: false,
     composesOperations: false,
     compilesMoreKernels: false,
     avoidsNansInFingerprint: false,

@@ -40,6 +40,7 @@ export function builtInClassOf(value: unknown): string | undefined {
 
 /** Undefined for a value that TF.js cannot serialize. */
 export function classNameOf(value: unknown): string | undefined {
-  const { getClassName } = (value ?? {}) as { readonly getClassName?: unknown };
+  if (typeof value !== 'object' || value === null) return undefined;
+  const { getClassName } = value as { readonly getClassName?: unknown };
   return typeof getClassName === 'function' ? (getClassName.call(value) as string) : undefined;
 }

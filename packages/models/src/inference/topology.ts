@@ -42,7 +42,10 @@ export async function nameWeights(
   build: () => LayersModel | Promise<LayersModel>,
 ): Promise<ReadonlySet<string>> {
   const layers = layersOf(model);
-  if (!layers.some(hasAutomaticName)) return new Set();
+  // `trackHeldWeights` has added those of inner layers, which TF.js may have named.
+  const hasHeldWeights =
+    model.weights.length > model.layers.flatMap(({ weights }) => weights).length;
+  if (!hasHeldWeights && !layers.some(hasAutomaticName)) return new Set();
   const again = await build();
   const names = layersOf(again).map(({ name }) => name);
   const pathsAgain = again.weights.map(({ originalName }) => originalName.split('/'));

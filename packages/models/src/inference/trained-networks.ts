@@ -10,6 +10,7 @@ import {
   type Tensor,
   type Tf,
 } from '@lockstep/shared';
+import { trackHeldWeights } from './held-weights.ts';
 import { correctRepeatedInputs } from './repeated-inputs.ts';
 import { withNoise, withSeededRandom } from './seeded-random.ts';
 import { nameWeights } from './topology.ts';
@@ -24,8 +25,13 @@ export async function buildTrained(
 ): Promise<LayersModel> {
   try {
     correctRepeatedInputs(tf);
-    const buildEmpty = (): ReturnType<NetworkBuilder> =>
-      withoutInitializers(tf, () => build(withSeededRandom(tf)));
+    const buildEmpty = async (): Promise<LayersModel> => {
+      const built = await withoutInitializers(tf, () => build(withSeededRandom(tf)));
+      // Runs before the switch `tracksInnerLayers` have only the weights that layers list.
+      return built.weights.length < Object.keys(weights).length
+        ? withoutInitializers(tf, () => trackHeldWeights(tf, built))
+        : built;
+    };
     const model = await buildEmpty();
     await nameWeights(model, buildEmpty);
     const built = new Map(

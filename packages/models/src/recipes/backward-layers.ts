@@ -1,7 +1,8 @@
 /** Finds the layers of a model that the backward pass goes through. */
 import type { LayersModel } from '@lockstep/shared';
+import { isOwnClass } from '../inference/built-in-class.ts';
 import { isLayer, type Layer } from '../inference/layer.ts';
-import { isModel, weightsInOrder } from './layer-settings.ts';
+import { allLayers, isModel, weightsInOrder } from '../inference/layer-settings.ts';
 
 type SymbolicTensor = LayersModel['outputs'][number];
 
@@ -21,6 +22,9 @@ export function findBackwardLayers(model: LayersModel, trained: readonly object[
     const requiresGradient =
       inputs.includes(true) || weightsInOrder(layer).some((weight) => trainedSet.has(weight));
     if (requiresGradient) found.add(layer);
+    // The order in which a user's layer calls those that it holds is not known.
+    if (isOwnClass(layer.constructor) && (requiresGradient || layer.trainable))
+      for (const held of allLayers(layer)) found.add(held);
     return requiresGradient;
   }
 

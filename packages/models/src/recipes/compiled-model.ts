@@ -1,11 +1,10 @@
 /**
- * The recipe of a model that a script has compiled, for `fit`. Workers build its layers from their
- * configuration, and TF.js's own `compile` says what the names of its losses and metrics mean.
+ * The recipe of a model that a script has compiled, for `fit`. Workers get a copy of its
+ * layers, and TF.js's own `compile` says what the names of its losses and metrics mean.
  */
 import {
   type Apply,
   type LayersModel,
-  LockstepError,
   type NumberSpec,
   type OptimizerSpec,
   type Recipe,
@@ -13,9 +12,10 @@ import {
   type Tensor,
   type Tf,
 } from '@lockstep/shared';
-import { allLayers, layerSettings, type Weight, weightsInOrder } from './layer-settings.ts';
-import { builtInClassOf, isOwnClass } from '../inference/built-in-class.ts';
-import type { Layer } from '../inference/layer.ts';
+import { listWeights } from '../inference/held-weights.ts';
+import type { Code, CopiedValues, Reference } from './copied-values.ts';
+import type { Weight } from '../inference/layer-settings.ts';
+import { readValues, refusing } from './value-reader.ts';
 
 type CompileArgs = Parameters<LayersModel['compile']>[0];
 type MetricFunction = (target: Tensor, output: Tensor) => Tensor;
@@ -28,19 +28,19 @@ export interface CompiledModel {
   readonly optimizer: OptimizerSpec;
   /** Each of the script's `weightsInOrder`, under a name that no other has. */
   readonly weights: readonly { readonly name: string; readonly isTrained: boolean }[];
-  /** The script's `layerSettings`, with objects split. */
-  readonly settings: readonly Readonly<Record<string, string>>[];
   /** A name for each of the model's metrics, which are those after the loss in `metricsNames`. */
   readonly metricNames: readonly string[];
   /** Whether its layers, losses and metrics are all TF.js's own. */
   readonly isBuiltIn?: boolean;
 }
 
-/** The parts of a compiled model that may hold code of the script. */
-export interface ScriptModel extends Pick<CompileArgs, 'loss' | 'metrics'> {
-  readonly config: ReturnType<LayersModel['getConfig']>;
-  /** The script's own classes, by the names that `config` has for them. */
-  readonly classes: Readonly<Record<string, { fromConfig: unknown }>>;
+/** The copy of a compiled model, without the source text of its functions. */
+export interface ScriptModel extends CopiedValues {
+  readonly model: Reference;
+  readonly loss: Reference;
+  readonly metrics: Reference;
+  /** Each of `weightsInOrder`. */
+  readonly weights: readonly Reference[];
 }
 
 /**
@@ -73,7 +73,8 @@ export const nameRecipeFile = (hash: string): string => `recipe-${hash.slice(0, 
 
 export function compiledModelRecipe(
   facts: CompiledModel,
-  scriptOf: (tf: Tf) => ScriptModel,
+  script: ScriptModel,
+  code: readonly Code[],
 ): Recipe {
   const { batchSize, data, optimizer, metricNames } = facts;
   const fields = Object.keys(data);
@@ -86,7 +87,9 @@ export function compiledModelRecipe(
       names.map((name) => [name, (context as Record<string, Tensor>)[name]]),
     );
     const outputs = networks.model(...compiled.inputs.map((_, index) => batch[`x${index}`]!));
-    const [loss, ...metrics] = lossAndMetrics(tf, compiled, [outputs].flat(), batch);
+    const [loss, ...metrics] = withWeightsOf(networks.model, compiled, () =>
+      lossAndMetrics(tf, compiled, [outputs].flat(), batch),
+    );
     return {
       loss,
       metrics: Object.fromEntries(metricNames.map((name, index) => [name, metrics[index]!])),
@@ -107,7 +110,7 @@ export function compiledModelRecipe(
     epochs: 1,
     data,
     inputs: {},
-    networks: { model: (tf) => (compiled = rebuild(tf, facts, scriptOf(tf))) },
+    networks: { model: (tf) => (compiled = copyModel(tf, facts, script, code)) },
     optimizers: { model: optimizer },
     phases: [
       {
@@ -121,112 +124,53 @@ export function compiledModelRecipe(
   };
 }
 
-function rebuild(tf: Tf, facts: CompiledModel, script: ScriptModel): LayersModel {
-  const { config, classes, ...compileArgs } = script;
-  const model = withClasses(tf, classes, () =>
-    asInScript(tf, () => tf.LayersModel.fromConfig(tf.LayersModel, config) as LayersModel),
+function copyModel(
+  tf: Tf,
+  facts: CompiledModel,
+  script: ScriptModel,
+  code: readonly Code[],
+): LayersModel {
+  const names = facts.weights.map(({ name }) => name);
+  const { read, tensors } = readValues(tf, script, code, names);
+  const model = read(script.model) as LayersModel;
+  const weights = facts.weights.map(({ name, isTrained }, index) =>
+    Object.assign(read(script.weights[index]!) as Weight, {
+      originalName: name,
+      trainable: isTrained,
+    }),
   );
-  checkSettings(model, facts.settings);
-  nameAndFreeze(model, facts.weights);
-  model.compile({ optimizer: 'sgd', ...compileArgs });
+  // Exactly those weights are trained that the script trains, whatever its layers list.
+  const all = weights as unknown as LayersModel['weights'];
+  listWeights(
+    model,
+    all,
+    all.filter(({ trainable }) => trainable),
+  );
+  // Layers may share weights, and the script's own `dispose` may need what was not copied.
+  model.dispose = () => {
+    tf.dispose(tensors);
+    return { refCountAfterDispose: 0, numDisposedVariables: all.length };
+  };
+  const compileArgs = { loss: read(script.loss), metrics: read(script.metrics) };
+  model.compile({ optimizer: 'sgd', ...compileArgs } as CompileArgs);
   return model;
 }
 
-/** Registers classes for one model only: the script's next one may mean another class by the same name. */
-function withClasses(
-  tf: Tf,
-  classes: ScriptModel['classes'],
-  build: () => LayersModel,
-): LayersModel {
-  const registry = tf.serialization.SerializationMap.getMap();
-  const { classNameMap } = registry;
-  const own = Object.entries(classes).map(([name, type]) => [name, [type, type.fromConfig]]);
-  registry.classNameMap = { ...classNameMap, ...(Object.fromEntries(own) as typeof classNameMap) };
+/** A network does not give these to its recipe. */
+const movingAverage = refusing(
+  'A loss or a metric reads the moving averages of batch normalization, which only layers can do on workers.',
+);
+
+/** Runs code that may read the weights of a model, as a loss may, with those of the present pass. */
+function withWeightsOf<Result>(network: Apply, model: LayersModel, run: () => Result): Result {
+  const tensors = { ...network.weights, ...network.frozenWeights };
+  const weights = model.weights as unknown as Weight[];
+  const own = weights.map(({ val }) => val);
+  for (const weight of weights)
+    Object.assign(weight, { val: tensors[weight.originalName] ?? movingAverage });
   try {
-    return build();
+    return run();
   } finally {
-    registry.classNameMap = classNameMap;
+    weights.forEach((weight, index) => Object.assign(weight, { val: own[index] }));
   }
-}
-
-type Regularizer = { apply(weight: Tensor): Scalar };
-
-/**
- * Builds layers whose regularizers are their own losses, as in TF.js, so that exactly those count
- * that count in `model.fit`. Initializers only serve the fingerprint, so those that a run
- * may refuse are replaced.
- */
-function asInScript(tf: Tf, build: () => LayersModel): LayersModel {
-  type AddWeight = (this: Layer, ...args: unknown[]) => Weight;
-  const prototype = tf.layers.Layer.prototype as unknown as { addWeight: AddWeight };
-  const { addWeight } = prototype;
-  const mayBeRefused = (initializer: unknown): boolean =>
-    isOwnClass(initializer!.constructor) ||
-    ['Orthogonal', 'Identity'].includes(builtInClassOf(initializer)!);
-  prototype.addWeight = function (name, shape, dtype, ownInitializer, regularizer, ...rest) {
-    const initializer = mayBeRefused(ownInitializer)
-      ? tf.initializers.glorotUniform({})
-      : ownInitializer;
-    const weight = addWeight.call(this, name, shape, dtype, initializer, undefined, ...rest);
-    if (regularizer) this.addLoss(() => (regularizer as Regularizer).apply(weight.read()));
-    return weight;
-  };
-  try {
-    return build();
-  } finally {
-    prototype.addWeight = addWeight;
-  }
-}
-
-function refuse(sentence: string): never {
-  throw new LockstepError('recipe-invalid', sentence);
-}
-
-/** The arguments that every layer takes, and that `getConfig()` returns in another form or not. */
-const baseArguments = ['inputShape', 'inputDType', 'batchSize', 'trainable', 'weights'];
-
-/**
- * Whether a setting may differ since it lies in a constructor's argument that the layer has kept.
- * A rebuilt layer's argument has all of `getConfig()`, defaults included, and `customObjects`.
- */
-function mayDiffer(name: string, inScript: object, rebuilt: object): boolean {
-  const [field, member = ''] = name.split('.');
-  const isArgument = `${field}.customObjects` in rebuilt;
-  return isArgument && (!(name in inScript) || baseArguments.includes(member));
-}
-
-function checkSettings(model: LayersModel, wanted: CompiledModel['settings']): void {
-  const layers = allLayers(model);
-  const shown = (text = 'not set'): string => (text.length > 60 ? `${text.slice(0, 57)}...` : text);
-  for (const [index, found] of layerSettings(model, { splitsObjects: true }).entries()) {
-    const own = wanted[index] ?? {};
-    const name = Object.keys({ ...own, ...found }).find(
-      (each) => own[each] !== found[each] && !mayDiffer(each, own, found),
-    );
-    if (name !== undefined)
-      refuse(
-        `Workers cannot rebuild the layer '${layers[index]!.name}': its '${name}' is ${shown(own[name])} in the script, and ${shown(found[name])} when it is built from its getConfig(). Let getConfig() return all that the constructor needs, and do not change the layer afterwards.`,
-      );
-  }
-}
-
-/** Gives the weights the script's names, and trains exactly those that the script trains. */
-function nameAndFreeze(model: LayersModel, wanted: CompiledModel['weights']): void {
-  const weights = weightsInOrder(model);
-  if (weights.length !== wanted.length)
-    refuse(
-      `The model has ${wanted.length} weights in the script, and ${weights.length} when it is built from its getConfig().`,
-    );
-  const trained = new Set(weights.filter((_, index) => wanted[index]!.isTrained));
-  for (const layer of [model, ...allLayers(model)])
-    if (layer.weights.length > 0)
-      layer.trainable = weightsInOrder(layer).some((each) => trained.has(each));
-  for (const [index, weight] of weights.entries())
-    Object.assign(weight, { originalName: wanted[index]!.name, trainable: trained.has(weight) });
-  const found = new Set<unknown>(model.trainableWeights);
-  const odd = weights.find((weight) => trained.has(weight) !== found.has(weight));
-  if (odd !== undefined)
-    refuse(
-      `Workers cannot reproduce whether the weight '${odd.originalName}' is trainable or frozen in the script.`,
-    );
 }

@@ -1,21 +1,24 @@
 /**
- * The variables from outside that a function uses. JavaScript has no way to ask for them, so this
- * asks V8's inspector, within the process. No port is opened.
+ * The variables from outside that a function uses, and the private fields of an object. JavaScript
+ * has no way to ask for them, so this asks V8's inspector, within the process. No port is opened.
  */
 import { Session } from 'node:inspector';
 import { runInThisContext } from 'node:vm';
 
 type Variables = Readonly<Record<string, unknown>>;
 
-/** An object as the inspector refers to it. */
+/** A value as the inspector refers to it. */
 interface Remote {
-  readonly objectId: string;
+  readonly objectId?: string;
+  readonly value?: unknown;
+  readonly unserializableValue?: string;
 }
 
 /** The fields that are read of the answers to `Runtime.evaluate` and `Runtime.getProperties`. */
 interface Answer {
   readonly result: Remote;
-  readonly internalProperties: readonly { readonly name: string; readonly value: Remote }[];
+  readonly internalProperties?: readonly { readonly name: string; readonly value?: Remote }[];
+  readonly privateProperties?: Answer['internalProperties'];
 }
 
 /** Globals that have other values in a worker, although the script has not made them. */
@@ -24,11 +27,9 @@ const changingGlobals = ['process', 'globalThis', 'Date'];
 const handOver = Symbol.for('lockstep.inspected');
 const handed = `globalThis[Symbol.for('${handOver.description}')]`;
 
-/** Returns the present values of all variables in the scopes around a function, but globals. */
-export function visibleVariables(inspected: object): Variables {
-  const box: { readonly inspected: object; scopes?: { description: string; object: object }[] } = {
-    inspected,
-  };
+/** Reads those of an object's hidden properties that are wanted, such as `[[Scopes]]` or `#size`. */
+function hiddenProperties(inspected: object, isWanted: (name: string) => boolean) {
+  const box: { readonly inspected: object; found?: unknown[] } = { inspected };
   const session = new Session();
   session.connect();
   // Within one thread, the inspector answers before `post` returns.
@@ -40,18 +41,43 @@ export function visibleVariables(inspected: object): Variables {
   };
   Reflect.set(globalThis, handOver, box);
   try {
-    const { objectId } = ask('evaluate', {
-      expression: `${handed}.inspected`,
-    }).result;
-    const { internalProperties } = ask('getProperties', { objectId, ownProperties: true });
-    const scopes = internalProperties.find(({ name }) => name === '[[Scopes]]')!.value;
-    const functionDeclaration = `function () { ${handed}.scopes = Array.from(this); }`;
-    ask('callFunctionOn', { objectId: scopes.objectId, functionDeclaration });
+    const { objectId } = ask('evaluate', { expression: `${handed}.inspected` }).result;
+    const answer = ask('getProperties', { objectId, ownProperties: true });
+    const wanted = [
+      ...(answer.internalProperties ?? []),
+      ...(answer.privateProperties ?? []),
+    ].filter(({ name, value }) => value !== undefined && isWanted(name));
+    const functionDeclaration = `function (...found) { ${handed}.found = found; }`;
+    ask('callFunctionOn', {
+      objectId,
+      functionDeclaration,
+      arguments: wanted.map(({ value }) => value),
+    });
+    return new Map(wanted.map(({ name }, index) => [name, box.found![index]]));
   } finally {
     Reflect.deleteProperty(globalThis, handOver);
     session.disconnect();
   }
-  const inner = box.scopes!.filter(({ description }) => description !== 'Global');
+}
+
+/** Returns the private fields of an object, by names such as `#size`. */
+export const privateFieldsOf = (inspected: object): ReadonlyMap<string, unknown> =>
+  hiddenProperties(inspected, (name) => name.startsWith('#'));
+
+/** Returns the function that `bind` was called on, and its arguments. Undefined if it was not. */
+export function bindingOf(inspected: object): { target: unknown; given: unknown[] } | undefined {
+  const names = ['[[TargetFunction]]', '[[BoundThis]]', '[[BoundArgs]]'];
+  const found = hiddenProperties(inspected, (name) => names.includes(name));
+  const [target, self, rest] = names.map((name) => found.get(name));
+  return target === undefined ? undefined : { target, given: [self, ...(rest as unknown[])] };
+}
+
+/** Returns the present values of all variables in the scopes around a function, but globals. */
+export function visibleVariables(inspected: object): Variables {
+  const [scopes] = hiddenProperties(inspected, (name) => name === '[[Scopes]]').values();
+  const inner = Array.from(scopes as ArrayLike<{ description: string; object: object }>).filter(
+    ({ description }) => description !== 'Global',
+  );
   return Object.assign({}, ...inner.map(({ object }) => object).toReversed()) as Variables;
 }
 

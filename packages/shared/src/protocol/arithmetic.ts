@@ -165,6 +165,11 @@ const firstVersions = {
    * have gradients. Before, they took kernels that have none.
    */
   composesOperations: 13,
+  /**
+   * The layers that a user's layer holds in any field are treated like the model's own, and a
+   * recipe trains their weights. Before, only those in a field `layers` or `layer` were found.
+   */
+  tracksInnerLayers: 13,
 } as const;
 
 export type ArithmeticSwitch = keyof typeof firstVersions;

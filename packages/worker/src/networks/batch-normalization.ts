@@ -42,13 +42,14 @@ export function isBatchNormalization(layer: Layer): layer is BatchNormalization 
 
 /**
  * Makes a layer use the mean and variance of its input, and report them. Returns the moving
- * averages that commits update.
+ * averages that commits update. `isHeld`: by a user's layer, which may call it as in inference.
  */
 export function reportMoments(
   tf: Tf,
   layer: BatchNormalization,
   currentPass: () => Pass,
   isFrozen: boolean,
+  isHeld = false,
 ): MovingStatistic[] {
   const infer = layer.call.bind(layer);
   layer.call = (inputs, kwargs) => {
@@ -56,7 +57,8 @@ export function reportMoments(
     if (!pass.training) return infer(inputs, { ...kwargs, training: false });
     return tf.tidy(() => {
       const input = inputOf(inputs);
-      if (isFrozen) return normalize(tf, layer, input, undefined);
+      if (isFrozen || (isHeld && !kwargs?.['training']))
+        return normalize(tf, layer, input, undefined);
       checkValues(layer, input);
       return normalizeByOps(tf, layer, input, pass) ?? normalize(tf, layer, input, pass);
     });
@@ -77,6 +79,28 @@ export function updateInEachCall(tf: Tf, { momentum }: BatchNormalization, pass:
         tf.add(next, tf.mul(tf.sub(earlier, (average as LayerVariable).read()), momentum)),
       ),
   };
+}
+
+/**
+ * Runs a network in a pass. Each of these moving averages whose layer has reported nothing reports
+ * itself, and so stays as it is.
+ */
+export function keepingUnreported<Result>(
+  averages: readonly LayerVariable[],
+  pass: Pass,
+  run: (pass: Pass) => Result,
+): Result {
+  const unreported = new Set<object>(averages);
+  const result = run({
+    ...pass,
+    moment(state, value, fold) {
+      unreported.delete(state);
+      pass.moment(state, value, fold);
+    },
+  });
+  for (const average of unreported)
+    pass.moment(average, (average as LayerVariable).read(), (earlier) => earlier.clone());
+  return result;
 }
 
 /**

@@ -5,8 +5,7 @@
  * draws other random numbers than those of `withSeededRandom`.
  */
 import { type LayersModel, LockstepError, maximumParameters } from '@lockstep/shared';
-import { builtInClassOf, innerLayers, isLayer, type Layer, layersOf } from '@lockstep/models/core';
-import { isBatchNormalization } from './batch-normalization.ts';
+import { builtInClassOf, type Layer, withHeldLayers } from '@lockstep/models/core';
 
 type Refuse = (problem: string) => never;
 
@@ -20,7 +19,7 @@ export function refuse(where: string, problem: string): never {
 
 /** Throws 'recipe-invalid' if a network cannot be trained reproducibly. */
 export function checkNetwork(model: LayersModel, where: string): void {
-  for (const layer of layersOf(model))
+  for (const layer of withHeldLayers(model))
     checkLayer(layer, (problem) =>
       refuse(`${where}, layer '${layer.name}' (${layer.getClassName()})`, problem),
     );
@@ -52,25 +51,4 @@ function checkLayer(layer: Layer, refuseLayer: Refuse): void {
     );
   if (layer.stateful)
     refuseLayer('keeps state between batches: build the layer without stateful: true');
-  // The layers of a nested model are checked themselves. Moving averages of batch normalization are
-  // kept as state.
-  if (
-    innerLayers(layer) === undefined &&
-    ownUntrained(layer) > (isBatchNormalization(layer) ? 2 : 0)
-  )
-    refuseLayer(
-      'creates non-trainable weights, which Lockstep would not save: create them as trainable, and freeze the layer with trainable: false',
-    );
-}
-
-/**
- * Counts the weights that a layer or its cell declares as not trainable, frozen or not. TF.js has
- * no public name for them.
- */
-function ownUntrained(layer: Layer): number {
-  const { _nonTrainableWeights: own, cell } = layer as unknown as {
-    _nonTrainableWeights: unknown[];
-    cell?: unknown;
-  };
-  return own.length + (isLayer(cell) ? ownUntrained(cell) : 0);
 }

@@ -24,15 +24,6 @@ const { layers } = tf;
 type Layer = Parameters<LayersModel['layers']['push']>[0];
 const stack = (...more: Layer[]): LayersModel => tf.sequential({ layers: [dense({}), ...more] });
 
-/** Declares a weight that no optimizer may train, as layers do that change it themselves. */
-class Counting extends tf.layers.Layer {
-  static readonly className = 'Counting';
-  override build(): void {
-    this.addWeight('calls', [1], 'float32', tf.initializers.zeros(), undefined, false);
-    this.built = true;
-  }
-}
-
 const refused: Record<string, { build: (library: Tf) => unknown; says: RegExp }> = {
   state: {
     build: () =>
@@ -46,10 +37,6 @@ const refused: Record<string, { build: (library: Tf) => unknown; says: RegExp }>
   'a network that is all frozen': {
     build: () => tf.sequential({ layers: [dense({ trainable: false })] }),
     says: /has no trainable weights: remove trainable: false\. To freeze the network, let no phase update it/,
-  },
-  'a layer that keeps weights of its own': {
-    build: () => stack(new Counting({ name: 'counts' })),
-    says: /layer 'counts' \(Counting\) creates non-trainable weights/,
   },
   'weights of its own making': {
     build: () => {

@@ -22,6 +22,7 @@ import {
   type Tf,
 } from '@lockstep/shared';
 import {
+  allLayers,
   composeAttention,
   composeConvolution,
   composeDense,
@@ -31,17 +32,21 @@ import {
   composeSwish,
   correctRepeatedInputs,
   findBackwardLayers,
+  isOwnClass,
   type Layer,
   layersOf,
   nameWeights,
   topologyOf,
+  trackHeldWeights,
   watchPositions,
+  withHeldLayers,
   withNoise,
   withSeededRandom,
 } from '@lockstep/models/core';
 import type { Backend, DryRun } from '@lockstep/tensorflow';
 import {
   isBatchNormalization,
+  keepingUnreported,
   type LayerVariable,
   type MovingStatistic,
   reportMoments,
@@ -59,6 +64,7 @@ import { composeRecurrent } from './recurrent/compose-recurrent.ts';
 import { composeRelu6 } from './relu6.ts';
 import { normalizeKernels, kernelsOf, vectorOf } from './spectral-normalization.ts';
 import { sourceLineOf, subjectOf } from './subjects.ts';
+import { preparingUnlisted } from './unlisted-layers.ts';
 import { forgetSettings, isSetByRecipe, notingSettings, settingsOf } from './weight-settings.ts';
 
 /** What a backend offers to build networks without computing or allocating anything. */
@@ -135,14 +141,8 @@ async function buildNetwork(
   const variables = model.trainableWeights as unknown as LayerVariable[];
   const regularizers = variables.map((variable) => settingsOf(variable)?.regularizer);
   let current: Pass = plainPass;
-  const layers = layersOf(model);
-  for (const layer of layers) composeLayer(tf, layer, arithmetic, isPrivate);
-  // For every layer: `some` would stop at the first.
-  const hasNoiseLayers =
-    layers.filter((layer) => feedNoise(tf, layer, () => current, arithmetic)).length > 0;
-  const moved = prepareNormalization(tf, model, recipe, () => current);
-  layers.forEach(watchPositions);
-  const averages = moved.map(({ variable }) => variable);
+  const prepared = prepareLayers(tf, model, recipe, arithmetic, isPrivate, () => current);
+  const { layers, hasNoiseLayers, feeding, moved, averages, heldAverages } = prepared;
   const frozen = (model.weights as unknown as LayerVariable[]).filter(
     (each) => !variables.includes(each) && !averages.includes(each),
   );
@@ -159,14 +159,16 @@ async function buildNetwork(
   const manifest: Manifest = {
     ...layout,
     ...state,
-    topology: topologyOf(model, explicitNames),
+    // The layers of a script need no `getConfig`, and the script saves its model itself.
+    topology: recipe.isFromScript ? {} : topologyOf(model, explicitNames),
     ...exportedFields(recipe),
   };
   return {
     manifest,
     layers,
     drawsNoise:
-      hasNoiseLayers || mayCallRandom(tf, model, dryRun && withVariables(dryRun, variables)),
+      hasNoiseLayers ||
+      feeding(() => mayCallRandom(tf, model, dryRun && withVariables(dryRun, variables))),
     state: [...averages, ...kernels],
     split: (flat, tensorOver) => splitFlat(tf, manifest, flat, tensorOver),
     splitState: (flat, start = 0) =>
@@ -175,12 +177,13 @@ async function buildNetwork(
       const used = normalizeKernels(tf, manifest, kernels, weights, pass);
       const call = (...inputs: Tensor[]): Tensor | Tensor[] => {
         checkInputs(tf, model, name, inputs);
-        current = pass;
-        const run = (): Tensor | Tensor[] =>
-          withNoise(tf, pass.training ? pass.noise : undefined, () =>
-            applyModel(model, name, inputs, pass),
+        const run = (watched: Pass): Tensor | Tensor[] => {
+          current = watched;
+          return withNoise(tf, pass.training ? pass.noise : undefined, () =>
+            feeding(() => applyModel(model, name, inputs, pass)),
           );
-        return withTensors(all, used, run);
+        };
+        return withTensors(all, used, () => keepingUnreported(heldAverages, pass, run));
       };
       return withNamedWeights(call, manifest, weights);
     },
@@ -201,6 +204,33 @@ async function buildNetwork(
   };
 }
 
+/** Has the layers of a model compute in the run's way, with the noise and statistics of the pass. */
+function prepareLayers(
+  tf: Tf,
+  model: LayersModel,
+  recipe: Recipe,
+  arithmetic: Arithmetic,
+  isPrivate: boolean,
+  currentPass: () => Pass,
+) {
+  const tracksInner = arithmeticHas(arithmetic, 'tracksInnerLayers');
+  const layers = tracksInner ? withHeldLayers(model) : layersOf(model);
+  const own = tracksInner ? allLayers(model).filter((each) => isOwnClass(each.constructor)) : [];
+  const held = new Set(own.flatMap(allLayers));
+  for (const layer of layers) composeLayer(tf, layer, arithmetic, isPrivate);
+  const feed = (layer: Layer): boolean => feedNoise(tf, layer, currentPass, arithmetic);
+  // For every layer: `some` would stop at the first.
+  const hasNoiseLayers = layers.filter(feed).length > 0;
+  const feeding: ReturnType<typeof preparingUnlisted> =
+    own.length === 0 ? (run) => run() : preparingUnlisted(tf, layers, feed);
+  const moved = prepareNormalization(tf, model, layers, held, recipe, currentPass);
+  layers.forEach(watchPositions);
+  const averages = moved.map(({ variable }) => variable);
+  const ofHeld = new Set<unknown>([...held].flatMap(({ weights }) => weights));
+  const heldAverages = averages.filter((each) => ofHeld.has(each));
+  return { layers, hasNoiseLayers, feeding, moved, averages, heldAverages };
+}
+
 /**
  * Has batch normalization report its statistics, and returns the moving averages that they update.
  * Frozen layers use their moving averages; with `normalizesAsModelFit`, only in a frozen base.
@@ -208,20 +238,27 @@ async function buildNetwork(
 function prepareNormalization(
   tf: Tf,
   model: LayersModel,
+  layers: readonly Layer[],
+  held: ReadonlySet<Layer>,
   { normalizesAsModelFit }: Recipe,
   currentPass: () => Pass,
 ): MovingStatistic[] {
   const training = normalizesAsModelFit
     ? findBackwardLayers(model, model.trainableWeights)
-    : new Set(model.trainable ? layersOf(model, (layer) => layer.trainable) : []);
-  return layersOf(model)
-    .filter(isBatchNormalization)
-    .flatMap((layer) => {
-      const pass = normalizesAsModelFit
-        ? () => updateInEachCall(tf, layer, currentPass())
-        : currentPass;
-      return reportMoments(tf, layer, pass, !training.has(layer));
-    });
+    : unfrozenLayers(model, layers);
+  return layers.filter(isBatchNormalization).flatMap((layer) => {
+    const pass = normalizesAsModelFit
+      ? () => updateInEachCall(tf, layer, currentPass())
+      : currentPass;
+    return reportMoments(tf, layer, pass, !training.has(layer), held.has(layer));
+  });
+}
+
+/** Those of a model's layers that are not frozen, nor within one that is. */
+function unfrozenLayers(model: LayersModel, layers: readonly Layer[]): Set<Layer> {
+  const frozen = [model, ...layers].filter(({ trainable }) => !trainable);
+  const within = new Set(frozen.flatMap(allLayers));
+  return new Set(layers.filter((layer) => layer.trainable && !within.has(layer)));
 }
 
 /** Builds and checks a network's model. Returns it with the names that its builder has given. */
@@ -233,12 +270,14 @@ async function buildModel(
   lazyZeros: Shortcuts['lazyZeros'],
 ) {
   const where = subjectOf(recipe, `network '${name}'`);
-  const build = (): Promise<LayersModel> => callBuilder(tf, recipe, name, where);
+  // A script has said itself which weights are trained.
+  const tracksWeights = !recipe.isFromScript && arithmeticHas(arithmetic, 'tracksInnerLayers');
+  const build = (): Promise<LayersModel> => callBuilder(tf, recipe, name, where, tracksWeights);
   const [model, explicitNames] = await notingSettings(
     tf,
     async () => {
       const built = await build();
-      return [built, await nameWeights(built, build)] as const;
+      return [built, recipe.isFromScript ? undefined : await nameWeights(built, build)] as const;
     },
     lazyZeros,
     arithmetic,
@@ -293,10 +332,12 @@ async function callBuilder(
   recipe: Recipe,
   name: string,
   where: string,
+  tracksWeights: boolean,
 ): Promise<LayersModel> {
   let model: unknown;
   try {
     model = await recipe.networks[name]!(withSeededRandom(tf));
+    if (tracksWeights && model instanceof tf.LayersModel) trackHeldWeights(tf, model);
   } catch (error) {
     if (error instanceof LockstepError) throw error;
     const reason = error instanceof Error ? error.message : String(error);

@@ -139,7 +139,9 @@ function withZeroGradients(
   for (const name of updated) {
     const own = found.slice(start, (start += networks[name]!.manifest.parameters.length));
     const missing = own.filter((each) => each === undefined).length;
-    if (missing > 0 && (missing === own.length || isMainPhase(recipe, phase, name)))
+    // `model.fit` leaves unused weights as they are.
+    const needsAll = recipe.isFromScript !== true && isMainPhase(recipe, phase, name);
+    if (missing > 0 && (missing === own.length || needsAll))
       throw unusedParameters(updated, whereIs(recipe, 'phase', phase));
   }
   return found.map((each, index) => each ?? tf.zerosLike(parameters[index]!));

@@ -1,0 +1,62 @@
+/**
+ * Calls the script's own layers once before a model is first described, since a first call may build
+ * inner layers and fill caches. So a restarted script finds the same description.
+ */
+import {
+  allLayers,
+  type Layer,
+  layerSettings,
+  listedWeights,
+  weightsInOrder,
+} from '@lockstep/models/core';
+import { type LayersModel, optimizeLater, type Tf } from '@lockstep/shared';
+import { withCompiledKernels } from '@lockstep/tensorflow';
+import { isLarge } from './check-budget.ts';
+import { scratchFields } from './layer-fields.ts';
+import { warnOnce } from './notices.ts';
+import { layerProbes, type Probe, runProbe } from './probes.ts';
+import { trainedWeights } from './script-tf.ts';
+
+const settled = new WeakSet<object>();
+
+export function settleLayers(tf: Tf, model: LayersModel): void {
+  if (settled.has(model)) return;
+  settled.add(model);
+  const probes = layerProbes(tf, model);
+  if (probes.length === 0) return;
+  const inputs = model.inputs.map(({ shape }) => ({
+    shape: shape.slice(1).map((size) => size ?? 1),
+  }));
+  // The checks run the compiler once, and optimizing it would take longer than they do.
+  if (isLarge(model, inputs)) optimizeLater();
+  withCompiledKernels(tf, () => {
+    for (const [layer, probe] of probes) findScratchFields(tf, layer, probe);
+  });
+  const known = new Set([...listedWeights(model), ...trainedWeights(model)]);
+  const unlisted = weightsInOrder(model).find((weight) => weight.trainable && !known.has(weight));
+  if (unlisted !== undefined)
+    warnOnce(
+      `The weight '${unlisted.originalName}' is not trained, as with model.fit, since the layer that holds it does not list it. To train it, build the inner layer in build(), and add its weights to this.trainableWeights.`,
+    );
+}
+
+/** Finds the fields that only tell of a layer's last input, such as its shape. */
+function findScratchFields(tf: Tf, layer: Layer, probe: Probe): void {
+  const layers = [layer, ...allLayers(layer)];
+  const describe = () => layerSettings(layer, { layers });
+  const after = (samples: number) => (runProbe(tf, probe, samples), describe());
+  const values = layers.map((each) => new Map(Object.entries(each)));
+  const [before, first] = [describe(), after(2)];
+  if (JSON.stringify(before) === JSON.stringify(first)) return;
+  const [other, again] = [after(3), after(2)];
+  for (const [index, each] of layers.entries()) {
+    const isScratch = (name: string): boolean =>
+      first[index]![name] === again[index]![name] && first[index]![name] !== other[index]![name];
+    const names = Object.keys(each).filter(isScratch);
+    const initial = names.map((name) => [
+      name,
+      values[index]!.get(name) === null ? null : undefined,
+    ]);
+    if (names.length > 0) scratchFields.set(each, Object.fromEntries(initial));
+  }
+}
