@@ -22,6 +22,7 @@ import type {
 import { toFlat } from '../../packages/worker/src/compute/recipe/lazy-sum.ts';
 import { scaleRuns } from '../support/form.ts';
 import { busyWeights, jit } from '../support/numerics.ts';
+import { onTensors, watchPasses } from '../support/watch-passes.ts';
 import { assertNear, createRandom, type Random } from './compiled.ts';
 
 /** Words go through two large embeddings or two small ones, and then through dense layers. */
@@ -86,30 +87,6 @@ function drawRecipe(
   return { recipe, words, length };
 }
 
-/** Notes which of its ways a backend is asked for. Without `isFast`, it offers none. */
-function watch(backend: Backend, isFast: boolean, taken: Set<string>): Backend {
-  return {
-    ...backend,
-    compile(eager) {
-      const phase = backend.compile(eager);
-      const whole: typeof phase = (inputs) => phase(inputs);
-      if (!isFast) return Object.assign(whole, { close: phase.close });
-      return Object.assign(whole, phase, {
-        sparse(inputs) {
-          const found = phase.sparse!(inputs);
-          if (found !== undefined) taken.add('rows of embeddings');
-          return found;
-        },
-        sumShards(...given) {
-          const found = phase.sumShards!(...given);
-          taken.add(found.tables.length > 0 ? 'one plan, with rows' : 'one plan');
-          return found;
-        },
-      } satisfies Partial<typeof phase>);
-    },
-  };
-}
-
 describe("a worker's sum of its shards on jit", () => {
   test('has the bits of whole gradients that are added in their tree, in every way', async (t) => {
     const backend = await jit();
@@ -131,10 +108,14 @@ describe("a worker's sum of its shards on jit", () => {
         compute.setWeights('model', 0, busyWeights(compute.manifests['model']!, index));
         return compute;
       };
-      const [fast, plain] = [
-        await open(watch(backend, true, taken)),
-        await open(watch(backend, false, taken)),
-      ];
+      // With several threads, shards that are not stacked are computed by teams.
+      const threads = [1, 1, 1, 2, 1, 6, 1, 3, 4][index % 9]!;
+      const watched = watchPasses(backend.withThreads!(threads), ({ shardCount: count, tables }) =>
+        taken.add(
+          `${count > 1 ? 'one plan' : 'one shard'}${tables.length > 0 ? ', with rows' : ''}`,
+        ),
+      );
+      const [fast, plain] = [await open(watched), await open(onTensors(backend))];
       const eager = await open(backendFor({ execution: 'eager' }, backend));
       const all = [...Array(shardCount).keys()];
       // A plan for several shards is compiled once they have come a few times.
@@ -196,8 +177,9 @@ describe("a worker's sum of its shards on jit", () => {
       'buckets',
       'one plan',
       'one plan, with rows',
+      'one shard',
+      'one shard, with rows',
       'packed',
-      'rows of embeddings',
     ]);
   });
 });

@@ -1,4 +1,4 @@
-/** Compiled code gives the bits of the interpreter: in each instruction set, with other tiles, and with threads. */
+/** Compiled code gives the bits of the interpreter: in each instruction set, with other tiles, with threads, an early stage and copies. */
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import type { InstructionSet } from '@lockstep/compiler';
@@ -10,7 +10,7 @@ import { isLong } from '../support/form.ts';
 import { seed } from '../support/seed.ts';
 import { limitSeconds } from '../support/watchdog.ts';
 import { comparePrimitives } from './primitives.ts';
-import { compareRandomGraphs } from './random-graphs.ts';
+import { compareRandomGraphs, earlyStages } from './random-graphs.ts';
 
 const processors = findProcessors();
 // Threads that have lost a signal spin for ever.
@@ -31,5 +31,9 @@ for (const [set, name] of Object.entries(instructionSetNames)) {
     for (let part = 0; part < parts; part += 1)
       it(`has the interpreter's bits in the random graphs ${part * count} to ${(part + 1) * count - 1}`, () =>
         assert.deepEqual(compareRandomGraphs(own, seed, count, part * count), []));
+
+    it('had an early stage in some of those', { skip }, () =>
+      assert.ok(earlyStages.count >= 5, `${earlyStages.count}`),
+    );
   });
 }

@@ -267,7 +267,14 @@ export function randomCase(seed: number, index: number): Case {
 const interleaved = ([even, odd]: readonly Int32Array[]) =>
   even!.map((word, at) => (at % 2 === 0 ? word : odd!.at(-at)!));
 
-/** Runs a plan with guards before and behind each output, and fails if one has changed. */
+/** So many of the plans that were run had an early stage. */
+export const earlyStages = { count: 0 };
+
+/**
+ * Runs a plan with guards before and behind each output, and fails if one has changed. An early stage gets
+ * neither the late inputs nor the outputs. Of several copies, the last gets the case's inputs, and the others
+ * get theirs reversed.
+ */
 export function runCompiled(
   { graph, inputs }: Case,
   { calls }: Processor,
@@ -280,22 +287,38 @@ export function runCompiled(
     address: () => calls.addressOf(words),
     size: words.length,
   });
-  const outputs = graph.outputs.map(({ shape }) => guarded(elementCount(shape)));
-  const executable = loadPlan(calls, c.compile(graph, options));
+  const { count = 1, sharedInputs = 0 } = options.copies ?? {};
+  const own = inputs.slice(sharedInputs);
+  const copies = options.copies && { ...options.copies, ownInputs: own.length };
+  const plan = c.compile(graph, { ...options, copies });
+  const given = [
+    ...inputs.slice(0, sharedInputs),
+    ...Array.from({ length: count - 1 }, () => own.map((words) => words.toReversed())).flat(),
+    ...own,
+  ].map(bind);
+  const outputs = plan.outputSizes.map(guarded);
+  const bound = {
+    inputs: given.map((each, at) => (options.early?.lateInputs.includes(at) ? undefined : each)),
+    outputs: [] as typeof given,
+  };
+  const executable = loadPlan(calls, plan);
   const run = executable.begin({
-    inputs: inputs.map(bind),
-    outputs: outputs.map(bind),
+    ...bound,
     callExternal(size, operands, result) {
-      const copies = operands.map((operand) => {
+      const read = operands.map((operand) => {
         const words = guarded(size);
         return (calls.copy(calls.addressOf(words), operand(), words.byteLength), words);
       });
-      const [words] = copies as [Int32Array];
-      words.set(interleaved(copies));
+      const [words] = read as [Int32Array];
+      words.set(interleaved(read));
       calls.copy(result(), calls.addressOf(words), words.byteLength);
     },
   });
   try {
+    run.computeEarly();
+    earlyStages.count += Math.min(1, plan.earlyLaunches);
+    Object.assign(bound.inputs, given);
+    bound.outputs.push(...outputs.map(bind));
     run.compute();
   } finally {
     run.close();
@@ -308,7 +331,7 @@ export function runCompiled(
     )
       throw new Error('a kernel wrote beyond its output');
   }
-  return outputs;
+  return outputs.slice(-graph.outputs.length);
 }
 
 export const interpreted = ({ graph, inputs }: Case) =>
@@ -341,12 +364,18 @@ export function variantsOf({ target }: Processor): c.CompileOptions[] {
   };
   return [
     { target },
-    { target: { ...target, ...small }, threads: 3, leastCycles: 0.01 },
+    {
+      target: { ...target, ...small },
+      threads: 3,
+      leastCycles: 0.01,
+      early: { lateInputs: [1], cycles: 400 },
+    },
     {
       target: { ...target, registers: 13, cacheSize: 32, shortestDepthBlock: 5, packsFrom },
       threads: 2,
       leastCycles: 1,
       pausesAfter: [0, 1],
+      copies: { count: 2, sharedInputs: 1, ownInputs: 0 },
     },
   ];
 }

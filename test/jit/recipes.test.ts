@@ -34,27 +34,15 @@ import { isLong, scaleRuns } from '../support/form.ts';
 import { root } from '../support/harness.ts';
 import { relativeDistance } from '../support/numerics.ts';
 import { gpt2s } from '../support/recipe-files.ts';
+import { watchPasses } from '../support/watch-passes.ts';
 
 const processors = findProcessors();
 const [widest, narrowest] = [await loadJit(processors[0]), await loadJit(processors.at(-1))];
 const eager = backendFor({ execution: 'eager' }, widest);
 
 /** Counts the passes with several shards. */
-function watch(backend: Backend, onJoin = (_shards: number) => {}): Backend {
-  return {
-    ...backend,
-    compile(given) {
-      const phase = backend.compile(given);
-      const { sumShards } = phase;
-      return Object.assign(phase, {
-        sumShards: (...[shards, memoryFor]) => (
-          onJoin(shards.length),
-          sumShards!(shards, memoryFor)
-        ),
-      } satisfies Pick<typeof phase, 'sumShards'>);
-    },
-  };
-}
+const watch = (backend: Backend, onJoin = (_shards: number) => {}): Backend =>
+  watchPasses(backend, ({ shardCount }) => void (shardCount > 1 && onJoin(shardCount)));
 
 /** Returns the hash of the step's gradients. */
 async function checkStep(t: TestContext, prepared: Parameters<typeof openStep>[1]) {
@@ -124,7 +112,7 @@ describe('phases on jit', () => {
     const backend = watch(widest, (count) => void counts.push(count));
     const step = await openStep(t, planOf(layerRecipeOf(layerCases['conv2d']!), 8, 4), backend);
     for (let repeat = 0; repeat < 6; repeat += 1) await step();
-    assert.deepEqual(counts, [4, 4]);
+    assert.deepEqual(counts, [4, 4, 4]);
   });
 
   const embedding = { kind: 'embedding', inputDim: 5000, outputDim: 24 };

@@ -1,6 +1,6 @@
 /** Generated code reaches only its own buffers, is never writable, and is freed with its plan. */
 import assert from 'node:assert/strict';
-import { readFileSync } from 'node:fs';
+import { readdirSync, readFileSync } from 'node:fs';
 import { describe, it } from 'node:test';
 import * as c from '@lockstep/compiler';
 import { loadPlan } from '../../packages/tensorflow/src/jit/runtime/executable.ts';
@@ -25,10 +25,12 @@ describe('a plan', () => {
 
   it('refuses memory of another size than was proved, and a run after it was closed', () => {
     const { begin, close } = loadPlan(calls, plan);
+    const wrong = begin({ inputs: [bind(size)], outputs: [bind(size - 1)] });
     assert.throws(
-      () => begin({ inputs: [bind(size)], outputs: [bind(size - 1)] }),
+      () => wrong.compute(),
       /the output 0 of a plan has 1048576 elements, not 1048575/,
     );
+    wrong.close();
     const run = begin({ inputs: [bind(size)], outputs: [bind(size)] });
     close();
     assert.throws(() => run.compute(), /cannot run after it was closed/);
@@ -71,13 +73,44 @@ describe('a plan', () => {
   it('is computed by the first thread alone if no other is started', () => {
     const given = { graph, inputs: [new Int32Array(size).map((_, at) => 0x3f_00_00_00 + at)] };
     let refusals = 0;
-    const startThread = () => void (refusals += 1);
-    const alone = { ...processors[0]!, calls: { ...calls, startThread } };
+    const createThread = () => ((refusals += 1), false);
+    const alone = { ...processors[0]!, calls: { ...calls, createThread } };
     const options = { target, threads: 16, leastCycles: 100 };
     const wanted = runCompiled(given, processors[0]!, { target });
     assert.equal(findDifference(runCompiled(given, alone, options), wanted), undefined);
     assert.equal(refusals, 15);
     assert.equal(findDifference(runCompiled(given, processors[0]!, options), wanted), undefined);
+  });
+
+  it('has all its copies computed, whichever threads are refused', () => {
+    const given = { graph, inputs: [new Int32Array(size).map((_, at) => 0x3f_00_00_00 + at)] };
+    const wanted = runCompiled(given, processors[0]!, { target });
+    const copies = { count: 2, sharedInputs: 0, ownInputs: 1 };
+    // The threads after the first are a helper, the second copy's first thread, and its helper.
+    for (let refused = 0; refused < 8; refused += 1) {
+      let thread = 0;
+      const createThread: typeof calls.createThread = (...entry) =>
+        ((refused >> thread++) & 1) === 0 && calls.createThread(...entry);
+      const some = { ...processors[0]!, calls: { ...calls, createThread } };
+      const found = runCompiled(given, some, { target, threads: 2, leastCycles: 100, copies });
+      assert.equal(findDifference(found, wanted), undefined);
+      assert.equal(thread, 3);
+    }
+  });
+
+  it('keeps its threads between launches', { skip: process.platform !== 'linux' }, () => {
+    const given = { graph, inputs: [new Int32Array(size)] };
+    const threadsAfterRun = () => (
+      runCompiled(given, processors[0]!, { target, threads: 20, leastCycles: 100 }),
+      readdirSync('/proc/self/task')
+    );
+    const before = readdirSync('/proc/self/task');
+    const added = threadsAfterRun().filter((id) => !before.includes(id));
+    assert.ok(added.length >= 4, 'this run has more threads than the others');
+    assert.deepEqual(
+      threadsAfterRun().filter((id) => !before.includes(id)),
+      added,
+    );
   });
 
   it('is refused with the reason where memory cannot become executable', () => {

@@ -7,8 +7,10 @@ import { describeNest, type ExternalOp, type NestOp } from './ir/nest.ts';
 import type { Address, Launch, Plan } from './ir/plan.ts';
 import type { TiledOp, Tiling } from './ir/tiling.ts';
 import { createDumper, type Dump, type Dumper } from './dump.ts';
+import { type Copies, copyPlan } from './passes/copies.ts';
 import { eliminateCommonSubexpressions } from './passes/cse.ts';
 import { type Call, lineBytes, writeDispatch } from './passes/dispatch.ts';
+import { type EarlyStage, findEarlyOps } from './passes/early.ts';
 import { emit } from './passes/emit.ts';
 import { fuse } from './passes/fuse/fuse.ts';
 import { hoist } from './passes/hoist.ts';
@@ -28,7 +30,11 @@ import { createCode } from './targets/code.ts';
 /** None of these changes a bit of a result. */
 export interface CompileOptions {
   readonly target: Target;
+  /** The threads of each copy. */
   readonly threads?: number;
+  readonly copies?: Copies | undefined;
+  /** Asks for first launches that read no late input. They leave one of the threads' cores free. */
+  readonly early?: EarlyStage | undefined;
   /** The outputs that the host wants as soon as they are complete. */
   readonly pausesAfter?: readonly number[];
   /** The fewest cycles that are worth a thread's while. */
@@ -58,7 +64,7 @@ export const createKernelCache = () => ({
 /** Shapes that keep changing would fill a cache without end. */
 const mostCachedKernels = 4000;
 
-/** A launch has threads only if it takes so many times `leastCycles`, since they have to be started. */
+/** A launch has threads only if it takes so many times `leastCycles`, since they have to be woken. */
 const partsWorthStarting = 200;
 
 export function compile(given: Graph, options: CompileOptions): Plan {
@@ -69,13 +75,16 @@ export function compile(given: Graph, options: CompileOptions): Plan {
   const graph = after.hoist(hoist(after.cse(eliminateCommonSubexpressions(given))));
   const tiled = createTiler(target, cache);
   const fused = after.fuse(fuse(graph, target));
-  const ops = after.pack(
+  const packed = after.pack(
     after.tile(fused.map((op) => ('nest' in op ? tiled(op) : op))).flatMap((op): Scheduled[] => {
       if (!('nest' in op)) return [op];
       const { copies, op: product } = pack(op, target);
       return [...copies.map((copy) => tiled({ ...copy, origin: op.origin })), product];
     }),
   );
+  const early = options.early ? findEarlyOps(packed, options.early) : new Set<Scheduled>();
+  const late = packed.filter((op) => !early.has(op));
+  const ops = [...early, ...late];
   const scratch = after.memory(planScratch(ops));
   verifyScratch(ops, scratch);
   const memory = createAddresses(scratch);
@@ -92,26 +101,31 @@ export function compile(given: Graph, options: CompileOptions): Plan {
     );
   }
 
-  const groups = after.launches(groupLaunches(ops, pausesAfter, isProfiled));
-  const launches = groups.map(({ completes, ...group }): Launch => {
+  const earlyGroups = groupLaunches([...early], [], isProfiled);
+  const groups = after.launches([...earlyGroups, ...groupLaunches(late, pausesAfter, isProfiled)]);
+  const launches = groups.map(({ completes, ...group }, index): Launch => {
     if (!('nests' in group)) {
       const [result, ...operands] = group.places.map(memory.addressOf);
       return { id: group.id, origin: group.origin, result: result!, operands, completes };
     }
     const cycles = sumOf(group.nests.map(({ tiling }) => tiling.cycles));
-    const usedThreads = cycles >= partsWorthStarting * leastCycles ? threads : 1;
+    const allowed = index < earlyGroups.length ? threads - 1 : threads;
+    const usedThreads = cycles >= partsWorthStarting * leastCycles ? allowed : 1;
     const queues = after.split(group.nests.map((op) => split(op, usedThreads, leastCycles)));
     const lists = after.dispatch(writeDispatch(queues.map(callsOf), control));
     return { ...lists, completes, ...(isProfiled && { summary: summarize(group.nests[0]!) }) };
   });
-  return {
+  const plan = {
     ...finish(),
     launches,
+    earlyLaunches: earlyGroups.length,
+    reportCount: 1,
     ...memory.describe(),
     scratchBytes: 4 * scratch.size,
     frameBytes: frameHeader.bytes + 4 * frameSize,
     outputSizes: graph.outputs.map(({ shape }) => sizeOf(shape)),
   };
+  return options.copies ? copyPlan(plan, options.copies) : plan;
 }
 
 type Scheduled = TiledOp | ExternalOp;

@@ -50,6 +50,6 @@ export { findExtreme, mean, reduce, reducers, scan, softmax } from './operators/
 export { resize, resizeGradient } from './operators/resize.ts';
 export type { Slide } from './operators/windows.ts';
 export { TensorTooLarge } from './passes/verify.ts';
-export type { Target } from './targets/assembler.ts';
+export { type Target, threadRecord } from './targets/assembler.ts';
 export { type InstructionSet, targets } from './targets/index.ts';
 export { readFeatures, writeFeatureProbe } from './targets/x64.ts';

@@ -25,7 +25,10 @@ export interface Address {
 export interface Lists {
   /** The content of the region `table`. Each address takes 64 bits. */
   readonly table: readonly Address[];
-  /** For each thread, the bytes into the table at which its list begins. */
+  /**
+   * For each thread, the bytes into the table at which its list begins. One thread may also run several
+   * lists, in ascending order.
+   */
   readonly starts: readonly number[];
   /** So much of the region `barrier` has to be zero. */
   readonly barrierBytes: number;
@@ -69,9 +72,13 @@ export interface Plan {
   }[];
   /** They run one after the other. */
   readonly launches: readonly Launch[];
+  /** So many of the first launches read no late input, and write no output. */
+  readonly earlyLaunches: number;
   readonly constants: readonly { readonly words: Int32Array; readonly bytes: number }[];
   readonly constantBytes: number;
   readonly scratchBytes: number;
+  /** The region `report` has so many cache lines, each of which may name an index that was out of range. */
+  readonly reportCount: number;
   /** The bytes of each thread's frame. */
   readonly frameBytes: number;
   /** By index, the elements of each input that is read, and of each output. The proof of safety assumes these. */

@@ -12,8 +12,9 @@ import {
   frameHeader,
   spinsBeforeYield,
   type Target,
+  threadRecord,
 } from './assembler.ts';
-import type { Code } from './code.ts';
+import { type Code, createCode } from './code.ts';
 
 /** `counter` is that of the innermost loop, and `call` names the present call. */
 export const [counter, spare, frame] = [12, 13, 19];
@@ -28,6 +29,7 @@ export const neonTarget = (): Target => ({
   ...usualTuning,
   hasBroadcastOperand: false,
   createAssembler,
+  writeThreadLoop,
 });
 
 /** Goes on at the call behind the present one, which has so many arguments. */
@@ -217,4 +219,27 @@ function writeBarrier(code: Code, encoder: Arm64Encoder): Omit<Control, 'enter' 
   increment();
   goOn(encoder, 1);
   return { wait, take, resume, signal };
+}
+
+function writeThreadLoop(): Uint8Array {
+  const code = createCode();
+  const { registers, immediate, set, jump } = createArm64Encoder(code);
+  const { wait, start, forever, entry, argument, post, end } = threadRecord;
+  function callWith(callee: number, ...given: number[]): void {
+    given.forEach((bytes, register) => immediate('ldrX', register, frame, bytes));
+    immediate('ldrX', spare, frame, callee);
+    registers('blr', 0, spare);
+  }
+  immediate('addImmediate', frame, 0);
+  const top = code.position();
+  callWith(wait, start, forever);
+  // The upper half of a register that returns an int is undefined, and this product drops it.
+  set(spare, 2 ** 32);
+  registers('mul', 0, 0, spare);
+  immediate('subsImmediate', zero, 0, 0);
+  jump('ne', top);
+  callWith(entry, argument);
+  callWith(post, end);
+  jump('always', top);
+  return code.bytes();
 }

@@ -56,8 +56,25 @@ export interface Assembler {
   repeatable(body: () => void): void;
 }
 
+/**
+ * The bytes of a thread's record at which its loop finds functions of C and their arguments. For ever,
+ * it calls `wait(start, forever)` until that returns 0, then `entry(argument)`, and then `post(end)`.
+ */
+export const threadRecord = {
+  wait: 0,
+  start: 8,
+  forever: 16,
+  entry: 24,
+  argument: 32,
+  post: 40,
+  end: 48,
+  bytes: 64,
+} as const;
+
 export interface Target extends Machine {
   readonly createAssembler: (code: Code) => Assembler;
+  /** Returns the code of a function of C that takes a `threadRecord`, and never returns. */
+  readonly writeThreadLoop: () => Uint8Array;
 }
 
 /** How functions of C are called: Windows has a convention of its own on x64. */

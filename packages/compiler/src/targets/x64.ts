@@ -11,6 +11,7 @@ import {
   frameHeader,
   spinsBeforeYield,
   type Target,
+  threadRecord,
 } from './assembler.ts';
 import { type Code, createCode } from './code.ts';
 import {
@@ -52,6 +53,7 @@ export const avx512Target = (convention: CallingConvention): Target => ({
   cacheSize: 3 * 2 ** 16,
   hasBroadcastOperand: true,
   createAssembler: (code) => createAssembler(code, convention, avx512),
+  writeThreadLoop: () => writeThreadLoop(convention),
 });
 
 export const avx2Target = (convention: CallingConvention): Target => ({
@@ -60,6 +62,7 @@ export const avx2Target = (convention: CallingConvention): Target => ({
   ...usualTuning,
   hasBroadcastOperand: false,
   createAssembler: (code) => createAssembler(code, convention, avx2),
+  writeThreadLoop: () => writeThreadLoop(convention),
 });
 
 /** Goes on at the call behind the one in `present`, which has so many arguments. */
@@ -221,6 +224,28 @@ function writeBarrier(code: Code, encoder: X64Encoder): Omit<Control, 'enter' | 
   scalar('inc', 32, 0, at(rcx));
   goOn(encoder, 1);
   return { wait, take, resume, signal };
+}
+
+function writeThreadLoop(convention: CallingConvention): Uint8Array {
+  const code = createCode();
+  const { scalar, jump } = createX64Encoder(code);
+  const { wait, start, forever, entry, argument, post, end } = threadRecord;
+  function call(callee: number, ...given: number[]): void {
+    const registers = [firstArgument(convention), convention === 'win32' ? rdx : rsi];
+    given.forEach((bytes, index) => scalar('load', 64, registers[index]!, at(rbx, bytes)));
+    scalar('call', 32, 0, at(rbx, callee));
+  }
+  // Leaves 32 bytes for a function that is called, and aligns the stack to 16.
+  scalar('addImmediate', 64, 0, rsp, -40);
+  scalar('load', 64, rbx, firstArgument(convention));
+  const top = code.position();
+  call(wait, start, forever);
+  scalar('cmpImmediate', 32, 0, rax, 0);
+  jump('ne', top);
+  call(entry, argument);
+  call(post, end);
+  jump('always', top);
+  return code.bytes();
 }
 
 /**

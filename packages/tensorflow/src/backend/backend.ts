@@ -41,14 +41,52 @@ export type SegmentedOutputs = Pick<PhaseOutputs, 'loss' | 'metrics'> & {
   readonly segments: GradientSegment[];
 };
 
+/** The gradient of an embedding in one shard: a table of zeros, to whose `rows` these `values` are added. */
+export interface LookedUpRows {
+  readonly values: Float32Array;
+  readonly rows: Int32Array;
+}
+
 export interface ShardSum {
   /** The sum of the gradients, apart from `tables`. */
   readonly flat: Float32Array;
   /** The ranges of `flat` that are still to be written: for each, the sparse gradient of every shard. */
-  readonly tables: readonly { readonly start: number; readonly addends: GradientSegment[] }[];
+  readonly tables: readonly (Bounds & { readonly addends: readonly LookedUpRows[] })[];
+  /** The array in which the addends of `tables` lie. The caller frees it. */
+  readonly rowMemory: Float32Array;
   readonly metricNames: readonly string[];
   /** For each shard, its loss and then its metrics. */
   readonly scalars: readonly Float32Array[];
+}
+
+/** Numbers that kernels read where they lie. An array must not change before the pass is finished. */
+export type Source = Tensor | Float32Array | Int32Array;
+
+/** As the `weights` of `PhaseInputs`. */
+export type WeightSources = Readonly<Record<string, readonly Source[]>>;
+
+/** A phase that computes on plain arrays, for one size of shard. */
+export interface InPlacePhase {
+  /** Whether one pass computes so many shards in less time than a pass for each. */
+  readonly joins: (shardCount: number) => boolean;
+  /**
+   * Returns the function that begins a pass on the inputs of so many shards. Their gradients are added
+   * in the tree of that many, with the bits of single passes. `late`: the networks whose weights the
+   * early stage must not read. Each form is compiled once.
+   */
+  readonly compile: (
+    shardCount: number,
+    late?: readonly string[],
+  ) => (shards: readonly Readonly<Record<string, Source>>[]) => InPlacePass;
+}
+
+/** The forward and backward pass of some shards. To be closed in any case. */
+export interface InPlacePass<Weights = WeightSources, Sum = ShardSum> {
+  /** Computes the early stage, and says whether there is one. After it, only late weights may change. */
+  readonly computeEarly: (weights: Weights) => boolean;
+  /** Computes all that is left. `memoryFor` provides the array for the sum. */
+  readonly finish: (weights: Weights, memoryFor: (length: number) => Float32Array) => Sum;
+  readonly close: () => void;
 }
 
 /**
@@ -107,15 +145,14 @@ export interface PhaseFunction {
   /**
    * Computes the phase, but leaves the rows of an embedding's gradient to `openRowSums`. Returns
    * undefined, and computes nothing, if the phase has no such gradient or the backend no `readerOf`.
+   * `inPlace` does that by itself.
    */
   sparse?(inputs: PhaseInputs): SegmentedOutputs | undefined;
-  /** The most shards like the last one that `sumShards` computes in less time than single calls do. */
-  mostShards?(): number;
   /**
-   * Computes several shards with the same weights in one pass, and adds their gradients in the tree of
-   * so many shards. The bits are those of single calls. `memoryFor` provides the array for the sum.
+   * Records the phase for inputs of these shapes. Undefined if it runs eagerly, or if the backend does
+   * not compute in place.
    */
-  sumShards?(shards: readonly PhaseInputs[], memoryFor: (length: number) => Float32Array): ShardSum;
+  inPlace?(inputs: PhaseInputs): InPlacePhase | undefined;
   /** Why the phase has run eagerly, on a backend that does so with what it cannot record. */
   obstacle?(): string | undefined;
   /** Undefined unless such kernels have taken a large share of the phase's time so far. */
@@ -224,6 +261,8 @@ export interface Backend {
   readonly lazyZeros?: ((shape: readonly number[]) => Tensor) | undefined;
   /** Present on `jit`. */
   readonly dryRun?: DryRun | undefined;
+  /** Whether compiled phases read weights from arrays (`inPlace`), as on `jit`. */
+  readonly computesInPlace?: boolean;
   /** Whether compiled phases have `inStages`: on `jit`, and on TensorFlow without XLA. */
   readonly hasStages?: boolean;
   /**

@@ -86,6 +86,7 @@ function jitBackend(
       tf,
       mode: 'jit',
       hasStages: true,
+      computesInPlace: true,
       compilingChangesBits: true,
       compile: (eager) => compileRecorded(tf, eager, recorderFor(openPhase)),
       replay: compileAlone,

@@ -64,14 +64,14 @@ export function joinRange(parts: readonly Node[], range: Bounds): Node {
 const smallestSparseTable = 2 ** 15;
 
 /** Whether a part is an embedding's gradient that is better returned as the rows that were looked up. */
-export const isSparse = (part: Node): boolean =>
+const isSparse = (part: Node): boolean =>
   part.kind === 'scatterAdd' &&
   part.shape[0] === 1 &&
   sizeOf(part) >= Math.max(smallestSparseTable, sizeOf(part.operands[0]!));
 
 /** The rows and the indices of a sparse part. */
-export function rowsOf({ operands: [rows, indices] }: Node): Typed[] {
-  return [floats(reshape(rows!, rows!.shape.slice(1))), { node: flat(indices!), dtype: 'int32' }];
+export function rowsOf({ operands: [rows, indices] }: Node): Node[] {
+  return [reshape(rows!, rows!.shape.slice(1)), flat(indices!)];
 }
 
 /** A sparse part, or the dense ones between two such. */

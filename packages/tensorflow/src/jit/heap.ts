@@ -53,9 +53,12 @@ export function openHeap(tf: Tf, calls: SystemCalls) {
   }
 
   /** An array that was freed has no elements any more, which a plan refuses. */
-  const bindArray = (values: Float32Array): Bound => ({
+  const bindArray = (values: Float32Array | Int32Array): Bound => ({
     address: () => calls.addressOf(values),
-    size: values.length,
+    // V8 may move a short array until its buffer is asked for.
+    get size() {
+      return values.buffer.byteLength === 0 ? 0 : values.length;
+    },
   });
 
   return {

@@ -1,22 +1,12 @@
-/** The session of a phase. Its gradient comes whole, with the rows of embeddings apart, or in buckets. */
-import { apply, type Node, reshape } from '@lockstep/compiler';
+/** The session of a phase. Rounds compute it in place. Its gradient can also come as tensors: whole, or in buckets. */
+import { apply, reshape } from '@lockstep/compiler';
 import { bucketsOf, type Tensor } from '@lockstep/shared';
 import type { Stages } from '../backend/backend.ts';
-import type { Session, SparseResults } from '../recording/session.ts';
-import {
-  addendsOf,
-  floats,
-  groupParts,
-  isSparse,
-  join,
-  joinRange,
-  lengthOf,
-  rowsOf,
-  sizeOf,
-} from './gradient.ts';
+import type { Session } from '../recording/session.ts';
+import { addendsOf, floats, join, joinRange, lengthOf, sizeOf } from './gradient.ts';
+import { openInPlace, type PhaseNodes } from './in-place.ts';
 import type { Typed } from './kernels/rule.ts';
 import { type Engine, openProgram, type Program } from './program.ts';
-import { countShardsWorthJoining, openShardSum, type PhaseNodes } from './shard-sum.ts';
 import type { Translation } from './translate.ts';
 import { timeUncovered } from './uncovered.ts';
 
@@ -40,64 +30,23 @@ export function openPhase(given: Engine, translation: Translation): Session {
     ),
   });
   const open: Open = (list, isStaged) => openProgram(engine, translation, list, isStaged);
-  const hasSparseParts = parts.flat().some(isSparse);
   let whole: Program | undefined;
-  let sparse: ReturnType<typeof openSparse> | undefined;
-  let mostShards: number | undefined;
-  const sums = new Map<number, ReturnType<typeof openShardSum>>();
+  let inPlace: ReturnType<typeof openInPlace> | undefined;
   return {
     run: (inputs) => (whole ??= open(outputs)).run(inputs),
-    runSparse(inputs, scalarCount) {
-      if (!hasSparseParts) return undefined;
-      sparse ??= openSparse(open, nodesOf(scalarCount).gradient, outputs.slice(1, 1 + scalarCount));
-      return sparse.run(inputs);
-    },
-    mostShards: () =>
-      (mostShards ??= Math.max(
-        ...Object.values(countShardsWorthJoining(translation, parts.flat())),
-      )),
-    sumShards(shards, weightCount, scalarCount, memoryFor) {
-      const { length: count } = shards;
-      if (!sums.has(count))
-        sums.set(
-          count,
-          openShardSum(engine, translation, nodesOf(scalarCount), { count, weightCount }),
-        );
-      return sums.get(count)!.run(shards, memoryFor);
-    },
+    inPlace: (weightCount, scalarCount) =>
+      (inPlace ??= openInPlace(engine, translation, nodesOf(scalarCount), weightCount)),
     slowKernels,
     inStages: (_, { scalarCount }) => openBuckets(open, nodesOf(scalarCount)),
     close() {
-      for (const each of [whole, sparse, ...sums.values()]) each?.close();
+      for (const each of [whole, inPlace]) each?.close();
     },
   };
 }
 
 type Open = (outputs: readonly Typed[], isStaged?: boolean) => Program;
 
-function openSparse(open: Open, gradient: readonly Node[], scalars: readonly Typed[]) {
-  const groups = groupParts(gradient);
-  const outputs = groups.flatMap((group) => {
-    const parts = group.parts.map((index) => gradient[index]!);
-    return group.isSparse ? rowsOf(parts[0]!) : floats(join(parts));
-  });
-  const { run, close } = open([...scalars, ...outputs]);
-  return {
-    run(inputs: readonly Tensor[]): SparseResults {
-      const tensors = run(inputs);
-      return {
-        scalars: tensors.splice(0, scalars.length),
-        segments: groups.map((group) => ({
-          size: group.end - group.start,
-          values: tensors.shift()!,
-          ...(group.isSparse && { rows: tensors.shift()! }),
-        })),
-      };
-    },
-    close,
-  };
-}
-
+/** Buckets are tensors: the caller rounds and reduces each, while later kernels may still read it. */
 function openBuckets(open: Open, { gradient, scalars }: PhaseNodes): Stages<readonly Tensor[]> {
   const buckets = bucketsOf(lengthOf(gradient));
   const program = open(

@@ -1,9 +1,11 @@
-/** Compiles some nodes of a translated function, and runs them on tensors of `wasm`. */
+/** Compiles some nodes of a translated function, and runs them on any memory, or on tensors of `wasm`. */
 import {
   compile,
+  type CompileOptions,
   createGraph,
   IndexOutOfRange,
   type KernelCache,
+  type Node,
   type Target,
   TensorTooLarge,
 } from '@lockstep/compiler';
@@ -38,27 +40,51 @@ export interface Program {
   /** The outputs, in the order in which they are complete. */
   readonly order: readonly number[];
   readonly begin: (inputs: readonly Tensor[]) => Computation;
-  /** The first outputs are written `into` these arrays. Returns the others. */
-  readonly run: (inputs: readonly Tensor[], into?: readonly Float32Array[]) => Tensor[];
+  readonly run: (inputs: readonly Tensor[]) => Tensor[];
   readonly close: () => void;
+}
+
+/** Compiles nodes, none of which may be empty, and loads their plan. */
+export function loadNodes(
+  engine: Engine,
+  { program, uncovered }: Pick<Translation, 'program' | 'uncovered'>,
+  nodes: readonly Node[],
+  options: Partial<CompileOptions> = {},
+) {
+  const { heap, onLaunch, onLoad } = engine;
+  const plan = compileOrRefuse(createGraph(nodes, program), { ...engine, ...options });
+  const { address, begin, close } = loadPlan(heap.calls, plan);
+  onLoad?.(plan, address);
+  const callExternal: Bindings['callExternal'] = (id, operands, result) =>
+    computeUncovered(heap, uncovered[id]!, operands, result);
+  return {
+    plan,
+    begin(inputs: Bindings['inputs'], outputs: Bindings['outputs']): Run {
+      const run = begin({ inputs, outputs, callExternal, onLaunch });
+      return {
+        compute: (output) => inWordsOfWasm(() => run.compute(output)),
+        computeEarly: () => inWordsOfWasm(run.computeEarly),
+        close: run.close,
+      };
+    },
+    close,
+  };
 }
 
 /** `isStaged`: whether a computation pauses after each output. */
 export function openProgram(
   engine: Engine,
-  { program, uncovered }: Pick<Translation, 'program' | 'uncovered'>,
+  translation: Pick<Translation, 'program' | 'uncovered'>,
   outputs: readonly Typed[],
   isStaged = false,
 ): Program {
-  const { tf, heap, onLaunch, onLoad, ...options } = engine;
+  const { tf, heap } = engine;
   const computed = outputs.filter(({ node }) => !node.shape.includes(0));
   const nodes = computed.map(({ node }) => node);
   const pausesAfter = isStaged ? [...computed.keys()] : [];
-  const plan = compileOrRefuse(createGraph(nodes, program), { ...options, pausesAfter });
-  const executable = loadPlan(heap.calls, plan);
-  onLoad?.(plan, executable.address);
+  const loaded = loadNodes(engine, translation, nodes, { pausesAfter });
 
-  function begin(given: readonly Tensor[], into: readonly Float32Array[] = []): Computation & Run {
+  function begin(given: readonly Tensor[]): Computation & Pick<Run, 'compute'> {
     const held = new Set<TensorInfo>();
     const hold = (info: TensorInfo): TensorInfo => (held.add(info), info);
     let run: Run | undefined;
@@ -72,23 +98,16 @@ export function openProgram(
         each.dtype === 'bool' ? hold(heap.convert(each, 'float32')) : each,
       );
       const results = new Map(
-        outputs
-          .slice(into.length)
-          .map((each) => [
-            each,
-            hold(heap.allocate(each.node.shape, each.dtype === 'bool' ? 'float32' : each.dtype)),
-          ]),
+        outputs.map((each) => [
+          each,
+          hold(heap.allocate(each.node.shape, each.dtype === 'bool' ? 'float32' : each.dtype)),
+        ]),
       );
-      run = executable.begin({
-        inputs: inputs.map(heap.bind),
-        outputs: computed.map((each, index) =>
-          into[index] ? heap.bindArray(into[index]) : heap.bind(results.get(each)!),
-        ),
-        callExternal: (id, operands, result) =>
-          computeUncovered(heap, uncovered[id]!, operands, result),
-        onLaunch,
-      });
-      const compute = (output?: number): void => inWordsOfWasm(() => run!.compute(output));
+      run = loaded.begin(
+        inputs.map(heap.bind),
+        computed.map((each) => heap.bind(results.get(each)!)),
+      );
+      const { compute } = run;
       const take = (index: number): Tensor => {
         const output = outputs[index]!;
         compute(computed.indexOf(output));
@@ -107,20 +126,20 @@ export function openProgram(
   }
 
   return {
-    order: plan.launches.flatMap(({ completes }) =>
+    order: loaded.plan.launches.flatMap(({ completes }) =>
       completes.map((index) => outputs.indexOf(computed[index]!)),
     ),
     begin,
-    run(inputs, into = []) {
-      const computation = begin(inputs, into);
+    run(inputs) {
+      const computation = begin(inputs);
       try {
         computation.compute();
-        return [...outputs.keys()].slice(into.length).map(computation.take);
+        return [...outputs.keys()].map(computation.take);
       } finally {
         computation.close();
       }
     },
-    close: executable.close,
+    close: loaded.close,
   };
 }
 

@@ -3,10 +3,18 @@
  * layers and its tape.
  */
 import { LockstepError, type Tensor, type Tf } from '@lockstep/shared';
-import type { PhaseFunction, PhaseInputs, Replayed, TensorFunction } from '../backend/backend.ts';
+import type {
+  InPlacePhase,
+  PhaseFunction,
+  PhaseInputs,
+  Replayed,
+  Source,
+  TensorFunction,
+  WeightSources,
+} from '../backend/backend.ts';
 import { isFrozen } from './is-frozen.ts';
 import { record, type Recordable, type Recording, requireEqual } from './recording.ts';
-import type { InputRole, Session } from './session.ts';
+import type { InPlaceSession, InputRole, Session } from './session.ts';
 
 export interface Recorder<Call> extends Recordable<Call> {
   /** Makes recorded operations ready to run. */
@@ -71,15 +79,11 @@ export function compileRecorded<Call>(
     const [loss, ...metrics] = found.scalars;
     return { segments: found.segments, loss: loss!, metrics: named(metrics) };
   };
-  phase.mostShards = () => last?.mostShards?.() ?? 1;
-  phase.sumShards = (shards, memoryFor) => {
-    const lists = shards.map((inputs) => listInputs(inputs));
-    const weightCount = Object.values(shards[0]!.weights).flat().length;
-    const session = sessionFor(shards[0]!)!;
-    return {
-      ...session.sumShards!(lists, weightCount, 1 + metricNames.length, memoryFor),
-      metricNames,
-    };
+  phase.inPlace = (inputs) => {
+    last = sessionFor(inputs);
+    const weightCount = Object.values(inputs.weights).flat().length;
+    const session = last?.inPlace?.(weightCount, 1 + metricNames.length);
+    return session && byNames(session, inputs, metricNames);
   };
   phase.inStages = (inputs, { late = [], pixels = {}, ...options }) => {
     const session = sessionFor(inputs)!;
@@ -98,6 +102,51 @@ export function compileRecorded<Call>(
   phase.close = close;
   return phase;
 }
+
+/** Lets a session take weights and inputs by their names, for tensors like those of `example`. */
+function byNames(
+  { joins, compile }: InPlaceSession,
+  example: PhaseInputs,
+  metricNames: readonly string[],
+): InPlacePhase {
+  const networkOf = listInputs({
+    weights: mapValues(example.weights, (tensors, name) => tensors.map(() => name)),
+    inputs: {},
+  });
+  const listWeights = (weights: WeightSources): Source[] => listInputs({ weights, inputs: {} });
+  const dtypes = Object.keys(example.inputs)
+    .sort()
+    .map((name) => [name, example.inputs[name]!.dtype] as const);
+  const listShard = (inputs: Readonly<Record<string, Source>>): Source[] =>
+    dtypes.map(([name, dtype]) => {
+      const source = inputs[name];
+      // Kernels would read the bits of one type as those of the other.
+      if (source === undefined || dtypeOf(source) !== dtype)
+        throw new Error(`the phase was compiled for an input '${name}' of ${dtype}`);
+      return source;
+    });
+  return {
+    joins,
+    compile(shardCount, late = []) {
+      const lateWeights = networkOf.flatMap((name, index) => (late.includes(name) ? index : []));
+      const begin = compile(shardCount, lateWeights);
+      return (shards) => {
+        const { computeEarly, finish, close } = begin(shards.flatMap(listShard));
+        return {
+          computeEarly: (weights) => computeEarly(listWeights(weights)),
+          finish: (weights, memoryFor) => ({
+            ...finish(listWeights(weights), memoryFor),
+            metricNames,
+          }),
+          close,
+        };
+      };
+    },
+  };
+}
+
+const dtypeOf = (source: Source): string =>
+  'dtype' in source ? source.dtype : source instanceof Int32Array ? 'int32' : 'float32';
 
 export interface CompiledFunction extends Replayed {
   /** Returns the session for inputs of these shapes. Undefined if the function runs eagerly. */

@@ -2,9 +2,12 @@
 import type { Tensor } from '@lockstep/shared';
 import type {
   GradientSegment,
+  InPlacePass,
+  InPlacePhase,
   Pixels,
   ShardSum,
   SlowKernels,
+  Source,
   StageOptions,
   Stages,
 } from '../backend/backend.ts';
@@ -24,19 +27,23 @@ export interface Session {
    */
   run(inputs: readonly Tensor[]): Tensor[];
   /** As in `PhaseFunction`. Absent if the backend cannot. */
-  readonly mostShards?: () => number;
   readonly slowKernels?: () => SlowKernels | undefined;
-  readonly sumShards?: (
-    shards: readonly (readonly Tensor[])[],
-    /** The number of inputs that are weights, which come first. */
-    weightCount: number,
-    scalarCount: number,
-    memoryFor: (length: number) => Float32Array,
-  ) => Omit<ShardSum, 'metricNames'>;
+  /** `weightCount`: the number of inputs that are weights, which come first. */
+  readonly inPlace?: (weightCount: number, scalarCount: number) => InPlaceSession;
   /** As `PhaseFunction.inStages`. Absent if the backend cannot. */
   readonly inStages?: (inputs: readonly Tensor[], plan: StagePlan) => Stages<readonly Tensor[]>;
   close(): void;
 }
+
+/** An `InPlacePhase` whose weights and inputs have positions instead of names. */
+export interface InPlaceSession extends Pick<InPlacePhase, 'joins'> {
+  readonly compile: (shardCount: number, lateWeights: readonly number[]) => BeginPass;
+}
+
+/** `inputs`: those of one shard after the other, without the weights. */
+export type BeginPass = (
+  inputs: readonly Source[],
+) => InPlacePass<readonly Source[], Omit<ShardSum, 'metricNames'>>;
 
 /** `StageOptions` for a recorded phase, whose inputs and outputs have positions instead of names. */
 export interface StagePlan extends Pick<StageOptions, 'cut' | 'rounded'> {

@@ -1,7 +1,17 @@
-/** The weights that a worker holds: one version of each network, as tensors. */
-import { LockstepError, memoryError, movedLength } from '@lockstep/shared';
+/**
+ * The weights that a worker holds: one version of each network. A backend that computes in place
+ * reads their arrays, and gets tensors only for other work than rounds.
+ */
+import {
+  elementCount,
+  type Layout,
+  LockstepError,
+  memoryError,
+  movedLength,
+  type Tensor,
+} from '@lockstep/shared';
 import { recipePlace } from '@lockstep/models/core';
-import { type Backend, gpuFailure } from '@lockstep/tensorflow';
+import { type Backend, gpuFailure, type Source, type WeightSources } from '@lockstep/tensorflow';
 import type { Weights } from '../networks/networks.ts';
 import type { Networks, WeightsByNetwork } from './recipe/recipe-functions.ts';
 
@@ -18,19 +28,48 @@ interface ErrorContext {
   readonly advisedShards: number | 'none';
 }
 
+/** The weights of a network, and the part of its state that training changes. */
+interface Version {
+  readonly version: number;
+  readonly flat: Float32Array;
+  readonly moved: Float32Array;
+  /** The same, cut into an array for each parameter. */
+  arrays?: readonly Float32Array[];
+  tensors?: Weights;
+}
+
 export function createHeldWeights(networks: Networks, errors: ErrorContext) {
-  const held = new Map<string, { readonly version: number; readonly changing: Weights }>();
+  const { backend } = errors;
+  const names = Object.keys(networks);
+  const held = new Map<string, Version>();
   /**
    * The weights with `trainable: false`, which come last in a state. They are kept across versions,
    * so they are uploaded only once.
    */
   const frozen = new Map<string, Weights>();
-  const tensorsOf = (network: string): Weights => {
-    const weights = held.get(network);
-    if (weights === undefined)
+
+  function versionOf(network: string): Version {
+    const found = held.get(network);
+    if (found === undefined)
       throw new Error(`network '${network}' has not received its weights from the coordinator yet`);
-    return [...weights.changing, ...(frozen.get(network) ?? [])];
-  };
+    return found;
+  }
+  function tensorsOf(network: string): Weights {
+    const own = versionOf(network);
+    const { split, splitState } = networks[network]!;
+    return (own.tensors ??= [...split(own.flat, backend.tensorOver), ...splitState(own.moved)]);
+  }
+  function arraysOf(network: string): readonly Float32Array[] {
+    const own = versionOf(network);
+    const { manifest } = networks[network]!;
+    return (own.arrays ??= [...cut(own.flat, manifest), ...cut(own.moved, manifest.state)]);
+  }
+  function listAll<T extends Source>(changingOf: (network: string) => readonly T[]) {
+    const all: Record<string, readonly (T | Tensor)[]> = {};
+    for (const name of names)
+      all[name] = networks[name]!.frozen ?? [...changingOf(name), ...(frozen.get(name) ?? [])];
+    return all;
+  }
   /** Replaces a network's frozen weights. `values` must never change. */
   function setFrozen(network: string, values: Float32Array): void {
     const { splitState, manifest } = networks[network]!;
@@ -38,6 +77,7 @@ export function createHeldWeights(networks: Networks, errors: ErrorContext) {
     frozen.set(network, splitState(values, movedLength(manifest.state!)));
   }
   return {
+    /** The arrays must not change until the next version is set. */
     set(
       network: string,
       version: number,
@@ -46,14 +86,15 @@ export function createHeldWeights(networks: Networks, errors: ErrorContext) {
     ): void {
       if (networks[network] === undefined)
         throw new Error(`the recipe has no network '${network}'`);
-      const { split, splitState, manifest } = networks[network];
+      const { manifest } = networks[network];
+      if (flat.length !== manifest.length)
+        throw new Error(
+          `the weight buffer has ${flat.length} elements, but the network has ${manifest.length}`,
+        );
       const moved = manifest.state === undefined ? 0 : movedLength(manifest.state);
-      const changing = [
-        ...split(flat, errors.backend.tensorOver),
-        ...splitState(state.subarray(0, moved)),
-      ];
-      dispose(held.get(network)?.changing);
-      held.set(network, { version, changing });
+      dispose(held.get(network)?.tensors);
+      held.set(network, { version, flat, moved: state.subarray(0, moved) });
+      if (backend.computesInPlace !== true) tensorsOf(network);
       // A copy, since the array is freed or overwritten with the next version.
       if (state.length > moved) setFrozen(network, state.slice(moved));
     },
@@ -62,47 +103,57 @@ export function createHeldWeights(networks: Networks, errors: ErrorContext) {
      * The tensors of a network's weights and moving averages, which a replica on a GPU overwrites
      * in place.
      */
-    changingOf: (network: string): Weights => held.get(network)!.changing,
+    changingOf: tensorsOf,
     /** Notes that those tensors hold another version now. */
     overwritten: (network: string, version: number): void =>
       void held.set(network, { ...held.get(network)!, version }),
     version: (network: string): number | undefined => held.get(network)?.version,
-    /**
-     * Runs a function of the recipe with the current weights, or averages in place of some. `what`
-     * names the function in errors.
-     */
+    /** The current weights as tensors. Not to be called inside `tf.tidy`, which would dispose them. */
+    tensors: (): WeightsByNetwork => listAll(tensorsOf),
+    /** The same, but as arrays where they have come as such. Only for a backend that computes in place. */
+    sources: (): WeightSources => listAll(arraysOf),
+    /** Runs a function of the recipe, and classifies its errors. `what` names the function in them. */
+    guard: <T>(what: string, run: () => Promise<T>): Promise<T> => failingAs(errors, what, run),
+    /** The same with the current weights, or averages in place of some. */
     run: <T>(
       what: string,
       averages: Averages = {},
       run: (weights: WeightsByNetwork) => Promise<T>,
     ): Promise<T> =>
-      failingAs(errors, what, async () => {
-        const weights = Object.fromEntries(
-          Object.keys(networks).map((network) => [
-            network,
-            networks[network]!.frozen ?? tensorsOf(network),
-          ]),
-        );
-        const replaced = Object.entries(averages).map(
-          ([network, flat]) => [network, networks[network]!.split(flat)] as const,
-        );
-        // Averages replace only the weights. The state, which follows them, stays.
-        for (const [network, tensors] of replaced)
-          weights[network] = [...tensors, ...weights[network]!.slice(tensors.length)];
-        try {
-          return await run(weights);
-        } finally {
-          for (const tensor of replaced.flatMap(([, tensors]) => tensors)) tensor.dispose();
-        }
-      }),
+      failingAs(errors, what, () => withAverages(networks, listAll(tensorsOf), averages, run)),
     dispose(): void {
-      for (const { changing } of held.values()) dispose(changing);
+      for (const { tensors } of held.values()) dispose(tensors);
       frozen.forEach((tensors) => dispose(tensors));
       held.clear();
       frozen.clear();
     },
   };
 }
+
+async function withAverages<T>(
+  networks: Networks,
+  weights: Record<string, Weights>,
+  averages: Averages,
+  run: (weights: WeightsByNetwork) => Promise<T>,
+): Promise<T> {
+  const replaced = Object.entries(averages).map(
+    ([network, flat]) => [network, networks[network]!.split(flat)] as const,
+  );
+  // Averages replace only the weights. The state, which follows them, stays.
+  for (const [network, tensors] of replaced)
+    weights[network] = [...tensors, ...weights[network]!.slice(tensors.length)];
+  try {
+    return await run(weights);
+  } finally {
+    for (const tensor of replaced.flatMap(([, tensors]) => tensors)) tensor.dispose();
+  }
+}
+
+/** Returns the parameters of a layout that lie in an array. */
+const cut = (flat: Float32Array, layout: Layout | undefined): Float32Array[] =>
+  (layout?.parameters ?? [])
+    .filter(({ offset }) => offset < flat.length)
+    .map(({ shape, offset }) => flat.subarray(offset, offset + elementCount(shape)));
 
 function dispose(tensors: Weights = []): void {
   for (const tensor of tensors) tensor.dispose();

@@ -7,13 +7,13 @@ import {
   type Lists,
   type Plan,
   type Region,
-  reportFields,
 } from '@lockstep/compiler';
 import { free } from '@lockstep/shared';
-import { mapCode, reserveScratch } from './memory.ts';
+import { mapCode, type Mapping, reserveScratch } from './memory.ts';
 import { refuseExecutableMemory } from './processor.ts';
 import type { SystemCalls } from './system-calls.ts';
 import { createThreadChoice } from './thread-choice.ts';
+import { threadPoolOf } from './threads.ts';
 
 /** Memory that the caller provides. Its address is asked for again after each turn of the caller. */
 export interface Bound {
@@ -22,9 +22,10 @@ export interface Bound {
   readonly size: number;
 }
 
+/** An entry of `inputs` or `outputs` has to be there only once a launch uses it. */
 export interface Bindings {
   readonly inputs: readonly (Bound | undefined)[];
-  readonly outputs: readonly Bound[];
+  readonly outputs: readonly (Bound | undefined)[];
   /** Computes an external node, from and to these addresses. */
   readonly callExternal?: (
     id: number,
@@ -39,6 +40,8 @@ export interface Bindings {
 export interface Run {
   /** Computes until an output is complete, or else to the end. Throws `IndexOutOfRange`. */
   readonly compute: (output?: number) => void;
+  /** Computes the launches that read no late input. Throws `IndexOutOfRange`. */
+  readonly computeEarly: () => void;
   readonly close: () => void;
 }
 
@@ -56,47 +59,39 @@ export function loadPlan(calls: SystemCalls, plan: Plan): Executable {
   const entry = { address, call: calls.functionAt(address), frameBytes: plan.frameBytes };
   const own = createOwnMemory(calls, plan);
   const scratch = reserveScratch(calls, plan.scratchBytes);
-  const runners = new Map<Launch, RunLists>(
-    plan.launches.flatMap((each) =>
-      'table' in each ? [[each, openLists(calls, each, own, entry)]] : [],
-    ),
+  const locators = createLocators(plan, {
+    ...Object.fromEntries(ownRegions.map((region) => [region, own[region].address])),
+    code: code.address,
+    yield: calls.yieldAddress,
+    number: 0,
+  });
+  const runners = plan.launches.map((each): ((memory: RunMemory) => void) =>
+    'table' in each ? openLists(calls, each, locators, own, entry) : openExternal(each, locators),
   );
   let isClosed = false;
 
   function begin(bindings: Bindings): Run {
-    const bound = checkBindings(plan, bindings);
-    const memory = scratch.take();
-    const fixed: Partial<Record<Region, number>> = {
-      ...Object.fromEntries(ownRegions.map((region) => [region, own[region].address])),
-      code: code.address,
-      scratch: memory.address,
-      yield: calls.yieldAddress,
-      number: 0,
-    };
-    const baseOf = (region: Region): number => fixed[region] ?? bound.get(region)!.address();
-    const find =
-      ({ region, bytes }: Address) =>
-      (): number =>
-        baseOf(region) + bytes;
-    const callExternal = ({ id, operands, result }: ExternalCall): void =>
-      bindings.callExternal!(id, operands.map(find), find(result));
+    /** A run that has only been prepared takes no memory from others. */
+    let mapping: Mapping | undefined;
+    const memory = { bindings, scratch: () => (mapping ??= scratch.take()).address };
     const completed = new Set<number | undefined>();
     let next = 0;
     let isOpen = true;
+    function computeUntil(end: number, output?: number): void {
+      if (isClosed || !isOpen) throw new Error('a plan cannot run after it was closed');
+      while (next < end && !completed.has(output)) {
+        const launch = plan.launches[next]!;
+        const startMs = performance.now();
+        runners[next++]!(memory);
+        bindings.onLaunch?.(launch, performance.now() - startMs);
+        for (const each of launch.completes) completed.add(each);
+      }
+    }
     return {
-      compute(output) {
-        if (isClosed || !isOpen) throw new Error('a plan cannot run after it was closed');
-        while (next < plan.launches.length && !completed.has(output)) {
-          const launch = plan.launches[next++]!;
-          const startMs = performance.now();
-          if ('table' in launch) runners.get(launch)!(baseOf);
-          else callExternal(launch);
-          bindings.onLaunch?.(launch, performance.now() - startMs);
-          for (const each of launch.completes) completed.add(each);
-        }
-      },
+      compute: (output) => computeUntil(plan.launches.length, output),
+      computeEarly: () => computeUntil(plan.earlyLaunches),
       close() {
-        if (isOpen) memory.release();
+        if (isOpen) mapping?.release();
         isOpen = false;
       },
     };
@@ -115,7 +110,42 @@ export function loadPlan(calls: SystemCalls, plan: Plan): Executable {
   };
 }
 
-type RunLists = (baseOf: (region: Region) => number) => void;
+/** The memory that differs between the runs of a plan. */
+interface RunMemory {
+  readonly bindings: Bindings;
+  readonly scratch: () => number;
+}
+
+/** For each region but `table`, the function that returns its present address. */
+type Locators = ReadonlyMap<Region, (memory: RunMemory) => number>;
+
+function createLocators(plan: Plan, fixed: Readonly<Record<string, number>>): Locators {
+  const locators = new Map<Region, (memory: RunMemory) => number>();
+  function bind(kind: 'input' | 'output', index: number, size: number): void {
+    locators.set(`${kind} ${index}`, ({ bindings: { inputs, outputs } }) => {
+      const given = (kind === 'input' ? inputs : outputs)[index];
+      // The plan's proof of safety holds for memory of this size.
+      if (given?.size !== size)
+        throw new Error(`the ${kind} ${index} of a plan has ${size} elements, not ${given?.size}`);
+      return given.address();
+    });
+  }
+  for (const [index, size] of plan.inputSizes) bind('input', index, size);
+  plan.outputSizes.forEach((size, index) => bind('output', index, size));
+  for (const [region, address] of Object.entries(fixed))
+    locators.set(region as Region, () => address);
+  return locators.set('scratch', ({ scratch }) => scratch());
+}
+
+function openExternal({ id, operands, result }: ExternalCall, locators: Locators) {
+  return (memory: RunMemory): void => {
+    const find =
+      ({ region, bytes }: Address) =>
+      (): number =>
+        locators.get(region)!(memory) + bytes;
+    memory.bindings.callExternal!(id, operands.map(find), find(result));
+  };
+}
 
 /** The function that each thread calls with its frame. */
 interface Entry {
@@ -128,46 +158,46 @@ interface Entry {
 function openLists(
   calls: SystemCalls,
   lists: Lists,
+  locators: Locators,
   own: ReturnType<typeof createOwnMemory>,
   entry: Entry,
-): RunLists {
-  const writeTable = indexTable(lists);
+): (memory: RunMemory) => void {
+  const table = createTable(calls, lists, locators);
+  const startThread = threadPoolOf(calls);
   const choice = createThreadChoice(lists.starts.length);
-  return (baseOf) => {
-    writeTable(own.table.words, baseOf);
+  const [first, ...others] = lists.starts.map(
+    (_, thread) => own.frames.address + thread * entry.frameBytes,
+  );
+  return (memory) => {
+    const address = table.update(memory);
     own.barrier.words.fill(0, 0, lists.barrierBytes / 4);
-    const [first, ...others] = lists.starts.map((start, thread) => {
-      writeAddress(own.frames.words, (thread * entry.frameBytes) / 4, own.table.address + start);
-      return own.frames.address + thread * entry.frameBytes;
-    });
+    lists.starts.forEach((start, thread) =>
+      writeAddress(own.frames.words, (thread * entry.frameBytes) / 4, address + start),
+    );
     const startMs = performance.now();
-    // The first thread does the parts of any that is not started.
-    const started = choice.startsThreads() ? others : [];
-    const joins = started.map((frame) => calls.startThread(entry.address, frame));
+    const joins = choice.startsThreads()
+      ? others.map((frame) => startThread(entry.address, frame))
+      : [];
     entry.call(first!);
+    for (const [index, frame] of others.entries()) if (!joins[index]) entry.call(frame);
     for (const join of joins) join?.();
     choice.note(performance.now() - startMs);
-    const [height = 0, index, isScatter] = own.report.words;
-    if (height === 0) return;
-    own.report.words.fill(0);
-    throw new IndexOutOfRange(isScatter === 1 ? 'scatterAdd' : 'gather', index!, height);
+    throwReported(own.report.words);
   };
 }
 
-/** The plan's proof of safety holds for memory of these sizes. */
-function checkBindings(plan: Plan, { inputs, outputs }: Bindings): Map<Region, Bound> {
-  const bound = new Map<Region, Bound>();
-  function bind(region: Region, given: Bound | undefined, size: number): void {
-    if (given?.size !== size)
-      throw new Error(`the ${region} of a plan has ${size} elements, not ${given?.size}`);
-    bound.set(region, given);
+/** Throws for the first index that a copy of the plan has found out of range. */
+function throwReported(reports: Int32Array): void {
+  for (let at = 0; at < reports.length; at += lineBytes / 4) {
+    if (reports[at] === 0) continue;
+    const [height, index, isScatter] = reports.slice(at);
+    reports.fill(0);
+    throw new IndexOutOfRange(isScatter === 1 ? 'scatterAdd' : 'gather', index!, height!);
   }
-  for (const [index, size] of plan.inputSizes) bind(`input ${index}`, inputs[index], size);
-  plan.outputSizes.forEach((size, index) => bind(`output ${index}`, outputs[index], size));
-  return bound;
 }
 
-const ownRegions = ['constants', 'table', 'barrier', 'report', 'frames'] as const;
+const lineBytes = 64;
+const ownRegions = ['constants', 'barrier', 'report', 'frames'] as const;
 
 /** The memory that belongs to a plan alone, in one array. Each part begins at a cache line. */
 function createOwnMemory(calls: SystemCalls, plan: Plan) {
@@ -176,12 +206,10 @@ function createOwnMemory(calls: SystemCalls, plan: Plan) {
     lists.reduce((bytes, each) => Math.max(bytes, bytesOf(each)), 0);
   const sizes = {
     constants: plan.constantBytes,
-    table: most(({ table }) => 8 * table.length),
     barrier: most(({ barrierBytes }) => barrierBytes),
-    report: 4 * reportFields.length,
+    report: lineBytes * plan.reportCount,
     frames: most(({ starts }) => starts.length * plan.frameBytes),
   };
-  const lineBytes = 64;
   const memory = new Uint8Array(
     Object.values(sizes).reduce((sum, bytes) => sum + bytes + lineBytes, 0),
   );
@@ -209,17 +237,29 @@ function writeAddress(words: Int32Array, at: number, address: number): void {
   words[at + 1] = high;
 }
 
-/** Returns the function that writes a table with the present addresses of its regions. */
-function indexTable({
-  table,
-}: Lists): (words: Int32Array, baseOf: (region: Region) => number) => void {
-  const regions = [...new Set(table.map(({ region }) => region))];
-  const indices = new Map(regions.map((region, index) => [region, index]));
-  const regionOf = Int32Array.from(table, ({ region }) => indices.get(region)!);
-  const bytesOf = Float64Array.from(table, ({ bytes }) => bytes);
-  return (words, baseOf) => {
-    const bases = Float64Array.from(regions.map(baseOf));
-    for (let at = 0; at < regionOf.length; at += 1)
-      writeAddress(words, 2 * at, bases[regionOf[at]!]! + bytesOf[at]!);
+/** The table of a launch. `update` writes the addresses of those regions that have moved, and returns its own. */
+function createTable(calls: SystemCalls, { table }: Lists, locators: Locators) {
+  const words = new Int32Array(new ArrayBuffer(8 * table.length));
+  const address = calls.addressOf(words);
+  /** By region, pairs of a position in `words` and the bytes into the region that it names. */
+  const uses = new Map<Region, number[]>();
+  table.forEach(({ region, bytes }, at) =>
+    (uses.get(region) ?? uses.set(region, []).get(region)!).push(2 * at, bytes),
+  );
+  const regions = [...uses].map(([region, pairs]) => ({
+    locate: locators.get(region) ?? (() => address),
+    pairs: Float64Array.from(pairs),
+    base: -1,
+  }));
+  return {
+    update(memory: RunMemory): number {
+      for (const region of regions) {
+        const { locate, pairs, base } = region;
+        if ((region.base = locate(memory)) === base) continue;
+        for (let at = 0; at < pairs.length; at += 2)
+          writeAddress(words, pairs[at]!, region.base + pairs[at + 1]!);
+      }
+      return address;
+    },
   };
 }

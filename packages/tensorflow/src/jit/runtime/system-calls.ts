@@ -3,6 +3,17 @@ import { loadKoffi, system } from '@lockstep/shared';
 
 type Koffi = NonNullable<ReturnType<typeof loadKoffi>>;
 
+interface Semaphores {
+  /** Makes one whose count is 0. */
+  readonly create: () => number;
+  /** Returns 0 once the count was positive, and is lowered. */
+  readonly wait: (semaphore: number) => number;
+  readonly post: (semaphore: number) => void;
+  /** These two as functions of C. The first may take a time limit too, which is none if all its bits are set. */
+  readonly waitAddress: number;
+  readonly postAddress: number;
+}
+
 interface OwnCalls {
   /** Maps memory that can be read and written. Undefined if the system has none. */
   readonly allocate: (bytes: number) => number | undefined;
@@ -10,8 +21,9 @@ interface OwnCalls {
   /** Makes memory executable, and no longer writable. False if the system forbids that. */
   readonly makeExecutable: (address: number, bytes: number) => boolean;
   readonly copy: (to: number, from: number, bytes: number) => void;
-  /** Calls a function on a new thread. Returns what waits for its end, or undefined if there is no thread. */
-  readonly startThread: (entry: number, argument: number) => (() => void) | undefined;
+  /** Calls a function on a new thread. False if the system has none to spare. */
+  readonly createThread: (entry: number, argument: number) => boolean;
+  readonly semaphores: Semaphores;
   /** A function without arguments that offers the core to other threads. */
   readonly yieldAddress: number;
 }
@@ -54,13 +66,10 @@ function posixCalls(koffi: Koffi): OwnCalls {
   const mprotect = library.func('int mprotect(uintptr_t, size_t, int)');
   const madvise = library.func('int madvise(uintptr_t, size_t, int)');
   const create = library.func('int pthread_create(void *, void *, uintptr_t, uintptr_t)');
-  const join = library.func('int pthread_join(uintptr_t, void *)');
   // Linux clears the cache of instructions by itself when a page becomes executable.
   const clearCache = system.isLinux
     ? undefined
     : library.func('void sys_icache_invalidate(uintptr_t, size_t)');
-  const thread = new BigUint64Array(1);
-  const attributesNow = system.isLinux ? onOtherCores(library) : () => null;
   return {
     allocate(bytes) {
       const address = Number(
@@ -78,40 +87,41 @@ function posixCalls(koffi: Koffi): OwnCalls {
       return true;
     },
     copy: library.func('void memcpy(uintptr_t, uintptr_t, size_t)'),
-    startThread(entry, argument) {
-      if (create(thread, attributesNow(), entry, argument) !== 0) return undefined;
-      const [started] = thread;
-      return () => void join(started, null);
-    },
+    createThread: (entry, argument) => create(Buffer.alloc(8), null, entry, argument) === 0,
+    semaphores: (system.isLinux ? posixSemaphores : dispatchSemaphores)(library),
     yieldAddress: Number(library.symbol('sched_yield')),
   };
 }
 
-/**
- * Returns the function that gives the attributes of a thread that may run on any core of this process
- * but the present one. Linux often starts a thread on its creator's core, and moves it only after the
- * few milliseconds for which it lives.
- */
-function onOtherCores(library: ReturnType<Koffi['load']>): () => ArrayBufferView | null {
-  const presentCore = library.func('int sched_getcpu()');
-  const readCores = library.func('int sched_getaffinity(int, size_t, void *)');
-  const initialize = library.func('int pthread_attr_init(void *)');
-  let setCores: (...given: unknown[]) => number;
-  try {
-    setCores = library.func('int pthread_attr_setaffinity_np(void *, size_t, void *)');
-  } catch {
-    // musl has no such attribute.
-    return () => null;
-  }
-  const [attributes, cores] = [new Uint8Array(256), new Uint8Array(128)];
-  initialize(attributes);
-  return () => {
-    const core = presentCore() as number;
-    if (core < 0 || readCores(0, cores.length, cores) !== 0) return null;
-    cores[core >> 3]! &= ~(1 << (core & 7));
-    return cores.some(Boolean) && setCores(attributes, cores.length, cores) === 0
-      ? attributes
-      : null;
+type Library = ReturnType<Koffi['load']>;
+
+function posixSemaphores(library: Library): Semaphores {
+  const allocate = library.func('uintptr_t malloc(size_t)');
+  const initialize = library.func('int sem_init(uintptr_t, int, uint32_t)');
+  return {
+    create() {
+      // The largest `sem_t` is that of musl.
+      const semaphore = Number(allocate(128));
+      initialize(semaphore, 0, 0);
+      return semaphore;
+    },
+    wait: library.func('int sem_wait(uintptr_t)'),
+    post: library.func('int sem_post(uintptr_t)'),
+    waitAddress: Number(library.symbol('sem_wait')),
+    postAddress: Number(library.symbol('sem_post')),
+  };
+}
+
+/** macOS has no unnamed semaphores of POSIX. */
+function dispatchSemaphores(library: Library): Semaphores {
+  const create = library.func('uintptr_t dispatch_semaphore_create(long)');
+  const wait = library.func('int dispatch_semaphore_wait(uintptr_t, int64_t)');
+  return {
+    create: () => Number(create(0)),
+    wait: (semaphore) => wait(semaphore, -1) as number,
+    post: library.func('int dispatch_semaphore_signal(uintptr_t)'),
+    waitAddress: Number(library.symbol('dispatch_semaphore_wait')),
+    postAddress: Number(library.symbol('dispatch_semaphore_signal')),
   };
 }
 
@@ -129,7 +139,7 @@ function windowsCalls(koffi: Koffi): OwnCalls {
     'uintptr_t CreateThread(void *, size_t, uintptr_t, uintptr_t, uint32_t, void *)',
   );
   const wait = kernel.func('uint32_t WaitForSingleObject(uintptr_t, uint32_t)');
-  const closeHandle = kernel.func('int CloseHandle(uintptr_t)');
+  const createEvent = kernel.func('uintptr_t CreateEventW(void *, int, int, void *)');
   const thisProcess = -1;
   return {
     allocate: (bytes) =>
@@ -139,13 +149,14 @@ function windowsCalls(koffi: Koffi): OwnCalls {
       protect(address, bytes, PAGE_EXECUTE_READ, new Uint32Array(1)) !== 0 &&
       clearCache(thisProcess, address, bytes) !== 0,
     copy: koffi.load('ntdll.dll').func('void RtlMoveMemory(uintptr_t, uintptr_t, size_t)'),
-    startThread(entry, argument) {
-      const thread = Number(create(null, 0, entry, argument, 0, null));
-      if (thread === 0) return undefined;
-      return () => {
-        wait(thread, INFINITE);
-        closeHandle(thread);
-      };
+    createThread: (entry, argument) => Number(create(null, 0, entry, argument, 0, null)) !== 0,
+    // An event that resets itself is a semaphore that counts to 1.
+    semaphores: {
+      create: () => Number(createEvent(null, 0, 0, null)),
+      wait: (event) => wait(event, INFINITE) as number,
+      post: kernel.func('int SetEvent(uintptr_t)'),
+      waitAddress: Number(kernel.symbol('WaitForSingleObject')),
+      postAddress: Number(kernel.symbol('SetEvent')),
     },
     yieldAddress: Number(kernel.symbol('SwitchToThread')),
   };

@@ -23,6 +23,18 @@ describe('createThreadChoice', () => {
     assert.ok(meanMs(createThreadChoice(2), 200) < 104);
   });
 
+  for (const threads of [2, 16])
+    it(`has all ${threads} threads again at once after a pause of the process, in any launch`, () => {
+      for (const launchesBefore of [0, 1, 2, 500])
+        for (const pauseMs of [300, 3_600_000]) {
+          const choice = createThreadChoice(threads);
+          meanMs(choice, 100 / threads, launchesBefore);
+          choice.note(pauseMs);
+          const ms = meanMs(choice, 100 / threads, 1000);
+          assert.ok(ms <= 105 / threads, `${ms} ms after ${launchesBefore} launches`);
+        }
+    });
+
   it('follows a machine that becomes busy, and then free again', () => {
     const choice = createThreadChoice(2);
     const means = [50, 300, 50].map((togetherMs) => meanMs(choice, togetherMs));

@@ -7,6 +7,12 @@
 /** The share of the time that may be lost on trying the way that has been slower, and on its first trial. */
 const [trialShare, firstTrialShare] = [0.02, 0.1];
 
+/**
+ * Whether a time is so far above the usual one that the process must have been paused, as by Ctrl-Z or
+ * a laptop's sleep. A busy system keeps a thread waiting for a few milliseconds.
+ */
+const hasPause = (ms: number, usualMs: number): boolean => ms > 2 * usualMs + 100;
+
 export interface ThreadChoice {
   readonly startsThreads: () => boolean;
   /** Takes the time of the launch that has followed the last answer. */
@@ -18,9 +24,15 @@ export function createThreadChoice(threads: number): ThreadChoice {
   const averageMs = new Map<boolean, number>();
   let [usual, next] = [true, true];
   let budgetMs = 0;
+  let wasPaused = false;
   return {
     startsThreads: () => next,
     note(ms) {
+      // A pause says nothing about threads. Only a second such time in a row counts.
+      wasPaused = !wasPaused && hasPause(ms, averageMs.get(next) ?? ms);
+      if (wasPaused) return;
+      // A first time, with which nothing could be compared, may have had a pause too.
+      if (hasPause(averageMs.get(next) ?? ms, ms)) averageMs.delete(next);
       // A trial is rare, so it counts more.
       const weight = next === usual ? 0.25 : 0.5;
       averageMs.set(next, weight * ms + (1 - weight) * (averageMs.get(next) ?? ms));

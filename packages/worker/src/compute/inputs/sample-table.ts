@@ -82,8 +82,13 @@ export function createTableReader(
 
 function gather(rows: Uint8Array, rowBytes: number, ids: Uint32Array): Uint8Array {
   const bytes = new Uint8Array(ids.length * rowBytes);
-  ids.forEach((id, row) =>
-    bytes.set(rows.subarray(id * rowBytes, (id + 1) * rowBytes), row * rowBytes),
-  );
+  // A view of a row as short as a label would take far longer than its copy.
+  if (rowBytes <= 16)
+    for (let row = 0, end = 0; row < ids.length; row += 1)
+      for (let at = ids[row]! * rowBytes; end < (row + 1) * rowBytes;) bytes[end++] = rows[at++]!;
+  else
+    ids.forEach((id, row) =>
+      bytes.set(rows.subarray(id * rowBytes, (id + 1) * rowBytes), row * rowBytes),
+    );
   return bytes;
 }

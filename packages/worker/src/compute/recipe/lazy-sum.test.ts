@@ -121,11 +121,15 @@ describe('lazy sums', () => {
         (left, right) => (sumInto(left, [left, right]), left),
       );
       const flat = expected.slice().fill(NaN, before, length - after);
-      const tables = [{ start: before, addends: shards.map(([, table]) => table!) }];
+      const addends = all.map((rows, shard) => ({
+        values: numbersOf(shard, rows.length * width),
+        rows: Int32Array.from(rows),
+      }));
+      const tables = [{ start: before, end: length - after, addends }];
       for (const sum of [
         toGradient(foldShards(held, (left, right) => addLazily(left, right)!)),
         foldShards(held.map(toGradient), (left, right) => addGradients(left, right, notRounded)),
-        toGradient(holdShardSum({ flat, tables }, readerOf)),
+        toGradient(holdShardSum({ flat, tables, rowMemory: new Float32Array(1) })),
       ]) {
         forms.add(isSparse(sum));
         assert.deepEqual(toFlat(sum), expected);

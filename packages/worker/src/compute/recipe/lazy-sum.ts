@@ -1,6 +1,6 @@
 /**
- * Sums of shards' gradients that are computed only when they are needed, straight from TensorFlow's
- * memory. Each gradient is then read once, and the sum is written once. Of an embedding, only the
+ * Sums of shards' gradients that are computed only when they are needed, straight from the memory
+ * where a backend has left them. Each gradient is then read once, and the sum is written once. Of an embedding, only the
  * rows that were used are read. The bits are those of `sumInto` on whole arrays, in the same tree.
  */
 import {
@@ -32,20 +32,15 @@ interface Segment {
 
 export interface LazySum {
   readonly segments: readonly Segment[];
-  /** The number of elements in the tensors that it keeps alive. */
+  /** The number of elements in the tensors and arrays that it keeps alive. */
   readonly heldElements: number;
   /** Memory for the result. */
   readonly offered: Offer | undefined;
-  readonly release: () => void;
+  /** Frees those, but not `result`. */
+  readonly release: (result?: Float32Array) => void;
 }
 
 export type HostSum = Gradient | LazySum;
-
-/** Where the sum of some shards is written, and whether `toFlat` or `toGradient` completes it. */
-export interface Destination {
-  readonly offered: Offer;
-  readonly complete: (sum: HostSum) => Gradient;
-}
 
 export const isLazy = (sum: HostSum): sum is LazySum => 'segments' in sum;
 
@@ -72,38 +67,48 @@ export function holdGradient(
   };
 }
 
-/** Takes over the tensors of a sum of shards whose tables are still to be added. */
-export function holdShardSum(
-  { flat, tables }: Pick<ShardSum, 'flat' | 'tables'>,
-  readerOf: NonNullable<Backend['readerOf']>,
-): HostSum {
+const readerOfArray =
+  (values: Float32Array) =>
+  (into: Float32Array, start: number): void =>
+    into.set(values.subarray(start, start + into.length));
+
+/** Takes over the arrays of a sum of shards whose tables are still to be added. */
+export function holdShardSum({
+  flat,
+  tables,
+  rowMemory,
+}: Pick<ShardSum, 'flat' | 'tables' | 'rowMemory'>): HostSum {
   if (tables.length === 0) return flat;
-  const held = tables.map(({ addends }) => {
-    const leaves = addends.map((addend, index) => ({
-      node: { level: 0, index },
-      flat: holdGradient([addend], readerOf),
-    }));
-    return foldSums(leaves, leaves.length, (left, right) => addLazily(left, right)!);
-  });
   const segments: Segment[] = [];
-  let end = 0;
+  let [done, heldElements] = [0, rowMemory.length];
   function addDenseUntil(until: number): void {
-    const part = flat.subarray(end, until);
-    const read = (into: Float32Array, start: number): void =>
-      into.set(part.subarray(start, start + into.length));
-    segments.push({ size: part.length, width: undefined, tree: { read, rows: undefined } });
+    const read = readerOfArray(flat.subarray(done, until));
+    segments.push({ size: until - done, width: undefined, tree: { read, rows: undefined } });
+    heldElements += until - done;
   }
-  for (const [index, { start, addends }] of tables.entries()) {
+  for (const { start, end, addends } of tables) {
     addDenseUntil(start);
-    segments.push(...held[index]!.segments);
-    end = start + addends[0]!.size;
+    const leaves = addends.map(({ values, rows }, index) => ({
+      node: { level: 0, index },
+      flat: { read: readerOfArray(values), rows },
+    }));
+    segments.push({
+      size: end - start,
+      width: addends[0]!.values.length / addends[0]!.rows.length,
+      tree: foldSums<Tree>(leaves, leaves.length, (left, right) => ({ left, right })),
+    });
+    done = end;
   }
   addDenseUntil(flat.length);
+  let isReleased = false;
   return {
     segments,
-    heldElements: held.reduce((sum, { heldElements }) => sum + heldElements, 0),
+    heldElements,
     offered: () => flat,
-    release: () => held.forEach(({ release }) => release()),
+    release(result) {
+      if (!isReleased) [rowMemory, flat].filter((each) => each !== result).forEach(free);
+      isReleased = true;
+    },
   };
 }
 
@@ -122,9 +127,9 @@ export function addLazily(left: HostSum, right: HostSum): LazySum | undefined {
     })),
     heldElements: left.heldElements + right.heldElements,
     offered: left.offered,
-    release() {
-      left.release();
-      right.release();
+    release(result) {
+      left.release(result);
+      right.release(result);
     },
   };
 }
@@ -154,6 +159,7 @@ export function toFlat(sum: HostSum): Float32Array {
 export const toGradient = (sum: HostSum): Gradient => (isLazy(sum) ? compute(sum, true) : sum);
 
 function compute({ segments, offered, release }: LazySum, mayBeSparse: boolean): Gradient {
+  let flat: Float32Array | undefined;
   try {
     const length = segments.reduce((total, { size }) => total + size, 0);
     const usedRows = segments.map(({ size, width, tree }) =>
@@ -162,7 +168,7 @@ function compute({ segments, offered, release }: LazySum, mayBeSparse: boolean):
     const ranges = mayBeSparse ? rangesOf(segments, usedRows) : undefined;
     const sparse =
       ranges && isWorthPacking(ranges, length) ? emptySparse(ranges, length) : undefined;
-    const flat = sparse?.values ?? offered?.(length) ?? emptyFlat(length);
+    flat = sparse?.values ?? offered?.(length) ?? emptyFlat(length);
     let end = 0;
     for (const [index, { size, width, tree }] of segments.entries()) {
       const used = usedRows[index];
@@ -176,7 +182,7 @@ function compute({ segments, offered, release }: LazySum, mayBeSparse: boolean):
     }
     return sparse ?? flat;
   } finally {
-    release();
+    release(flat);
   }
 }
 

@@ -12,6 +12,7 @@ import {
 } from '@lockstep/shared';
 import type { Network } from '../../networks/networks.ts';
 import { type Pass, plainPass } from '../../networks/pass.ts';
+import type { Rows } from '../inputs/tensors.ts';
 
 export interface LayerNoise {
   /** Shape and distribution of the noise for one sample of the batch, which may be several rows. */
@@ -73,6 +74,13 @@ export function noiseInputs(
   return Object.fromEntries(
     draws.map(({ shape }, index) => [noiseName(index), tf.tensor(rows[index]!, [...shape])]),
   );
+}
+
+/** The inputs of a shard as plain arrays: its rows, and the noise of its layers. */
+export function withNoise(rows: Rows, drawn: readonly Float32Array[]): Rows {
+  const inputs = { ...rows };
+  drawn.forEach((values, index) => (inputs[noiseName(index)] = values));
+  return inputs;
 }
 
 export function createPhasePass(tf: Tf, inputs: Readonly<Record<string, Tensor>>) {

@@ -1,28 +1,27 @@
 /**
  * The phases of a recipe as functions of plain arrays: the gradient, loss and metrics of one shard.
  */
-import {
-  emptyFlat,
-  free,
-  type Gradient,
-  LockstepError,
-  msg,
-  type Phase,
-  updatedNetworks,
-} from '@lockstep/shared';
+import { emptyFlat, free, LockstepError, msg, type Phase, updatedNetworks } from '@lockstep/shared';
 import type {
   Backend,
+  InPlacePhase,
   PhaseFunction,
   PhaseInputs,
   PhaseOutputs,
   SegmentedOutputs,
-  ShardSum,
   StageOptions,
 } from '@lockstep/tensorflow';
 import type { Pass } from '../../networks/pass.ts';
 import { eagerPhase } from './differentiate.ts';
-import { type Destination, holdGradient, holdShardSum, type HostSum, toFlat } from './lazy-sum.ts';
-import { type DrawNoise, findNoise, type LayerNoise, noiseInputs } from './phase-pass.ts';
+import { holdGradient, holdShardSum, type HostSum, isLazy, toFlat } from './lazy-sum.ts';
+import {
+  type DrawNoise,
+  findNoise,
+  type LayerNoise,
+  noiseInputs,
+  noiseName,
+  withNoise,
+} from './phase-pass.ts';
 import {
   applyAll,
   callLoss,
@@ -51,8 +50,37 @@ export interface PhaseStats<Flat = Float32Array> extends Stats {
   readonly loss: number;
 }
 
-export interface JoinedShards extends Pick<ShardSum, 'metricNames' | 'scalars'> {
-  readonly sum: Gradient;
+export type CompiledPhase = ReturnType<ReturnType<typeof createPhaseCache>['compiledFor']>;
+
+interface Shard {
+  readonly count: number;
+  readonly weights: WeightsByNetwork;
+  readonly rows: Rows;
+  /** The noise of the layers. */
+  readonly drawn: readonly Float32Array[];
+  readonly offered: Offer | undefined;
+}
+
+/** What a backend has computed for a shard, whose samples may all have been masked out. */
+interface Computed {
+  readonly gradient: HostSum;
+  readonly value: number;
+  readonly found: Stats;
+}
+
+function runInPlace(phase: InPlacePhase, { weights, rows, drawn, offered }: Shard): Computed {
+  const pass = phase.compile(1)([withNoise(rows, drawn)]);
+  try {
+    const sum = pass.finish(weights, (length) => offered?.(length) ?? emptyFlat(length));
+    const [value, ...metrics] = sum.scalars[0]!;
+    const found = statsOf(
+      sum.metricNames,
+      metrics.map((each) => [each]),
+    );
+    return { gradient: holdShardSum(sum), value: value!, found };
+  } finally {
+    pass.close();
+  }
 }
 
 /**
@@ -70,20 +98,11 @@ export function createPhases(
   const cache = createPhaseCache(backend, model, batchSize, tensors);
   const { compiledFor } = cache;
 
-  /**
-   * Computes the gradient, loss and metrics of a phase over `count` samples; `drawNoise` is for
-   * layers that draw any. On TensorFlow's CPU, the gradient stays unread.
-   */
-  async function lazyGradient(
-    phase: number,
-    count: number,
-    weights: WeightsByNetwork,
-    rows: Rows,
-    drawNoise: DrawNoise,
-    offered?: Offer,
-  ): Promise<PhaseStats<HostSum>> {
-    const { noise, runInSegments } = compiledFor(phase, count, weights, () => rows);
-    const drawn = noise.map(({ spec }, index) => drawNoise(spec, index));
+  /** Runs a phase on tensors. On TensorFlow's CPU, the gradient stays unread. */
+  async function runOnTensors(
+    { noise, runInSegments }: CompiledPhase,
+    { count, weights, rows, drawn, offered }: Shard,
+  ): Promise<Computed> {
     const { segments, loss, metrics } = tf.tidy(() =>
       runInSegments({
         weights,
@@ -96,11 +115,37 @@ export function createPhases(
       const values = await readAll(backend, [...whole, loss, ...Object.values(metrics)]);
       const gradient = lazy ?? values.shift()!;
       const value = values.shift()![0]!;
+      return { gradient, value, found: statsOf(Object.keys(metrics), values) };
+    } catch (error) {
+      lazy?.release();
+      throw error;
+    }
+  }
+
+  /**
+   * Computes the gradient, loss and metrics of a phase over `count` samples; `drawNoise` is for
+   * layers that draw any.
+   */
+  async function lazyGradient(
+    phase: number,
+    count: number,
+    weights: WeightsByNetwork,
+    rows: Rows,
+    drawNoise: DrawNoise,
+    offered?: Offer,
+  ): Promise<PhaseStats<HostSum>> {
+    const compiled = compiledFor(phase, count, weights, () => rows);
+    const drawn = compiled.noise.map(({ spec }, index) => drawNoise(spec, index));
+    const shard = { count, weights, rows, drawn, offered };
+    const { gradient, value, found } = compiled.inPlace
+      ? runInPlace(compiled.inPlace, shard)
+      : await runOnTensors(compiled, shard);
+    try {
       drawn.forEach(free);
       const spec = recipe.phases[phase]!;
       const isEmpty = (): Promise<boolean> =>
         countNothing(recipe, spec.inputs, count, rows, lossOf(phase, weights), backend);
-      const stats = await weighed(statsOf(Object.keys(metrics), values), [value], isEmpty);
+      const stats = await weighed(found, [value], isEmpty);
       if (stats.weight !== 0) return { flat: gradient, loss: value, ...stats };
       // All samples are masked out, so the mean is NaN, and the gradient must be zero. The batch
       // statistics that follow it are kept.
@@ -110,42 +155,13 @@ export function createPhases(
       );
       return { flat: toFlat(gradient).fill(0, 0, length), loss: 0, ...stats };
     } catch (error) {
-      lazy?.release();
+      if (isLazy(gradient)) gradient.release();
       throw error;
     }
   }
 
-  /**
-   * Computes shards of `count` samples in one pass, and adds their gradients. Only for as many as
-   * `mostShards` of the compiled phase allows. A shard's rows need only last until the next are read.
-   */
-  function sumShards(
-    phase: number,
-    count: number,
-    weights: WeightsByNetwork,
-    shards: readonly { readonly readRows: () => Rows; readonly drawNoise: DrawNoise }[],
-    { offered, complete }: Destination,
-  ): JoinedShards {
-    const compiled = compiledFor(phase, count, weights, shards[0]!.readRows);
-    let joined!: JoinedShards;
-    tf.tidy(() => {
-      const given = shards.map(({ readRows, drawNoise }) => {
-        const drawn = compiled.noise.map(({ spec }, index) => drawNoise(spec, index));
-        const inputs = { ...tensors(readRows(), count), ...noiseInputs(tf, compiled.noise, drawn) };
-        // The one backend that computes shards together has copied them.
-        drawn.forEach(free);
-        return { weights, inputs };
-      });
-      const found = compiled.sumShards(given, (length) => offered(length) ?? emptyFlat(length));
-      joined = { ...found, sum: complete(holdShardSum(found, backend.readerOf!)) };
-      if (joined.sum !== found.flat) free(found.flat);
-    });
-    return joined;
-  }
-
   return {
     ...cache,
-    sumShards,
     lazyGradient,
     /** The same with the gradient in an array, which may be the memory that is `offered`. */
     async gradient(...shard: Parameters<typeof lazyGradient>): Promise<PhaseStats> {
@@ -175,15 +191,21 @@ function createPhaseCache(
     const compiled = backend.compile(
       eagerPhase(model, phase, count, batchSize, backend.readInto !== undefined),
     );
+    const withZeroNoise = (): PhaseInputs['inputs'] => ({
+      ...first.inputs,
+      ...Object.fromEntries(
+        noise.map(({ shape }, index) => [noiseName(index), backend.lazyZeros!(shape)]),
+      ),
+    });
     return {
       noise,
+      inPlace: backend.computesInPlace
+        ? compiled.inPlace?.({ ...first, inputs: withZeroNoise() })
+        : undefined,
       run: (given: PhaseInputs) => naming(where, () => compiled(given)),
       runInSegments: (given: PhaseInputs) =>
         naming(where, () => compiled.sparse?.(given) ?? inSegments(compiled(given))),
       inStages: (given: PhaseInputs, options: StageOptions) => compiled.inStages!(given, options),
-      mostShards: (): number => compiled.mostShards?.() ?? 1,
-      sumShards: (...given: Parameters<NonNullable<typeof compiled.sumShards>>) =>
-        compiled.sumShards!(...given),
       remark: () =>
         describeEagerRun(backend, where, compiled.obstacle?.()) ??
         describeSlowKernels(where, compiled),
@@ -220,6 +242,9 @@ function createPhaseCache(
 
   return {
     compiledFor,
+    /** The same if it has been compiled, which takes no tensors. */
+    findCompiled: (phase: number, count: number): ReturnType<typeof compile> | undefined =>
+      phases.get(`${phase}/${count}`),
     /** A sentence for each phase that has turned out to be far slower than it could be. */
     remarks: (): string[] => [
       ...new Set([...phases.values()].flatMap(({ remark }) => remark() ?? [])),

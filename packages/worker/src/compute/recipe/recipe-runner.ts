@@ -51,7 +51,7 @@ export function createRecipeRunner(
       const found = callLoss(model, recipe.phases[phase]!, networks, inputs);
       return withWeight({ loss: found.loss }, found.weight);
     });
-  const { gradient, lazyGradient, sumShards, compiledFor, remarks, dispose } = createPhases(
+  const { gradient, lazyGradient, compiledFor, findCompiled, remarks, dispose } = createPhases(
     backend,
     model,
     batchSize,
@@ -61,8 +61,8 @@ export function createRecipeRunner(
     loss,
     gradient,
     lazyGradient,
-    sumShards,
     compiledFor,
+    findCompiled,
     remarks,
     infer: inference.run,
     ...createSampling(model, inference, tensors),

@@ -1,80 +1,72 @@
 /**
- * Begins a star's next round early, so that the GPU works while the coordinator does:
+ * Begins a star's next round early, so that a worker does not idle while the coordinator updates:
  *
- *     START   the new weights are uploaded, and the late stage of the round is launched
+ *     START   the new weights are set, and the late stage of the round is computed
+ *             meanwhile, the host of a GPU makes the next round's inputs
  *     RESULT  once the sums are in shared memory
- *             the next round's inputs are gathered and drawn, and its early stage is launched
+ *             a CPU makes those inputs now, and either device computes the early stage
  *
  * The early stage is all that does not depend on the networks that the coordinator is updating. It
  * is thrown away if the next job is another one, or other weights change.
  */
-import { updatedNetworks } from '@lockstep/shared';
-import { gpuFailure } from '@lockstep/tensorflow';
-import type { ComputeContext } from '../compute-context.ts';
-import { createDeviceWeights } from '../gpu/device-weights.ts';
-import { type GpuRound, openOnGpu } from './on-gpu.ts';
-import type { Round } from './round-device.ts';
-import type { StageCache } from './stage-cache.ts';
+import type { PreparedRound, Round } from './round-device.ts';
 
-export function createLookahead(context: ComputeContext, stages: StageCache) {
-  const { backend, recipe, held } = context;
-  const weights = createDeviceWeights(context.device!, context);
-  /** The round that was computed last, until the one after it is begun. */
+/** `open` makes the inputs of a round, or returns undefined if the round cannot be begun early. */
+export function createLookahead<Prepared extends PreparedRound>(
+  open: (round: Round) => Prepared | undefined,
+) {
+  /** The round that was computed last, until the one after it is prepared. */
   let last: Round | undefined;
-  let begun:
-    | { readonly round: Round; readonly gpu: GpuRound; readonly late: readonly string[] }
-    | undefined;
+  let next: { readonly round: Round; readonly prepared: Prepared; hasBegun: boolean } | undefined;
 
   function drop(): void {
-    begun?.gpu.close();
-    last = begun = undefined;
+    next?.prepared.close();
+    last = next = undefined;
+  }
+  function prepare(round: Round | undefined): void {
+    const prepared = round && open(round);
+    if (prepared !== undefined)
+      [last, next] = [undefined, { round: round!, prepared, hasBegun: false }];
   }
 
   return {
     drop,
-    /**
-     * Returns the GPU's state for this round: the one that was begun early if it matches, or else a
-     * new one.
-     */
-    take(round: Round): GpuRound {
-      let gpu = begun !== undefined && isSame(begun.round, round) ? begun.gpu : undefined;
-      if (gpu === undefined) {
-        drop();
-        gpu = openOnGpu(context, stages, round);
-        weights.locate(Object.keys(recipe.networks));
-      }
-      begun = undefined;
-      last = round;
-      return gpu;
-    },
-    /** Begins the next round, and says whether it did. Only phases that run in stages are begun. */
-    begin(): boolean {
-      const round = last?.findNext();
+    /** Hands over what has been prepared for this round, if anything. */
+    take(round: Round): Prepared | undefined {
       if (
-        round === undefined ||
-        !stages.has(round, round.sizes[round.shards[0]!]!, { cut: 'none' })
+        next !== undefined &&
+        !(isSame(next.round, round) && next.prepared.isCurrent?.() !== false)
       )
-        return false;
-      const late = updatedNetworks(recipe.phases[last!.phase]!);
-      last = undefined;
-      try {
-        begun = { round, gpu: openOnGpu(context, stages, round), late };
-        begun.gpu.beginEarly(late);
-        return true;
-      } catch (error) {
-        throw gpuFailure(error, backend) ?? error;
-      }
+        drop();
+      const prepared = next?.prepared;
+      [last, next] = [round, undefined];
+      return prepared;
     },
-    setWeights(network: string, version: number, flat: Float32Array, state?: Float32Array): void {
-      if (begun?.late.includes(network) === false) drop();
-      if (weights.overwrite(network, version, flat, state)) return;
-      drop();
-      held.set(network, version, flat, state);
+    /**
+     * Makes the next round's inputs while the device still computes. Rounds of one phase share the
+     * memory of their inputs, so this is only for another phase.
+     */
+    prepareMeanwhile(): void {
+      const round = last?.findNext();
+      if (round?.phase !== last?.phase) prepare(round);
+    },
+    /** Begins the next round, and says whether it did. */
+    begin(): boolean {
+      prepare(last?.findNext());
+      if (next?.hasBegun === false) {
+        next.hasBegun = true;
+        next.prepared.beginEarly();
+      }
+      return next !== undefined;
+    },
+    /** To be called before the weights of a network change. */
+    beforeChanging(network: string): void {
+      if (next?.round.late.includes(network) === false) drop();
     },
   };
 }
 
-const areEqual = <T>(left: readonly T[], right: readonly T[]): boolean =>
+export const areEqual = <T>(left: readonly T[], right: readonly T[]): boolean =>
   left.length === right.length && left.every((each, index) => each === right[index]);
 
 const isSame = (begun: Round, given: Round): boolean =>
@@ -82,6 +74,6 @@ const isSame = (begun: Round, given: Round): boolean =>
   begun.phase === given.phase &&
   begun.samplePosition === given.samplePosition &&
   begun.table === given.table &&
+  begun.isRegular === given.isRegular &&
   areEqual(begun.shards, given.shards) &&
-  areEqual(begun.sizes, given.sizes) &&
-  Object.keys(given.weights).every((name) => areEqual(begun.weights[name]!, given.weights[name]!));
+  areEqual(begun.sizes, given.sizes);

@@ -1,6 +1,6 @@
 /**
- * Wraps the computation of a round: supplies the current weights, translates errors for the user,
- * and adds the copied bytes and the compile time to the answer.
+ * Wraps the computation of a round: reads the job, translates errors for the user, and adds
+ * the copied bytes and the compile time to the answer.
  */
 import type { ComputeContext } from '../compute-context.ts';
 import type { GradientAnswer, GradientJob } from '../gradient-job.ts';
@@ -36,7 +36,7 @@ export function createAnswering(
       computeNext();
       if ((left -= 1) === 0) shardDone?.();
     };
-    return { order, computeNext: () => held.run(what, undefined, complete), close };
+    return { order, computeNext: () => held.guard(what, complete), close };
   }
 
   return {
@@ -45,11 +45,11 @@ export function createAnswering(
       compute: (round: Round) => Promise<Computed<Sums>>,
     ): Promise<Sums & Details> {
       const what = `phase '${recipe.phases[job.phase]!.name}'`;
-      return held.run(what, undefined, async (weights) => {
+      return held.guard(what, async () => {
         const toDevice = (copied?.toDevice ?? 0) - weightBytes;
         const fromDevice = copied?.fromDevice ?? 0;
         weightBytes = 0;
-        const round = readJob(job, weights);
+        const round = readJob(job);
         const { sums, pending, hasBuckets = false } = await compute(round);
         const overlap = { share: 1 / round.shards.length, hidesCopies: device !== undefined };
         const compileSeconds = stages.takeCompileSeconds();

@@ -40,7 +40,8 @@ export function prepareOnGpu(
     memory,
     noise: { draws, draw },
   } = context.device!;
-  const { phase, weights, random } = round;
+  const { phase, random } = round;
+  const weights = context.held.tensors();
   const shard = round.shards[position]!;
   const count = round.sizes[shard]!;
   const fields = round.fieldsOf(shard);

@@ -58,6 +58,7 @@ function openRound(gradient: number[], loss: number) {
   const dropout = { spec: { shape: [16], distribution: 'uniform' }, shape: [2, 16] };
   const context = {
     backend: { tf },
+    held: { tensors: () => ({}) },
     recipe: { phases: [{ inputs: [] }] },
     runner: { compiledFor: () => ({ noise: [dropout, dropout] }) },
     device: {
@@ -78,7 +79,6 @@ function openRound(gradient: number[], loss: number) {
     phase: 0,
     shards: [1],
     sizes: [2, 2],
-    weights: {},
     rounded: { format: 'float32', count: 0 },
     fieldsOf: () => [],
     random,

@@ -13,17 +13,14 @@ import {
 } from '@lockstep/tensorflow';
 import type { ComputeContext } from '../compute-context.ts';
 import type { GradientAnswer, KeptAnswer, SumMemory } from '../gradient-job.ts';
+import { areEqual } from './ahead.ts';
 import { type GpuShard, prepareOnGpu, type RoundMemory } from './gpu-inputs.ts';
 import { downloadResults, isSpoilt, type Losses } from './gpu-results.ts';
-import type { Buckets, Round, RoundDevice } from './round-device.ts';
+import type { Buckets, PreparedRound, Round, RoundDevice } from './round-device.ts';
 import type { StageCache } from './stage-cache.ts';
 
-export interface GpuRound extends RoundDevice<Terms> {
-  /**
-   * Launches the part of the first shard that does not depend on the `late` networks. Other shards
-   * are not begun, since the GPU would have to hold all their activations.
-   */
-  readonly beginEarly: (late: readonly string[]) => void;
+/** Only its first shard has an early stage, since the GPU would have to hold the activations of all. */
+export interface GpuRound extends RoundDevice<Terms>, PreparedRound {
   /**
    * Downloads the sums and the losses. Returns undefined if a fully masked shard may have put NaN
    * into a sum.
@@ -34,7 +31,6 @@ export interface GpuRound extends RoundDevice<Terms> {
   ) => Pick<GradientAnswer, 'flats' | 'outcomes'> | undefined;
   /** Downloads only the losses. The caller disposes the sums. */
   readonly keep: (sums: readonly Terms[]) => Pick<KeptAnswer, 'tensors' | 'outcomes' | 'rounded'>;
-  readonly close: () => void;
 }
 
 /**
@@ -53,7 +49,9 @@ export function openOnGpu(context: ComputeContext, stages: StageCache, round: Ro
   const device = context.device!;
   const gpu = device.memory.gpu();
   const { shards, rounded } = round;
-  const weights = ([] as Tensor[]).concat(...Object.values(round.weights));
+  const listWeights = (): Tensor[] =>
+    ([] as Tensor[]).concat(...Object.values(context.held.tensors()));
+  const weights = listWeights();
   const { prepared, owned, release } = prepareShards(context, round, weights);
   const { add, settle } = createAdder(device.accelerator, rounded, owned.tensors);
   const losses: Losses = { shards, tensors: [], metricNames: [], areStaged: true };
@@ -85,7 +83,8 @@ export function openOnGpu(context: ComputeContext, stages: StageCache, round: Ro
   return {
     add,
     close,
-    beginEarly: (late) => void begin(shards[0]!, { cut: 'early', late }),
+    beginEarly: () => void begin(shards[0]!, { cut: 'early', late: round.late }),
+    isCurrent: () => areEqual(weights, listWeights()),
     gradient(shard) {
       if (pass === undefined && isOneCall) begin(shard, { cut: 'none' });
       if (pass !== undefined) {

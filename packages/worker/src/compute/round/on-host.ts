@@ -20,7 +20,6 @@ import type { SumMemory } from '../gradient-job.ts';
 import {
   addGradients,
   addLazily,
-  type Destination,
   type HostSum,
   isLazy,
   type LazySum,
@@ -30,6 +29,7 @@ import {
 import { noiseInputs } from '../recipe/phase-pass.ts';
 import type { DataRows } from '../inputs/rows.ts';
 import { createInputTensors, type Offer, type Rows } from '../inputs/tensors.ts';
+import type { InPlace, Pass } from './in-place.ts';
 import { hasCounted, readOutcome } from './outcomes.ts';
 import type { Buckets, Round, RoundDevice } from './round-device.ts';
 import type { StageCache } from './stage-cache.ts';
@@ -52,19 +52,27 @@ interface ShardRows {
   readonly drawn: readonly Float32Array[];
 }
 
+interface Tools {
+  readonly stages: StageCache;
+  readonly dataRows: DataRows;
+  /** Present on `jit`. */
+  readonly inPlace: InPlace | undefined;
+  /** The round's first pass, if that has been begun early. */
+  readonly begun?: Pass | undefined;
+}
+
 export function openOnHost(
   context: ComputeContext,
-  { stages, dataRows }: { readonly stages: StageCache; readonly dataRows: DataRows },
+  { stages, dataRows, inPlace, begun }: Tools,
   round: Round,
   memory?: SumMemory,
 ): HostRound {
   const { recipe, runner, device, clipping } = context;
-  const { phase, nodes, sizes, rounded, weights, random } = round;
+  const { phase, nodes, sizes, rounded, random } = round;
   const isPrivate = clipping?.covers(phase) === true;
   const outcomes: ShardOutcome[] = [];
   const held: LazySum[] = [];
-  /** The halves of shards that can be joined are not joined: that would compile a plan for a few rounds. */
-  let lastTried = -1;
+  const findPass = isPrivate ? undefined : inPlace?.passesOf(round, begun);
 
   function readRows(shard: number): ShardRows {
     const declared = random.take(round.round, shard, recipe.phases[phase]!.inputs);
@@ -89,43 +97,45 @@ export function openOnHost(
   const mayBeSparse = isPlain && round.takesSparse === true;
   const complete: (sum: HostSum) => Gradient = mayBeSparse ? toGradient : toFlat;
 
+  /** Makes a new gradient, or the sum of a pass, ready to be added. */
+  function accept(gradient: HostSum): HostSum {
+    if (isLazy(gradient) && mayWait(gradient)) {
+      held.push(gradient);
+      return gradient;
+    }
+    if (mayBeSparse) return toGradient(gradient);
+    const flat = toFlat(gradient);
+    if (device !== undefined) flushTiny(flat);
+    atOnce(roundFlat(flat, rounded));
+    return flat;
+  }
+
+  function sumInPlace(shards: readonly number[]): HostSum | undefined {
+    const found = findPass?.(shards)?.finish(offerFor(shards[0]!));
+    outcomes.push(...(found?.outcomes ?? []));
+    return found && accept(found.sum);
+  }
+
+  async function computeOnTensors(shard: number): Promise<HostSum> {
+    const { rows, drawn } = readRows(shard);
+    const compute: typeof runner.lazyGradient = isPrivate ? clipping.sum : runner.lazyGradient;
+    const [weights, drawNoise] = [context.held.tensors(), random.noiseOf(round.round, shard)];
+    const computing = compute(phase, sizes[shard]!, weights, rows, drawNoise, offerFor(shard));
+    const { flat: gradient, ...means } = await computing;
+    drawn.forEach(free);
+    outcomes.push({ shard, ...means });
+    return accept(gradient);
+  }
+
   return {
     outcomes,
     pack: (sum) => packGradient(complete(sum)),
-    sumAtOnce(shards) {
-      if (isPrivate || shards[0]! <= lastTried || !canJoin(runner, round, shards, readRows))
-        return undefined;
-      lastTried = shards.at(-1)!;
-      const destination = { offered: offerFor(shards[0]!), complete };
-      const joined = joinShards(runner, stages, round, shards, readRows, destination);
-      outcomes.push(...(joined?.outcomes ?? []));
-      return joined?.sum;
+    close() {
+      begun?.close();
+      for (const { release } of held) release();
     },
-    close: () => held.forEach(({ release }) => release()),
-    async gradient(shard) {
-      const { rows, drawn } = readRows(shard);
-      const compute: typeof runner.lazyGradient = isPrivate ? clipping.sum : runner.lazyGradient;
-      const drawNoise = random.noiseOf(round.round, shard);
-      const { flat: gradient, ...means } = await compute(
-        phase,
-        sizes[shard]!,
-        weights,
-        rows,
-        drawNoise,
-        offerFor(shard),
-      );
-      drawn.forEach(free);
-      outcomes.push({ shard, ...means });
-      if (isLazy(gradient) && mayWait(gradient)) {
-        held.push(gradient);
-        return gradient;
-      }
-      if (mayBeSparse) return toGradient(gradient);
-      const flat = toFlat(gradient);
-      if (device !== undefined) flushTiny(flat);
-      atOnce(roundFlat(flat, rounded));
-      return flat;
-    },
+    sumAtOnce: (shards) => (shards.length > 1 ? sumInPlace(shards) : undefined),
+    gradient: (shard) => sumInPlace([shard]) ?? computeOnTensors(shard),
     add: (left, right) =>
       addLazily(left, right) ?? addGradients(complete(left), complete(right), rounded),
     beginBuckets(shard, earlier) {
@@ -136,52 +146,6 @@ export function openOnHost(
       return addInBuckets(pass, earlier.map(toFlat), round, offerFor(shard));
     },
   };
-}
-
-/** Whether some shards are computed faster in one pass. */
-function canJoin(
-  runner: ComputeContext['runner'],
-  { phase, sizes, rounded, weights, isRegular }: Round,
-  shards: readonly number[],
-  readRows: (shard: number) => ShardRows,
-): boolean {
-  const count = sizes[shards[0]!]!;
-  // `--wire` rounds each gradient and each sum. Another size of batch is seldom worth compiling for.
-  if (shards.length < 2 || rounded.count > 0 || !isRegular) return false;
-  const { mostShards } = runner.compiledFor(phase, count, weights, () => readRows(shards[0]!).rows);
-  return shards.length <= mostShards() && shards.every((shard) => sizes[shard] === count);
-}
-
-/** Computes several shards in one pass, once that has proved usual. */
-function joinShards(
-  runner: ComputeContext['runner'],
-  stages: StageCache,
-  round: Round,
-  shards: readonly number[],
-  readRows: (shard: number) => ShardRows,
-  destination: Destination,
-): { readonly sum: HostSum; readonly outcomes: ShardOutcome[] } | undefined {
-  const { phase, sizes, weights, random } = round;
-  const count = sizes[shards[0]!]!;
-  const joined = stages.onceUsual(`${phase} ${count} ${shards.length}`, () => {
-    const drawn: Float32Array[] = [];
-    const given = shards.map((shard) => ({
-      readRows() {
-        const read = readRows(shard);
-        drawn.push(...read.drawn);
-        return read.rows;
-      },
-      drawNoise: random.noiseOf(round.round, shard),
-    }));
-    const found = runner.sumShards(phase, count, weights, given, destination);
-    drawn.forEach(free);
-    return found;
-  });
-  if (joined === undefined) return undefined;
-  const { sum, metricNames, scalars } = joined;
-  const outcomes = shards.map((shard, index) => readOutcome(shard, metricNames, scalars[index]!));
-  // A shard whose samples are all masked out has to be left out of the sum.
-  return outcomes.every(hasCounted) ? { sum, outcomes } : undefined;
 }
 
 /** Adds each bucket of the last shard's gradient to its siblings in the tree, once it is computed. */
@@ -220,14 +184,15 @@ function addInBuckets(
  * buckets, or if all samples may be masked out, a case that `RecipeRunner.gradient` handles.
  */
 function beginBackward(
-  { backend, recipe, runner }: ComputeContext,
+  { backend, recipe, runner, held }: ComputeContext,
   stages: StageCache,
   round: Round,
   shard: number,
   { rows, drawn }: ShardRows,
 ) {
   const { tf } = backend;
-  const { phase, weights } = round;
+  const { phase } = round;
+  const weights = held.tensors();
   const count = round.sizes[shard]!;
   const { noise, run, inStages } = runner.compiledFor(phase, count, weights, () => rows);
   const ofLayers = noise.map(({ spec }, index) =>

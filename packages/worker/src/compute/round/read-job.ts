@@ -1,13 +1,19 @@
 /** Finds the shards, the samples and the random inputs of a job. */
-import { cover, dataInputsOf, type Rounded, shardSizes } from '@lockstep/shared';
+import {
+  cover,
+  dataInputsOf,
+  locateRound,
+  type Rounded,
+  shardSizes,
+  updatedNetworks,
+} from '@lockstep/shared';
 import type { ComputeContext } from '../compute-context.ts';
 import type { GradientJob } from '../gradient-job.ts';
-import type { WeightsByNetwork } from '../recipe/recipe-functions.ts';
 import { createDeclaredInputs, cutSamples, type DeclaredInputs } from '../inputs/rows.ts';
 import { createTableReader } from '../inputs/sample-table.ts';
 import type { Round } from './round-device.ts';
 
-export type ReadJob = (job: GradientJob, weights: WeightsByNetwork) => Round;
+export type ReadJob = (job: GradientJob) => Round;
 
 /** `regular` draws the random inputs of batches that have the run's size. */
 export function createJobReader(
@@ -19,7 +25,10 @@ export function createJobReader(
   const tableReader = createTableReader(recipe, run);
   const dataByPhase = recipe.phases.map((phase) => dataInputsOf(recipe, phase));
 
-  const read: ReadJob = (job, weights) => {
+  const updatedByPhase = recipe.phases.map((phase) => updatedNetworks(phase));
+
+  /** `previous`: the phase of the round before, if the worker waits for its update. */
+  function read(job: GradientJob, previous: number | undefined): Round {
     const { phase, round, poisson } = job;
     if ((poisson !== undefined) !== (clipping?.covers(phase) === true))
       throw new Error(
@@ -37,7 +46,7 @@ export function createJobReader(
       sizes,
       isRegular,
       rounded: roundedIn[phase]!,
-      weights,
+      late: previous === undefined ? [] : updatedByPhase[previous]!,
       samplePosition: job.samplePosition,
       table: job.table,
       inBuckets: job.inBuckets,
@@ -53,22 +62,22 @@ export function createJobReader(
             { seed: poisson?.seed ?? run.seed, batchSize, shardCount },
             poisson === undefined ? device?.noise : undefined,
           ),
-      findNext: () => readNext(job, weights),
+      findNext: () => readNext(job),
     };
-  };
+  }
 
-  function readNext(
-    { next, round, shards, table }: GradientJob,
-    weights: WeightsByNetwork,
-  ): Round | undefined {
+  function readNext({ next, phase, round, shards, table }: GradientJob): Round | undefined {
     if (next === undefined || clipping?.covers(next.phase) === true) return undefined;
     const job = { round: round + 1, shards, table, samples: new Uint8Array(0), ...next };
     const lacksSamples =
       dataByPhase[next.phase]!.length > 0 && tableReader.fieldsOf(job) === undefined;
-    return lacksSamples ? undefined : read(job, weights);
+    return lacksSamples ? undefined : read(job, phase);
   }
 
-  return read;
+  return (job) => {
+    const isInStar = job.next !== undefined && job.round > 0;
+    return read(job, isInStar ? locateRound(recipe.phases, job.round - 1).phase : undefined);
+  };
 }
 
 export function ascending(shards: readonly number[]): readonly number[] {

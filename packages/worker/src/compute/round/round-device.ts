@@ -1,7 +1,6 @@
 /** A worker's part of a round, and what `round.ts` asks of the device that computes it. Types only. */
 import type { Bounds, Rounded, TreeNode } from '@lockstep/shared';
 import type { GradientJob } from '../gradient-job.ts';
-import type { WeightsByNetwork } from '../recipe/recipe-functions.ts';
 import type { DeclaredInputs } from '../inputs/rows.ts';
 import type { FieldBytes } from '../inputs/tensors.ts';
 
@@ -21,11 +20,24 @@ export interface Round extends Pick<
   readonly isRegular: boolean;
   /** The part of each gradient and sum that is rounded. */
   readonly rounded: Rounded;
-  readonly weights: WeightsByNetwork;
+  /**
+   * The networks that the coordinator updates while the worker waits for this round. None for a replica,
+   * which does not wait.
+   */
+  readonly late: readonly string[];
   readonly fieldsOf: (shard: number) => FieldBytes[];
   readonly random: DeclaredInputs;
   /** Returns the next round, if that was handed out and its samples are at hand. */
   readonly findNext: () => Round | undefined;
+}
+
+/** A round whose inputs are made before its job has come. To be closed in any case. */
+export interface PreparedRound {
+  /** Begins the part of its first pass that does not depend on the `late` networks. */
+  readonly beginEarly: () => void;
+  /** False if it was made with tensors of weights that have been replaced since. */
+  readonly isCurrent?: () => boolean;
+  readonly close: () => void;
 }
 
 /** Computes and adds the gradients of one round. `Flat` is a gradient or a sum in its memory. */

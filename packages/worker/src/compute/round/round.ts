@@ -4,20 +4,23 @@
  *
  * Start with `sumShards`. The differences between a CPU and a GPU are behind `RoundDevice`, in
  * `on-host.ts` and `on-gpu.ts`. A star then reads the sums (`gradient`), while a replica on a GPU
- * keeps them there for the all-reduce (`keptGradient`). A GPU may have begun the round early
- * (`ahead.ts`).
+ * keeps them there for the all-reduce (`keptGradient`). On `jit`, shards are computed without
+ * tensors (`in-place.ts`). That and a GPU may have begun the round early (`ahead.ts`).
  */
 import { childrenOf, foldTree, type Rounded, shardsUnder, type TreeNode } from '@lockstep/shared';
+import { gpuFailure } from '@lockstep/tensorflow';
 import type { ComputeContext } from '../compute-context.ts';
 import type { GradientAnswer, GradientJob, KeptAnswer, SumMemory } from '../gradient-job.ts';
+import { createDeviceWeights } from '../gpu/device-weights.ts';
 import { createDataRows, createDeclaredInputs } from '../inputs/rows.ts';
 import { createLookahead } from './ahead.ts';
 import { createAnswering } from './answer-job.ts';
-import { openOnGpu } from './on-gpu.ts';
+import { createInPlace, type Pass } from './in-place.ts';
+import { type GpuRound, openOnGpu } from './on-gpu.ts';
 import { openOnHost } from './on-host.ts';
 import { createJobReader } from './read-job.ts';
 import type { Buckets, Round, RoundDevice } from './round-device.ts';
-import { createStageCache } from './stage-cache.ts';
+import { createStageCache, type StageCache } from './stage-cache.ts';
 
 /**
  * Computes a round's shards in ascending order, and adds them as they come. `inBuckets`: it returns
@@ -67,21 +70,51 @@ function findLeftSiblings(node: TreeNode, shardCount: number): TreeNode[] {
   return [...children.slice(0, -1), ...findLeftSiblings(children.at(-1)!, shardCount)];
 }
 
+/** On a GPU, only phases that run in stages are begun early. Their calls name the tensors of the weights. */
+function createGpuLookahead(context: ComputeContext, stages: StageCache) {
+  const weights = createDeviceWeights(context.device!, context);
+  const ahead = createLookahead((round) =>
+    stages.has(round, round.sizes[round.shards[0]!]!, { cut: 'none' })
+      ? openOnGpu(context, stages, round)
+      : undefined,
+  );
+  return {
+    ...ahead,
+    /** Returns the round that was begun early if it matches, or else a new one. */
+    take(round: Round): GpuRound {
+      const begun = ahead.take(round);
+      if (begun !== undefined) return begun;
+      const gpu = openOnGpu(context, stages, round);
+      weights.locate(Object.keys(context.recipe.networks));
+      return gpu;
+    },
+    /** Writes new weights into those tensors. False if they have to be replaced. */
+    overwrite(...given: Parameters<typeof weights.overwrite>): boolean {
+      const isOverwritten = weights.overwrite(...given);
+      if (!isOverwritten) ahead.drop();
+      return isOverwritten;
+    },
+  };
+}
+
 /** `roundedIn`: by phase, the part of its gradient that `--wire` rounds. */
 export function createRounds(context: ComputeContext, roundedIn: readonly Rounded[]) {
   const { backend, recipe, run, held, device } = context;
   const random = createDeclaredInputs(recipe, run, device?.noise);
   const stages = createStageCache(context);
   const dataRows = createDataRows();
-  const ahead = device && createLookahead(context, stages);
+  const inPlace = backend.computesInPlace ? createInPlace(context, stages) : undefined;
+  const cpuAhead = inPlace && createLookahead(inPlace.prepare);
+  const gpuAhead = device && createGpuLookahead(context, stages);
+  const ahead = gpuAhead ?? cpuAhead;
   const { answer, countUploads } = createAnswering(
     context,
     stages,
     createJobReader(context, random, roundedIn),
   );
 
-  async function sumOnHost(round: Round, memory?: SumMemory) {
-    const host = openOnHost(context, { stages, dataRows }, round, memory);
+  async function sumOnHost(round: Round, memory?: SumMemory, begun?: Pass) {
+    const host = openOnHost(context, { stages, dataRows, inPlace, begun }, round, memory);
     const hasBuckets = backend.readInto !== undefined;
     try {
       const { sums, pending } = await sumShards(host, round, hasBuckets && round.inBuckets);
@@ -91,15 +124,23 @@ export function createRounds(context: ComputeContext, roundedIn: readonly Rounde
     }
   }
 
+  function setWeights(...given: Parameters<typeof held.set>): void {
+    ahead?.beforeChanging(given[0]);
+    if (gpuAhead?.overwrite(...given) !== true) held.set(...given);
+  }
+
   return {
     /** Computes a round, and returns its sums in the host's memory. */
     gradient: (job: GradientJob, memory?: SumMemory): Promise<GradientAnswer> =>
       answer(job, async (round) => {
         // The host adds the clipped gradients of a private round.
-        if (ahead === undefined || job.poisson !== undefined) return sumOnHost(round, memory);
-        const gpu = ahead.take(round);
+        if (gpuAhead === undefined || job.poisson !== undefined)
+          return sumOnHost(round, memory, cpuAhead?.take(round));
+        const gpu = gpuAhead.take(round);
         try {
-          const sums = gpu.download((await sumShards(gpu, round)).sums, memory);
+          const launched = await sumShards(gpu, round);
+          gpuAhead.prepareMeanwhile();
+          const sums = gpu.download(launched.sums, memory);
           if (sums !== undefined) return { sums };
         } finally {
           gpu.close();
@@ -127,9 +168,13 @@ export function createRounds(context: ComputeContext, roundedIn: readonly Rounde
         }
       }),
     setWeights: (...given: Parameters<typeof held.set>): void =>
-      countUploads(() => (ahead?.setWeights ?? held.set)(...given)),
+      countUploads(() => setWeights(...given)),
     workAhead(job: Pick<GradientJob, 'round' | 'shards'>): void {
-      if (ahead?.begin() !== true) random.drawAhead(job);
+      try {
+        if (ahead?.begin() !== true) random.drawAhead(job);
+      } catch (error) {
+        throw gpuFailure(error, backend) ?? error;
+      }
     },
     dispose(): void {
       ahead?.drop();

@@ -1,0 +1,43 @@
+/** Lets a test see the passes that a worker computes in place. */
+import type { Backend, ShardSum } from '@lockstep/tensorflow';
+
+export interface WatchedPass extends ShardSum {
+  readonly shardCount: number;
+  /** Undefined unless its inputs were made before its job came. */
+  readonly hadEarlyStage: boolean | undefined;
+}
+
+export function watchPasses(backend: Backend, onPass: (pass: WatchedPass) => void): Backend {
+  return {
+    ...backend,
+    compile(eager) {
+      const phase = backend.compile(eager);
+      const { inPlace } = phase;
+      phase.inPlace = (example) => {
+        const found = inPlace!(example);
+        return (
+          found && {
+            ...found,
+            compile: (shardCount, late) => (shards) => {
+              const pass = found.compile(shardCount, late)(shards);
+              let hadEarlyStage: boolean | undefined;
+              return {
+                ...pass,
+                computeEarly: (weights) => (hadEarlyStage = pass.computeEarly(weights)),
+                finish(...given) {
+                  const sum = pass.finish(...given);
+                  onPass({ ...sum, shardCount, hadEarlyStage });
+                  return sum;
+                },
+              };
+            },
+          }
+        );
+      };
+      return phase;
+    },
+  };
+}
+
+/** The plain way: phases take tensors, and return their whole gradient as tensors. */
+export const onTensors = (backend: Backend): Backend => ({ ...backend, computesInPlace: false });
