@@ -4,9 +4,11 @@ import {
   type Command,
   defaultsOf,
   errorTable,
+  optimizeSoonerWith,
   runCommand,
   runProgram,
   stopSignals,
+  usableCores,
 } from '@lockstep/shared';
 import type { commandPurposes } from './options/commands.ts';
 import { type CommandLine, parseCommandLine } from './options/command-line.ts';
@@ -42,6 +44,7 @@ async function trainCommand(commandLine: CommandLine, isOneJob = false): Promise
     return 0;
   }
   const stop = stopSignals(log);
+  optimizeSoonerWith(usableCores());
   const { runTraining } = await import('./session/train.ts');
   const confirm = isOneJob ? undefined : terminalConfirm();
   const program = { log, startProgress, logFile, stop, confirm, isOneJob, earlyHealth };

@@ -276,7 +276,12 @@ export { claimGpus, type GpuClaim, type GpuRequest, noteGpuInUse } from './disk/
 export { findNodeShare, tasksOnNode } from './machine/slurm-step.ts';
 export { killFirst, watchMemoryKills } from './machine/memory-kills.ts';
 export { findProcessLimit } from './machine/process-limit.ts';
-export { internalErrorExitCode, optimizeLater, runProgram } from './program/program.ts';
+export {
+  internalErrorExitCode,
+  optimizeLater,
+  optimizeSoonerWith,
+  runProgram,
+} from './program/program.ts';
 export { nameFirst } from './program/name-first.ts';
 export { meshPort, portRange, stopTimeout } from './program/cluster-options.ts';
 export { tableOptions } from './program/table-options.ts';

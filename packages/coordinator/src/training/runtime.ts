@@ -119,7 +119,8 @@ export class Runtime {
   /** Set when the first worker of this host says HELLO. */
   private shared: { readonly samples: Welcome['samples'] } | undefined;
   private isBusy = false;
-  private timer: Timer | undefined;
+  /** The next `tick`, which is not after the core's earliest deadline. */
+  private tick: { readonly atMs: number; readonly timer: Timer } | undefined;
   private end!: (ending: Ending) => void;
   /** How the run ends because of the first error in its work; undefined while there is none. */
   private failure: Ending | undefined;
@@ -276,18 +277,27 @@ export class Runtime {
    */
   private settle(): void {
     const { state, fetches, events } = this;
-    const { carriers, participants, clock } = this.options;
-    this.timer?.cancel();
-    const deadlineMs = nextDeadlineMs(state);
-    if (deadlineMs !== undefined && state.stage !== 'ended')
-      this.timer = clock.after(Math.max(1, deadlineMs - clock.nowMs()), () =>
-        this.emit({ type: 'tick' }),
-      );
+    const { carriers, participants } = this.options;
+    this.tickBy(state.stage === 'ended' ? undefined : nextDeadlineMs(state));
     carriers.retain(state.workers);
     if (fetches.underWay.size > 0) fetches.retain(state.workers);
     this.returns.retain(state.workers);
     participants?.(state.workers);
     events.emit({ do: 'change-state', state });
+  }
+
+  /** Most events only postpone the deadline, and a tick that comes early does no harm. So its timer stays. */
+  private tickBy(atMs: number | undefined): void {
+    if (atMs !== undefined && this.tick !== undefined && this.tick.atMs <= atMs) return;
+    this.tick?.timer.cancel();
+    this.tick = undefined;
+    if (atMs === undefined) return;
+    const { clock } = this.options;
+    const timer = clock.after(Math.max(1, atMs - clock.nowMs()), () => {
+      this.tick = undefined;
+      this.emit({ type: 'tick' });
+    });
+    this.tick = { atMs, timer };
   }
 
   /** Waits until the samples that the core needs after this event have been loaded. */

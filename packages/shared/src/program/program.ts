@@ -17,8 +17,19 @@ const examined: readonly ErrorCode[] = ['backend-unavailable', 'gpu-unavailable'
  * Has Node 20 wait longer before it optimizes a function, as later releases do by themselves. Most
  * functions run once in a round, and optimizing them takes the workers' cores for minutes.
  */
-export function optimizeLater(): void {
-  if (process.versions.node.startsWith('20.')) setFlagsFromString('--interrupt-budget=1000000');
+export const optimizeLater = (): void => setInterruptBudget(1_000_000);
+
+/**
+ * The opposite, for a process that all others wait for. With so many `cores`, one is free for the
+ * optimizer, and the JavaScript of a round takes longer than its kernels.
+ */
+export function optimizeSoonerWith(cores: number): void {
+  if (cores >= 8) setInterruptBudget(8000);
+}
+
+/** V8 considers optimizing a function each time that it has run so many bytes of its bytecode. */
+function setInterruptBudget(bytes: number): void {
+  if (process.versions.node.startsWith('20.')) setFlagsFromString(`--interrupt-budget=${bytes}`);
 }
 
 /**

@@ -8,6 +8,7 @@ import {
   type Recipe,
   runsOn,
   systemClock,
+  optimizeSoonerWith,
 } from '@lockstep/shared';
 import {
   type Backend,
@@ -111,7 +112,9 @@ export async function openBackend(workerOptions: Options, log: Logger): Promise<
         async createCompute() {
           checkLoaded(loaded.backend);
           const placed = { ...run, backend: loaded.backend };
-          return opened.createCompute({ ...placed, threads: await threadsFor(placed) }, recipe);
+          const threads = await threadsFor(placed);
+          optimizeSoonerWith(threads);
+          return opened.createCompute({ ...placed, threads }, recipe);
         },
       };
       const compute = await (follows
