@@ -9,6 +9,7 @@ import { describe, test } from 'node:test';
 import { fileURLToPath } from 'node:url';
 import { plantedBugs } from './planted-bugs.ts';
 import { type Lived, simulate, WorldFailure } from './simulate.ts';
+import { passes } from './training.ts';
 
 const root = dirname(dirname(dirname(fileURLToPath(import.meta.url))));
 const worlds = 20;
@@ -19,6 +20,7 @@ describe('deterministic simulation', () => {
   test(`${worlds} simulated runs keep their invariants`, async () => {
     first = await simulate(1);
     for (let seed = 2; seed <= worlds; seed += 1) await simulate(seed);
+    assert.ok(passes.joined > 0 && passes.begunAhead > 0, 'no world has taken the fast paths');
   });
 
   test('a pool whose first step leaves out the first phase keeps its invariants', async () => {

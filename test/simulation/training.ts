@@ -20,6 +20,7 @@ import type { LocalCompute } from '../../packages/worker/src/compute/compute-int
 import { createCompute } from '../../packages/worker/src/compute/compute.ts';
 import type { GradientAnswer } from '../../packages/worker/src/compute/gradient-job.ts';
 import { jit } from '../support/numerics.ts';
+import { watchPasses } from '../support/watch-passes.ts';
 import { mountPoint } from './system/disk.ts';
 import type { System } from './system/system.ts';
 
@@ -107,9 +108,23 @@ async function compile({ hasLazyPhases, ...run }: Omit<Run, 'onNonfinite'>): Pro
   return { recipe, settings, compute: await buildCompute(recipe, settings) };
 }
 
+/** The passes in place of all worlds so far: those of several shards, and those that were begun before their job. */
+export const passes = { joined: 0, begunAhead: 0 };
+
 export async function buildCompute(recipe: Recipe, run: RunSettings): Promise<LocalCompute> {
-  // A pure recipe is traced once instead of twice.
-  return createCompute({ backend: await jit(), recipe: { ...recipe, isPure: true }, run });
+  // A function that is known to be pure is traced once instead of twice.
+  const backend = watchPasses(
+    (await jit()).forPureFunctions!(),
+    ({ shardCount, hadEarlyStage }) => {
+      passes.joined += Number(shardCount > 1);
+      passes.begunAhead += Number(hadEarlyStage !== undefined);
+    },
+  );
+  return createCompute({
+    backend: { ...backend, forPureFunctions: undefined },
+    recipe: { ...recipe, isPure: true },
+    run,
+  });
 }
 
 /**
