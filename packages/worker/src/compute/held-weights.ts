@@ -2,31 +2,16 @@
  * The weights that a worker holds: one version of each network. A backend that computes in place
  * reads their arrays, and gets tensors only for other work than rounds.
  */
-import {
-  elementCount,
-  type Layout,
-  LockstepError,
-  memoryError,
-  movedLength,
-  type Tensor,
-} from '@lockstep/shared';
-import { recipePlace } from '@lockstep/models/core';
-import { type Backend, gpuFailure, type Source, type WeightSources } from '@lockstep/tensorflow';
+import { elementCount, type Layout, movedLength, type Tensor } from '@lockstep/shared';
+import type { Source, WeightSources } from '@lockstep/tensorflow';
 import type { Weights } from '../networks/networks.ts';
+import { type ErrorContext, failingAs } from './failing-as.ts';
 import type { Networks, WeightsByNetwork } from './recipe/recipe-functions.ts';
 
 /** Averaged weights by network, as flat arrays, to use instead of its current weights. */
 export type Averages = Readonly<Record<string, Float32Array>>;
 
 export type HeldWeights = ReturnType<typeof createHeldWeights>;
-
-/** The facts that error messages need. */
-interface ErrorContext {
-  readonly backend: Backend;
-  readonly isFromScript: boolean;
-  /** The `--shards` to advise if the GPU's memory is full. */
-  readonly advisedShards: number | 'none';
-}
 
 /** The weights of a network, and the part of its state that training changes. */
 interface Version {
@@ -113,14 +98,17 @@ export function createHeldWeights(networks: Networks, errors: ErrorContext) {
     /** The same, but as arrays where they have come as such. Only for a backend that computes in place. */
     sources: (): WeightSources => listAll(arraysOf),
     /** Runs a function of the recipe, and classifies its errors. `what` names the function in them. */
-    guard: <T>(what: string, run: () => Promise<T>): Promise<T> => failingAs(errors, what, run),
+    guard: <T>(what: string, run: () => Promise<T>): Promise<T> =>
+      failingAs(errors, networks, what, run),
     /** The same with the current weights, or averages in place of some. */
     run: <T>(
       what: string,
       averages: Averages = {},
       run: (weights: WeightsByNetwork) => Promise<T>,
     ): Promise<T> =>
-      failingAs(errors, what, () => withAverages(networks, listAll(tensorsOf), averages, run)),
+      failingAs(errors, networks, what, () =>
+        withAverages(networks, listAll(tensorsOf), averages, run),
+      ),
     dispose(): void {
       for (const { tensors } of held.values()) dispose(tensors);
       frozen.forEach((tensors) => dispose(tensors));
@@ -157,45 +145,4 @@ const cut = (flat: Float32Array, layout: Layout | undefined): Float32Array[] =>
 
 function dispose(tensors: Weights = []): void {
   for (const tensor of tensors) tensor.dispose();
-}
-
-/** Text in TensorFlow's errors for an operation with a wrong argument. */
-const wrongArgument = 'Invalid TF_Status: 3';
-
-/**
- * Runs `run`, and classifies its errors: those of the recipe's code would recur with the same
- * samples, unlike those of the backend, such as a lost device.
- */
-async function failingAs<T>(
-  { backend, isFromScript, advisedShards }: ErrorContext,
-  what: string,
-  run: () => Promise<T>,
-): Promise<T> {
-  try {
-    return await run();
-  } catch (error) {
-    const known =
-      error instanceof LockstepError ? error : gpuFailure(error, backend, advisedShards);
-    if (known !== undefined) throw known;
-    const message = error instanceof Error ? error.message : String(error);
-    const where = isOfDevice(error, message) ? undefined : recipePlace(error);
-    if (where === undefined)
-      throw new LockstepError('compute-failed', `The backend failed in ${what}: ${message}`, {
-        cause: error,
-      });
-    throw new LockstepError(
-      'recipe-invalid',
-      isFromScript
-        ? `The model failed: ${message}`
-        : `The recipe's ${what} failed in ${where}: ${message}`,
-      { cause: error },
-    );
-  }
-}
-
-function isOfDevice(error: unknown, message: string): boolean {
-  // A trap of WebAssembly.
-  if (memoryError(error) !== undefined || (error instanceof Error && error.name === 'RuntimeError'))
-    return true;
-  return message.includes('TF_Status') && !message.includes(wrongArgument);
 }

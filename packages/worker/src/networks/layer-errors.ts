@@ -2,13 +2,16 @@
  * Makes an error inside a layer name that layer: while a network is built, in the forward pass, and
  * in the backward passes, which run long after the layer has returned.
  */
-import { isAutomaticName, type Layer } from '@lockstep/models/core';
+import { builtInClassOf, isAutomaticName, type Layer } from '@lockstep/models/core';
 import { LockstepError, type Tensor, type Tf } from '@lockstep/shared';
+import { findMissingIndex, noteTable } from './table-lookups.ts';
 
 type Shape = readonly (number | null)[];
 type Apply = (this: Layer, inputs: unknown, ...rest: unknown[]) => unknown;
 
 interface TapeNode {
+  readonly kernelName: string;
+  readonly inputs: Readonly<Record<string, Tensor>>;
   gradient?: (dys: Tensor[]) => Record<string, () => Tensor>;
 }
 
@@ -24,12 +27,12 @@ export function nameLayersInErrors(tf: Tf): void {
   prototype.apply = function (inputs, ...rest) {
     const run = (): unknown => apply.call(this, inputs, ...rest);
     const isModel = this instanceof tf.LayersModel;
-    return isModel ? run() : within(tf, (message) => explain(this, inputs, message), run);
+    return isModel ? run() : within(tf, this, inputs, run);
   };
 }
 
 /** Calls `run`, and rewrites its errors and those of the gradients of its operations. */
-function within<Result>(tf: Tf, rewrite: (message: string) => string, run: () => Result): Result {
+function within<Result>(tf: Tf, layer: Layer, inputs: unknown, run: () => Result): Result {
   const { state } = tf.engine();
   const tape = (state.gradientDepth > 0 ? state.activeTape : []) as TapeNode[];
   const start = tape.length;
@@ -39,19 +42,23 @@ function within<Result>(tf: Tf, rewrite: (message: string) => string, run: () =>
       const { gradient } = node;
       if (gradient === undefined || attributed.has(node)) continue;
       attributed.add(node);
+      const { x, params = x } = node.inputs;
+      if (['GatherV2', 'GatherNd'].includes(node.kernelName)) noteTable(layer, params!.shape);
       node.gradient = (dys) =>
         Object.fromEntries(
-          Object.entries(within(tf, rewrite, () => gradient(dys))).map(([input, compute]) => [
+          Object.entries(within(tf, layer, inputs, () => gradient(dys))).map(([input, compute]) => [
             input,
-            () => within(tf, rewrite, compute),
+            () => within(tf, layer, inputs, compute),
           ]),
         );
     }
     return result;
-  } catch (error) {
+  } catch (thrown) {
+    const error = typeof thrown === 'string' ? new Error(thrown) : thrown;
     if (mayBeOfLayer(error) && !attributed.has(error)) {
       attributed.add(error);
-      error.message = rewrite(error.message);
+      error.message =
+        explainMissingIndex(error.message, [layer]) ?? explain(layer, inputs, error.message);
     }
     throw error;
   }
@@ -63,14 +70,32 @@ function mayBeOfLayer(error: unknown): error is Error {
   return !/TF_Status: (?!3\b)/.test(error.message);
 }
 
+/** Whether an error has come out of a layer, and names it. */
+export const isOfLayer = (error: unknown): boolean => attributed.has(error as object);
+
+function nameOf(layer: Layer): string {
+  const className = layer.getClassName();
+  // TF.js numbers its names by process, so they would tell the user nothing.
+  return isAutomaticName(layer.name, className)
+    ? `an unnamed ${className} layer`
+    : `layer '${layer.name}' (${className})`;
+}
+
+/** Says which of these layers has got an index outside its table. Undefined for other errors. */
+export function explainMissingIndex(message: string, all: readonly Layer[]): string | undefined {
+  const { index, size, layers } = findMissingIndex(message, all) ?? {};
+  if (layers === undefined || layers.length === 0) return undefined;
+  const subject = [...new Set(layers.map(nameOf))].slice(0, 3).join(' or ');
+  const isEmbedding = layers.every((layer) => builtInClassOf(layer) === 'Embedding');
+  const remedy =
+    isEmbedding && index! > 0 ? `, or raise its inputDim to at least ${index! + 1}` : '';
+  return `${subject} has got the index ${index}, and takes only 0 to ${size! - 1}. Correct the data${remedy}`;
+}
+
 function explain(layer: Layer, inputs: unknown, message: string): string {
   const shapes = [inputs].flat().map((input) => (input as { shape?: Shape } | undefined)?.shape);
   if (!shapes.every((shape) => shape !== undefined)) return message;
-  const className = layer.getClassName();
-  // TF.js numbers its names by process, so they would tell the user nothing.
-  const subject = isAutomaticName(layer.name, className)
-    ? `an unnamed ${className} layer`
-    : `layer '${layer.name}' (${className})`;
+  const subject = nameOf(layer);
   const { targetShape } = layer as { targetShape?: Shape };
   const mismatch = targetShape && explainReshape(shapes[0]!, targetShape);
   if (mismatch !== undefined) return `${subject} ${mismatch}`;

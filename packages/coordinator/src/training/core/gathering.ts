@@ -71,7 +71,11 @@ function elect(state: State, isComplete: boolean): void {
 
 /** Pauses training, since fewer than `minWorkers` are ready. */
 export function waitForWorkers(state: State): void {
-  const { plan, cursor, effects } = state;
+  const { plan, cursor, effects, failure } = state;
+  // The next worker would get the same samples. Local workers that are starting get their try.
+  const isHopeless = state.modelFaultRound === cursor.round && failure?.code === 'recipe-invalid';
+  if (isHopeless && state.workers.size === 0 && plan.hasLocalWorkers !== true)
+    return failForWorkers(state, failure);
   state.stage = 'starved';
   state.joinDeadlineMs = state.nowMs + plan.joinTimeoutMs;
   effects.push({

@@ -94,6 +94,20 @@ describe('worker admission', () => {
   });
 });
 
+describe('a fault of the model in a step', () => {
+  test('ends the run at once, but only when no worker is left', () => {
+    const state = create({ workersWanted: 2 });
+    const failure = { code: 'recipe-invalid', reason: 'An id is too large.' };
+    const fail = (peer: string): Effect[] =>
+      step(state, { type: 'leave', from: peer, ...fence(state, peer), ...failure }, 0);
+    join(state, 'a');
+    join(state, 'b');
+    fail('a');
+    assert.equal(state.stage, 'training');
+    assert.deepEqual(fail('b').at(-1), { do: 'finish', outcome: 'failed', ...failure });
+  });
+});
+
 describe('a run with persistent workers', () => {
   const persistent = (peer: string): Event => ({ ...hello(peer), isPersistent: true }) as Event;
   const failure = { code: 'gpu-unavailable', reason: 'Full.' };

@@ -444,6 +444,7 @@ export function takeLeave(
   if (!isErrorCode(code) || code === 'stopped')
     return removeWorker(state, peer, 'left', `it left: ${reason}`);
   state.failure = { code, reason, ...(parts && { parts }) };
+  if (code === 'recipe-invalid' && worker.isReady) state.modelFaultRound = state.cursor.round;
   state.effects.push({
     do: 'record',
     entry: { event: 'worker-failed', worker: name, code, reason },

@@ -374,6 +374,8 @@ export class State {
   refusals = 0;
   /** The error with which the last worker failed: the run ends with it if no other worker joins. */
   failure: Failure | undefined;
+  /** The round in which the model or its data last made a worker fail. */
+  modelFaultRound: number | undefined;
   /** Why no local worker will be started again; undefined once another worker joins. */
   spawnGaveUp: Failure | undefined;
   /**

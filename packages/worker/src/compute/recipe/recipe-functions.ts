@@ -60,6 +60,12 @@ export function applyAll(
   );
 }
 
+const ofRecipeFunctions = new WeakSet<object>();
+
+/** Whether an error has come out of a function of the recipe. A stack trace may be too short to show it. */
+export const isOfRecipeFunction = (error: unknown): boolean =>
+  ofRecipeFunctions.has(error as object);
+
 /**
  * Calls a function of the recipe with these inputs. If it fails and has read one that it is not
  * given, the error names it: TF.js's own says only that something is null.
@@ -87,7 +93,9 @@ function callWith<Result>(
     // The recipe names its inputs, and the types of an arbitrary recipe cannot know them.
     const run = (): Result => call(context as never);
     return watch === undefined ? run() : watch.call(what, inputs, run);
-  } catch (error) {
+  } catch (thrown) {
+    const error = typeof thrown === 'string' ? new Error(thrown) : thrown;
+    if (error instanceof Error) ofRecipeFunctions.add(error);
     if (absent.size > 0 && error instanceof Error && !(error instanceof LockstepError))
       error.message = `${error.message.replace(/\.$/, '')}. The function reads '${[...absent].join("', '")}', which it is not given: ${remedy}`;
     throw error;
