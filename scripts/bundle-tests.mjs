@@ -14,7 +14,7 @@ const inPackages = (path) => fileURLToPath(new URL(`../packages/${path}`, import
  */
 const companions = new Map([
   [inPackages('shared/src/numbers/threads/threads.ts'), 'thread'],
-  [inPackages('models/src/recipes/recipe-file.ts'), 'authoring'],
+  [inPackages('models/src/recipes/evaluate-modules.ts'), 'authoring'],
   [inPackages('coordinator/src/training/data/open-data.ts'), 'data-thread'],
   [inPackages('coordinator/src/reporting/http/early-health.ts'), 'health-thread'],
   [inPackages('worker/src/team/team-process.ts'), 'compute-process'],

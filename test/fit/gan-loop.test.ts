@@ -34,9 +34,10 @@ test("a hand-written GAN loop has the recipe's losses on the same inputs", async
     writeFileSync(join(directory, name), text);
     return join(directory, name);
   };
+  write('model.mjs', common!);
   const options = {
     ...lockstep,
-    recipe: write('gan.mjs', `${common}\n${recipe}`),
+    recipe: write('gan.mjs', recipe!),
     spawn: true,
     metricsPort: 0,
     bind: 'tcp://127.0.0.1:0',
@@ -67,7 +68,8 @@ test("a hand-written GAN loop has the recipe's losses on the same inputs", async
       tf.tensor(inputRows(noise, 1, streams.inputs, round++, 0, batchSize).slice(), shape),
   };
   const found: number[][] = [];
-  const file = write('loop.mjs', `export default (tf, batches, console) => {${common}${loop}}`);
+  const functions = common!.replaceAll(/^(import .*|export )/gm, '');
+  const file = write('loop.mjs', `export default (tf, batches, console) => {${functions}${loop}}`);
   const { default: runLoop } = await import(pathToFileURL(file).href);
   runLoop(seeded, batches, { log: (...losses: number[]) => found.push(losses) });
 

@@ -15,10 +15,10 @@ async function runScript(
 ) {
   const args = [
     join(root, 'test/fixtures/fit-script.cjs'),
-    JSON.stringify({ backend: 'wasm', ...options }),
+    JSON.stringify({ backend: 'wasm', shards: 3, ...options }),
     ...kill,
   ];
-  const script = launch(t, [process.execPath, ...args], { TMPDIR: temporary });
+  const script = launch(t, [process.execPath, ...args], { TMPDIR: temporary, WITH_OWN_LAYER: '1' });
   const { code } = await script.exited;
   return { code, output: script.output(), hash: /^hash (\w+)$/m.exec(script.output())?.[1] };
 }

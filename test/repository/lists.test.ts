@@ -81,7 +81,7 @@ describe('lists in the docs', () => {
     const listed = listNamesInRow(table, 'import from `lockstep`');
     assert.deepEqual(
       listed.filter((name) => !(name in authoring)),
-      ['tf'],
+      [],
     );
   });
 

@@ -33,7 +33,6 @@ export {
   loadRecipe,
   openRecipe,
   type RecipeDefinition,
-  recipeModules,
   isRecipePath,
   readRecipeFiles,
   type RecipeFiles,
@@ -41,6 +40,8 @@ export {
   recipePlace,
   whereIn,
 } from './recipes/recipe-file.ts';
+export { recipeModules } from './recipes/browser-modules.ts';
+export { provideTensorFlow } from './inference/imported-tensorflow.ts';
 export { isCopiedPackageFile } from './recipes/recipe-copy.ts';
 export { type Adapter, adapterOf, mergeAdapter } from './families/llama/adapter.ts';
 export { isLlamaFamily, type LlamaConfig, parseLlamaConfig } from './families/llama/config.ts';

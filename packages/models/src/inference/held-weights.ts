@@ -29,7 +29,8 @@ export function trackHeldWeights(tf: Tf, model: LayersModel): LayersModel {
       const zeros = model.inputs.map(({ shape, dtype }) =>
         tf.zeros([shape[0] ?? 1, ...shape.slice(1).map((size) => size ?? 1)], dtype),
       );
-      withNoise(tf, undefined, () => model.apply(zeros, { training: false }));
+      // `apply` would put the model's name before those of the new weights.
+      withNoise(tf, undefined, () => model.call(zeros, { training: false }));
     });
   const listed = new Set(model.weights);
   const all = [...new Set([...listed, ...(weightsInOrder(model) as unknown as Weights)])];

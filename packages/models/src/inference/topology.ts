@@ -49,9 +49,11 @@ export async function nameWeights(
   const again = await build();
   const names = layersOf(again).map(({ name }) => name);
   const pathsAgain = again.weights.map(({ originalName }) => originalName.split('/'));
-  again.dispose();
+  // In a page, a model that a file builds outside of any function exists only once.
+  const isSame = again === model;
+  if (!isSame) again.dispose();
   const explicit = new Set(
-    layers.flatMap(({ name }, index) => (names[index] === name ? name : [])),
+    layers.flatMap(({ name }, index) => (!isSame && names[index] === name ? name : [])),
   );
   const renamed = renumberLayers(serialized(model), explicit);
   const taken = new Set([...explicit, ...renamed.values()]);
@@ -63,9 +65,12 @@ export async function nameWeights(
     return part.replace(name, renamed.get(name)!);
   };
   const paths = model.weights.map(({ originalName }, index) =>
-    originalName
-      .split('/')
-      .map((part, depth) => (part === pathsAgain[index]?.[depth] ? part : renumberPart(part))),
+    originalName.split('/').map((part, depth) => {
+      const isKept = isSame
+        ? !/(_[A-Z]\w*|^model|^sequential_)\d+$/.test(part)
+        : part === pathsAgain[index]?.[depth];
+      return isKept ? part : renumberPart(part);
+    }),
   );
   for (const [index, weight] of model.weights.entries())
     Object.assign(weight, { originalName: paths[index]!.join('/') });

@@ -6,7 +6,8 @@ import path from 'node:path';
 import { after, describe, test } from 'node:test';
 import { fileURLToPath, pathToFileURL } from 'node:url';
 import { LockstepError, portablePath } from '@lockstep/shared';
-import { loadRecipe, recipeModules } from './recipe-file.ts';
+import { recipeModules } from './browser-modules.ts';
+import { loadRecipe } from './recipe-file.ts';
 
 const folder = await mkdtemp(path.join(tmpdir(), 'lockstep-recipe-'));
 after(() => rm(folder, { recursive: true }));
@@ -355,7 +356,6 @@ describe('recipe files', () => {
     await write('layers.mjs', "throw new Error('it ran');");
     const imports: Record<string, RegExp> = {
       "import { readFileSync } from 'node:fs';": /imports 'node:fs'/,
-      "import * as tf from '@tensorflow/tfjs';": /imports '@tensorflow\/tfjs'/,
       "import 'data:text/javascript,1';": /imports 'data:/,
       "await import('./layers.mjs');": /imports '\.\/layers\.mjs'/,
       "await import('@lockstep/' + 'shared');": /imports something in line 1/,
@@ -366,8 +366,8 @@ describe('recipe files', () => {
       assert.match(await refusal(await write('imports.ts', `${code}\n${text()}`)), says);
     }
     assert.match(
-      await refusal(await write('requires.cjs', "module.exports = require('./layers.cjs');")),
-      /requires '\.\/layers\.cjs'\. Only recipes that are written with 'import' have several files/,
+      await refusal(await write('requires.cjs', "module.exports = require('./missing.cjs');")),
+      /requires '\.\/missing\.cjs'\. A recipe may import files in or below its folder/,
     );
     assert.match(
       await refusal(

@@ -1,14 +1,9 @@
 /**
  * Loads the recipe that `--recipe` names, and computes its hash, which coordinator and workers
  * compare: each machine loads its own copy.
- *
- * Each file is read once, so that the hash is that of the code which runs: modules are imported
- * from data: URLs instead of their files, and CommonJS is compiled by `compileFunction`. Stack
- * traces show the names of the files.
  */
 import { extname, relative } from 'node:path';
 import { fileURLToPath, pathToFileURL } from 'node:url';
-import { compileFunction } from 'node:vm';
 import {
   checkNeeds,
   checkRecipe,
@@ -18,7 +13,6 @@ import {
   hashWithArguments,
   invalidRecipe,
   isRecipeFunction,
-  LockstepError,
   type Needs,
   type Recipe,
   recipeFor,
@@ -26,15 +20,9 @@ import {
   type RecipeFunction,
   type Settings,
 } from '@lockstep/shared';
-import * as authoring from './authoring.ts';
+import { evaluated, evaluateModules, lineOf } from './evaluate-modules.ts';
 import { copyOf } from './recipe-copy.ts';
-import {
-  linkedText,
-  readRecipeModules,
-  type RecipeModule,
-  type RecipeModules,
-} from './recipe-modules.ts';
-import { importable, rule, whereHint } from './recipe-source.ts';
+import { readRecipeModules, type RecipeModules } from './recipe-modules.ts';
 import { areDefaults, builtInHash } from './built-in-hash.ts';
 import { loadBuiltIn } from '../families/load-built-in.ts';
 
@@ -72,20 +60,6 @@ export interface RecipeFiles {
   /** The files of a copy that loads anywhere, by their paths in it. The recipe is the last. */
   readonly files: ReadonlyMap<string, Uint8Array>;
 }
-
-/**
- * The most characters in the URLs of a recipe's modules together. The URL of a file contains those
- * of the files that it imports.
- */
-const maximumLinkedLength = 16 * 1024 * 1024;
-/**
- * The module that recipes get when they import Lockstep: authoring.ts from the sources,
- * authoring.js from dist.
- */
-const authoringUrl = new URL(
-  `authoring${extname(new URL(import.meta.url).pathname)}`,
-  import.meta.url,
-).href;
 
 /**
  * A recipe that is found and not yet made, since a recipe function first says what it needs of the
@@ -160,12 +134,20 @@ async function fromFile(path: string): Promise<RecipeDefinition> {
   const { modules, hash, formerHashes, ownHash } = read;
   const code = toRecipeFiles(read);
   const { file, subject } = modules.at(-1)!;
-  const exported = await evaluate(modules);
+  const { exported, hasMadeWeights } = await evaluateModules(modules);
+  const checked = (made: unknown, args?: RecipeArguments): Recipe => {
+    const recipe = checkRecipe(made, subject);
+    if (!hasMadeWeights) return recipe;
+    return withFreshModels(recipe, async () => {
+      const again = (await evaluateModules(modules)).exported;
+      return (isRecipeFunction(again) ? recipeFor(again, args!, subject) : again) as Recipe;
+    });
+  };
   if (exported === undefined)
     throw invalidRecipe(`${subject} has no default export: end it with 'export default { ... }'.`);
   if (!isRecipeFunction(exported)) {
     const loaded = {
-      recipe: checkRecipe(exported, subject),
+      recipe: checked(exported),
       hash,
       formerHashes,
       ...(modules.length === 1 ? {} : { ownHash }),
@@ -183,127 +165,22 @@ async function fromFile(path: string): Promise<RecipeDefinition> {
       hash: hashWithArguments(hash, args),
       formerHashes: formerHashes.map((each) => hashWithArguments(each, args)),
     };
-    return { recipe: checkRecipe(made, subject), ...hashes, file, code, given: args };
+    return { recipe: checked(made, args), ...hashes, file, code, given: args };
   };
   return { settings, needs: checkNeeds(exported, subject), make };
 }
 
 /**
- * The files of a recipe as modules for a browser, by file name. The recipe is called `name`, and
- * imports Lockstep from `lockstepUrl`.
+ * A worker builds a network several times, and notes how its weights are made. So a model that a
+ * file builds outside of any function comes from running the files again.
  */
-export async function recipeModules(
-  file: string,
-  name: string,
-  lockstepUrl: string,
-): Promise<{ readonly texts: ReadonlyMap<string, string>; readonly hash: string }> {
-  const { modules, hash } = await readRecipeModules(file);
-  const last = modules.at(-1)!;
-  const names = new Map(
-    modules.map((module, index) => [module.file, module === last ? name : `${index + 1}-${name}`]),
-  );
-  const urlOf = (imported: string | undefined): string =>
-    imported === undefined ? lockstepUrl : `./${names.get(imported)}`;
-  const texts = new Map(
-    modules.map((module) => [names.get(module.file)!, linkedText(module, urlOf)]),
-  );
-  if (!last.code.isModule) {
-    const head = `import * as lockstep from '${lockstepUrl}';\nconst module = {};\n((module, exports, require) => {`;
-    texts.set(
-      name,
-      `${head}${texts.get(name)}\n})(module, {}, () => lockstep);\nexport default module.exports;\n`,
-    );
-  }
-  return { texts, hash };
+function withFreshModels(recipe: Recipe, load: () => Promise<Recipe>): Recipe {
+  const networks = Object.keys(recipe.networks).map((name) => {
+    const build: Recipe['networks'][string] = async (tf) => (await load()).networks[name]!(tf);
+    return [name, build];
+  });
+  return { ...recipe, networks: Object.fromEntries(networks) as Recipe['networks'] };
 }
-
-/**
- * Runs the files of a recipe in order, so that errors name the right one. Resolves with the default
- * export of the last.
- */
-async function evaluate(modules: readonly RecipeModule[]): Promise<unknown> {
-  const urls = urlsOf(modules);
-  let exported: unknown;
-  for (const module of modules) {
-    const { file, subject, code } = module;
-    const name = pathToFileURL(file).href;
-    evaluated.set(name, code.pieces.join(''));
-    try {
-      const isCommonJs = !code.isModule && module === modules.at(-1);
-      exported = isCommonJs
-        ? evaluateCommonJs(code.pieces.join(''), name, subject)
-        : ((await import(urls.get(file)!)) as { default?: unknown }).default;
-    } catch (error) {
-      throw error instanceof LockstepError ? error : failure(error, name, subject);
-    }
-  }
-  return exported;
-}
-
-/** The data: URL of each module of a recipe, by its file. The key undefined stands for Lockstep. */
-function urlsOf(modules: readonly RecipeModule[]): ReadonlyMap<string | undefined, string> {
-  const urls = new Map<string | undefined, string>([[undefined, authoringUrl]]);
-  let lengthLeft = maximumLinkedLength;
-  for (const module of modules) {
-    const { file, subject, code, imports } = module;
-    for (const specifier of code.specifiers) lengthLeft -= urls.get(imports.get(specifier))!.length;
-    if (lengthLeft < 0)
-      throw invalidRecipe(
-        `${subject} has too many chains of imports to the same files: merge its modules into fewer files, as a bundler does.`,
-      );
-    // With source maps on, Node would look for the file's map beside the URL, which has no folder.
-    const text = linkedText(module, (imported) => urls.get(imported)!).replace(
-      /\n\/\/# sourceMappingURL=\S*\s*$/,
-      '',
-    );
-    // The line break at the end keeps tsx from taking a URL that ends in '.ts' for TypeScript.
-    const withName = `${text}\n//# sourceURL=${pathToFileURL(file).href}\n`;
-    // Base64 and `encodeURIComponent` change more characters, so URLs within URLs would become
-    // longer.
-    const encoded = withName.replaceAll(
-      /[%#?'"\\\t\n\r]/g,
-      (each) => `%${each.charCodeAt(0).toString(16).padStart(2, '0')}`,
-    );
-    urls.set(file, `data:text/javascript,${encoded}`);
-  }
-  return urls;
-}
-
-function failure(error: unknown, url: string, subject: string): LockstepError {
-  const message = (error instanceof Error ? error.message : String(error))
-    .split('\n')[0]!
-    .replace(/\.$/, '');
-  if (!(error instanceof SyntaxError))
-    return invalidRecipe(
-      `${subject} failed while loading${lineOf(error, url)}: ${message}.`,
-      error,
-    );
-  const missing = /does not provide an export named '?(\w+)/.exec(message)?.[1];
-  if (missing === undefined)
-    return invalidRecipe(`${subject} cannot be parsed: ${message} (${whereHint(subject)}).`, error);
-  return invalidRecipe(
-    message.includes(authoringUrl)
-      ? `${subject} imports '${missing}', which is not available to recipes. Import defineRecipe, and use 'import type' for types.`
-      : `${subject} imports '${missing}' from a file that does not export it; use 'import type' for types.`,
-    error,
-  );
-}
-
-function evaluateCommonJs(text: string, url: string, subject: string): unknown {
-  const module: { exports: unknown } = { exports: undefined };
-  const require = (specifier: unknown): unknown => {
-    if (importable.includes(String(specifier))) return authoring;
-    const isOwn = /^\.\.?\//.test(String(specifier));
-    throw invalidRecipe(
-      `${subject} requires '${String(specifier).slice(0, 128)}'. ${isOwn ? "Only recipes that are written with 'import' have several files." : rule}`,
-    );
-  };
-  compileFunction(text, ['module', 'exports', 'require'], { filename: url })(module, {}, require);
-  return module.exports;
-}
-
-/** The code of all recipe files that this process has run, by their URLs in stack traces. */
-const evaluated = new Map<string, string>();
 
 /**
  * The place in a recipe that an error comes from: file and line of the innermost call, such as
@@ -341,14 +218,4 @@ function placeOf(url: string, line: number): string {
 export function whereIn(error: unknown): string {
   const location = recipePlace(error);
   return location === undefined ? '' : ` in ${location}`;
-}
-
-/**
- * Says in which line of a file an error comes from: ' in line 12', or '' if the stack does not name
- * the file.
- */
-function lineOf(error: unknown, url: string): string {
-  const stack = error instanceof Error ? (error.stack ?? '') : '';
-  const line = /^\d+/.exec(stack.split(`${url}:`)[1] ?? '')?.[0];
-  return line === undefined ? '' : ` in line ${line}`;
 }

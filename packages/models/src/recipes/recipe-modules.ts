@@ -3,12 +3,19 @@
  * one hash of them.
  */
 import { readFile } from 'node:fs/promises';
+import { isBuiltin } from 'node:module';
 import { dirname, extname, join, relative, resolve, sep } from 'node:path';
 import { fileURLToPath, pathToFileURL } from 'node:url';
 import { decodeText, exists, invalidRecipe, sha256 } from '@lockstep/shared';
 import { PackageResolver } from './package-resolver.ts';
 import { findCopiedImport } from './recipe-copy.ts';
-import { importable, readRecipeSource, type RecipeCode, rule } from './recipe-source.ts';
+import {
+  importable,
+  isTensorFlow,
+  readRecipeSource,
+  type RecipeCode,
+  rule,
+} from './recipe-source.ts';
 
 export interface RecipeModule {
   readonly file: string;
@@ -52,7 +59,7 @@ const extensions = ['.ts', '.mts', '.mjs', '.js', '.cjs'];
 const sourcesOf: Readonly<Record<string, readonly string[]>> = {
   '.js': ['.ts'],
   '.mjs': ['.mts'],
-  '': ['.ts', '.mts', '.js', '.mjs', '/index.ts', '/index.js'],
+  '': ['.ts', '.mts', '.js', '.mjs', '.cjs', '/index.ts', '/index.js'],
 };
 
 export async function readRecipeModules(path: string): Promise<RecipeModules> {
@@ -84,7 +91,8 @@ export async function readRecipeModules(path: string): Promise<RecipeModules> {
     if (isOfPackage) checkPackageFile(code, subject);
     const imports = new Map<string, string>();
     for (const specifier of code.specifiers) {
-      if (importable.includes(specifier)) continue;
+      if (importable.includes(specifier) || isTensorFlow(specifier) || isBuiltin(specifier))
+        continue;
       const isOwn = !isOfPackage && /^\.\.?\//.test(specifier);
       const found = isOwn
         ? await findImported(file, specifier, folder, subject)
@@ -92,6 +100,13 @@ export async function readRecipeModules(path: string): Promise<RecipeModules> {
           (await findInPackage(packages, file, specifier, subject)));
       imports.set(specifier, found);
       await read(found, !isOwn, [...importers, file]);
+    }
+    // A `require` that finds no file is an error only if it is run.
+    for (const specifier of code.required.filter((each) => /^\.\.?\//.test(each))) {
+      const found = await findImported(file, specifier, folder, subject).catch(() => undefined);
+      if (found === undefined) continue;
+      imports.set(specifier, found);
+      await read(found, false, [...importers, file]);
     }
     modules.set(file, { file, subject, isOfPackage, bytes, code, imports });
   }
@@ -187,10 +202,6 @@ async function findImported(
       `${subject} imports '${specifier}', which is not in or below the folder of the recipe: move it there.`,
     );
   const extension = extensions.includes(extname(file)) ? extname(file) : '';
-  if (extension === '.cjs')
-    throw invalidRecipe(
-      `${subject} imports '${specifier}', which is CommonJS: write it with 'export'.`,
-    );
   const stem = file.slice(0, file.length - extension.length);
   const candidates = [
     ...(extension === '' ? [] : [file]),
@@ -222,18 +233,9 @@ async function findInPackage(
   return fileURLToPath(resolved.url);
 }
 
-/**
- * The module's text, with each import replaced by the URL of its file, or of Lockstep
- * (`urlOf(undefined)`).
- */
-export function linkedText(
-  { code, imports }: RecipeModule,
-  urlOf: (file: string | undefined) => string,
-): string {
+/** The module's text, with the specifier of each import replaced by a URL. */
+export function linkedText({ code }: RecipeModule, urlOf: (specifier: string) => string): string {
   return code.pieces
-    .map(
-      (piece, index) =>
-        (index === 0 ? '' : urlOf(imports.get(code.specifiers[index - 1]!))) + piece,
-    )
+    .map((piece, index) => (index === 0 ? '' : urlOf(code.specifiers[index - 1]!)) + piece)
     .join('');
 }

@@ -58,7 +58,7 @@ import { mayCallRandom } from './may-call-random.ts';
 import { settleClasses } from './namesakes.ts';
 import { applyModel, checkInputs } from './network-inputs.ts';
 import { checkNetwork, refuse } from './network-rules.ts';
-import { feedNoise } from './noise-layers.ts';
+import { feedNoise, ofAnyShape } from './noise-layers.ts';
 import { type Pass, plainPass } from './pass.ts';
 import { composeRecurrent } from './recurrent/compose-recurrent.ts';
 import { composeRelu6 } from './relu6.ts';
@@ -179,7 +179,8 @@ async function buildNetwork(
         checkInputs(tf, model, name, inputs);
         const run = (watched: Pass): Tensor | Tensor[] => {
           current = watched;
-          return withNoise(tf, pass.training ? pass.noise : undefined, () =>
+          const noise = isPrivate ? pass.noise : ofAnyShape(tf, pass.noise, inputs[0]!.shape[0]);
+          return withNoise(tf, pass.training ? noise : undefined, () =>
             feeding(() => applyModel(model, name, inputs, pass)),
           );
         };
@@ -343,7 +344,9 @@ async function callBuilder(
     const reason = error instanceof Error ? error.message : String(error);
     const advice = /fetch failed|parse URL/.test(reason)
       ? `. It loads a file: ${loadingAdvice}`
-      : '';
+      : error instanceof TypeError && error.stack?.includes('toSnakeCase')
+        ? '. Give each class of layers a static className'
+        : '';
     throw new LockstepError(
       'recipe-invalid',
       `${where} cannot be built${sourceLineOf(recipe, error)}: ${reason}${advice}`,

@@ -3,7 +3,7 @@
  * from TF.js's own generator. They compute what they do in tfjs-layers 4.22. A layer's own `seed`
  * is ignored: the run's seed decides.
  */
-import type { Arithmetic, Tensor, Tf } from '@lockstep/shared';
+import { type Arithmetic, elementCount, type Tensor, type Tf } from '@lockstep/shared';
 import {
   allLayers,
   builtInClassOf,
@@ -72,6 +72,19 @@ export function feedNoise(
       return (training ? noisy(tf, config, input, noise) : undefined) ?? input;
     });
   return true;
+}
+
+/**
+ * A pass has noise for each sample. A user's layer may draw some that its samples share, as for the
+ * weights of a noisy network: each shard then has its own, as each GPU has in DDP.
+ */
+export function ofAnyShape(tf: Tf, noise: Pass['noise'], samples: number): Pass['noise'] {
+  return (distribution, shape) => {
+    if (shape[0]! % samples === 0) return noise(distribution, shape);
+    const size = elementCount(shape);
+    const drawn = noise(distribution, [samples, Math.ceil(size / samples)]);
+    return tf.reshape(tf.slice(drawn.flatten(), 0, size), [...shape]);
+  };
 }
 
 /** One of TF.js's recurrent cells. */

@@ -17,6 +17,6 @@ export async function loadNetwork(tf: Tf, name: string): Promise<LayersModel> {
   if (path === undefined)
     throw new Error(`There is no network '${name}', only ${Object.keys(run.networks).join(', ')}.`);
   const { weightData, weightSpecs } = await tf.io.http(addressOf(path)).load!();
-  const { networks } = await recipeOf(run);
+  const { networks } = await recipeOf(tf, run);
   return buildTrained(tf, networks[name]!, tf.io.decodeWeights(weightData!, weightSpecs!));
 }

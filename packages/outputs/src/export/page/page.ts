@@ -14,6 +14,7 @@ import {
   type Wanted,
   wordsOf,
 } from '@lockstep/shared';
+import * as tf from '@tensorflow/tfjs';
 import type { ExportedRun } from '../exported-run.ts';
 import { showClassifying } from './classifying.ts';
 import { combination, mainDirections, orthonormal } from './directions.ts';
@@ -36,7 +37,7 @@ const lastNumber = 2 ** 32 - 1;
 
 async function start(): Promise<void> {
   const run = (await (await fetch('export.json')).json()) as ExportedRun;
-  const recipe = await recipeOf(run);
+  const recipe = await recipeOf(tf, run);
   byId('title').textContent = `${run.recipe}, step ${run.step.toLocaleString('en')}`;
   const { pictures, texts } = run;
   const media = generatedMedium(recipe);

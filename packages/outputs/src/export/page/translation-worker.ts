@@ -34,7 +34,7 @@ const post = (answer: WorkerAnswer): void => postMessage(answer);
 let directions: (TiledTranslation & NonNullable<ExportedRun['translates']>['directions'][number])[];
 
 async function load(run: ExportedRun): Promise<string> {
-  const recipe = await recipeOf(run);
+  const recipe = await recipeOf(tf, run);
   const { sizeSteps, directions: exported } = run.translates!;
   const { backend, made } = await withNetworks(recipe, run.networks, (networks) =>
     translationsOf(recipe).map((translation, index) => {

@@ -142,6 +142,13 @@ describe('layers of a fit script', () => {
       assert.equal(whole.tensorCount(), tensors);
     });
 
+  test('noise that all samples share depends on the round alone', async () => {
+    const compute = await computeOf(sampling((tf, x) => tf.add(x, tf.randomNormal([3]))));
+    const [first] = (await answerOf(compute)).flats;
+    assert.notDeepEqual((await answerOf(compute, 1)).flats[0], first);
+    assert.deepEqual((await answerOf(compute)).flats[0], first);
+  });
+
   test('an embedding on a float32 field passes the startup fingerprint check', async () => {
     const compute = await computeOf((tf) => [
       tf.layers.embedding({ name: 'words', inputDim: 2, outputDim: 2 }),
