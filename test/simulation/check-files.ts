@@ -9,12 +9,22 @@ import { littleEndianBytes, sha256 } from '@lockstep/shared';
 import type { RunEvent } from '../../packages/coordinator/src/reporting/run-events.ts';
 import { decodeCheckpoint } from '../../packages/coordinator/src/storage/checkpoint/format.ts';
 import { decodeHeader } from '../../packages/coordinator/src/storage/checkpoint/header.ts';
-import { stepName } from '../../packages/coordinator/src/storage/checkpoint/name.ts';
+import { keepFileName, stepName } from '../../packages/coordinator/src/storage/checkpoint/name.ts';
+import { checkpointRequestName } from '../../packages/coordinator/src/storage/run/checkpoint-request.ts';
 import { roleOf } from '../../packages/coordinator/src/storage/run/file-table.ts';
+import { decodeHistory } from '../../packages/coordinator/src/storage/run/history-file.ts';
 import type { EventLine } from '../../packages/coordinator/src/storage/run/line-files.ts';
 import type { Summary } from '../../packages/coordinator/src/storage/run/summary.ts';
+import type { Ledger } from './ledger.ts';
 import { contentOf, entriesOf, type Entry, type View } from './system/disk.ts';
-import { networks, recipeText, runPath } from './training.ts';
+import {
+  ailmentOf,
+  fingerprintOf,
+  networks,
+  recipeText,
+  runPath,
+  usualBackend,
+} from './training.ts';
 import { keptCheckpoints, type Settings, type World } from './world.ts';
 
 const find = ({ system }: World, path: string, view?: View): Entry | undefined =>
@@ -72,6 +82,7 @@ export function watchFiles(world: World): () => void {
   const isNew = (part: object | undefined): boolean =>
     part !== undefined && !checked.has(part) && checked.add(part).has(part);
   let changes = 0;
+  let isRequested = false;
   return () => {
     if (disk.changes === changes) return;
     ({ changes } = disk);
@@ -82,6 +93,10 @@ export function watchFiles(world: World): () => void {
       const found = readLines(world, name, 'cached');
       assert.deepEqual(found, lines.slice(0, found.length), `the lines of ${name}`);
     }
+    const wasRequested = isRequested;
+    isRequested = find(world, checkpointRequestName) !== undefined;
+    if (wasRequested && !isRequested && world.head.state?.stage === 'training')
+      world.head.requestedOf = world.head.process;
     const checkpoints = entriesOf(find(world, 'checkpoints'));
     for (const [name, folder] of checkpoints) {
       if (!name.startsWith('step-') || !isNew(folder)) continue;
@@ -102,8 +117,15 @@ function readCheckpoint(name: string, folder: Entry | undefined) {
 
 /** Checks a checkpoint that has just got its name. A resume would go on from it, also after a power loss. */
 function checkCheckpoint(world: World, name: string, folder: Entry): void {
-  const { reference } = world;
-  const { cursor, networks: saved, partial, roundsIntoStep, runId } = readCheckpoint(name, folder);
+  const { reference, settings } = world;
+  const {
+    cursor,
+    networks: saved,
+    partial,
+    roundsIntoStep,
+    runId,
+    ...header
+  } = readCheckpoint(name, folder);
   const { step, round } = cursor;
   assert.deepEqual(filesBelow(folder, 'flushed'), filesBelow(folder, 'cached'), `all of ${name}`);
   assert.equal(round, reference.step(step).rounds + roundsIntoStep, `the cursor of ${name}`);
@@ -114,6 +136,19 @@ function checkCheckpoint(world: World, name: string, folder: Entry): void {
       `${network} in ${name} is not that of the undisturbed run`,
     );
   assert.ok(typeof partial === 'object' && partial !== null, `the step's stats in ${name}`);
+  assert.deepEqual(
+    [header.backend, header.fingerprint, header.skippedRounds ?? 0],
+    [
+      usualBackend,
+      fingerprintOf(usualBackend),
+      stepsUpTo(round).filter((each) => ailmentOf(settings.run, each - 1) !== undefined).length,
+    ],
+    `the backend, the fingerprint and the skipped rounds in ${name}`,
+  );
+  const history = filesBelow(folder, 'flushed').get('history.json')?.toString();
+  // A checkpoint goes without it if the disk fails.
+  if (history !== undefined || world.faults === 0)
+    assert.equal(decodeHistory(history ?? '')?.step, step, `the step of history.json in ${name}`);
   // The evaluations of its own step may follow it.
   const evaluated = roundsIntoStep > 0 ? step : step - 1;
   for (const [file, lines] of Object.entries(expectedLines(world, step, evaluated)))
@@ -173,6 +208,33 @@ function checkExports(world: World): void {
     ? summary.best?.step
     : totalSteps - earlyStopping.patience;
   if (bestStep !== undefined) check('best-model', bestStep, summary.best?.weightsSha256);
+}
+
+/** Checks the shards that a coordinator which has completed the run ascribes to its workers. */
+export function checkShares(world: World, { rounds }: Ledger, { workers }: Summary): void {
+  const { shardCount, onNonfinite } = world.settings.run;
+  const ended = readEvents(world).findLast(({ event }) => event === 'coordinator-ended')!;
+  const counts = Object.values(ended['shardsCommitted'] as Record<string, number>);
+  const sum = counts.reduce((all, count) => all + count, 0);
+  // A replica that dies may have computed shards that it never reports.
+  const least = (rounds.star + (world.faults === 0 ? rounds.lent : 0)) * shardCount;
+  // A round that is computed again, or left out, adds to them.
+  const isExact = world.faults === 0 && onNonfinite === 'stop';
+  assert.ok(isExact ? sum === least : sum >= least, `${sum} of ${least} shards are ascribed`);
+  // It is null, or that of an earlier coordinator, if this one had nothing to train.
+  if (counts.length > 0)
+    assert.equal(workers, counts.filter((count) => count > 0).length, 'workers in summary.json');
+}
+
+/** Checks that a coordinator which has completed the run has kept a checkpoint, if it was asked for one. */
+export function checkRequest(world: World): void {
+  const { requestedOf, process } = world.head;
+  if (requestedOf !== process) return;
+  const paths = [...filesBelow(find(world, 'checkpoints'), 'flushed').keys()];
+  assert.ok(
+    paths.some((path) => basename(path) === keepFileName),
+    'no checkpoint is kept for the request',
+  );
 }
 
 /** Checks what a power loss would leave of a run that is over. */

@@ -2,6 +2,7 @@
  * A simulated coordinator process, from its options to its end: `runTraining`, as the command has
  * it, or a pool of workers. Only its two ports are the world's.
  */
+import assert from 'node:assert/strict';
 import { join } from 'node:path';
 import {
   dataInputsOf,
@@ -27,10 +28,12 @@ import { commandLineOf, streamTo } from '../../packages/coordinator/src/session/
 import { openSession } from '../../packages/coordinator/src/session/session.ts';
 import { runTraining } from '../../packages/coordinator/src/session/train.ts';
 import { checkpointRequestName } from '../../packages/coordinator/src/storage/run/checkpoint-request.ts';
+import type { Plan } from '../../packages/coordinator/src/training/core/plan.ts';
 import { createResidentBatches } from '../../packages/coordinator/src/training/data/batches.ts';
 import { WorkerPool } from '../../packages/coordinator/src/training/worker-pool.ts';
-import { checkGenerated } from './check-files.ts';
+import { checkGenerated, checkRequest, checkShares } from './check-files.ts';
 import { checkOutcome, checkScrape, checkSpeed } from './check-metrics.ts';
+import { checkProgressLine, checkRoutes } from './check-status.ts';
 import type { Process } from './clock.ts';
 import { createLedger, type Ledger } from './ledger.ts';
 import { dataPath, dataset, recipePath, runPath } from './training.ts';
@@ -86,12 +89,31 @@ function optionsOf({ run, earlyStopping, checkpointEveryMs, ...settings }: Setti
     audit: settings.auditRate,
     // One worker is lent the model by default.
     topology: settings.isMesh ? (workers === 1 ? 'auto' : 'mesh') : 'star',
-    checkpointEvery: settings.checkpointEverySteps,
+    // Of two times, the shorter one counts.
+    checkpointEvery: checkpointEveryMs === undefined ? settings.checkpointEverySteps : '5m',
     checkpointWithin: (checkpointEveryMs ?? 0) / 1000,
     keep: keptCheckpoints,
     gridEvery: settings.gridEverySteps,
     ...(evaluateEverySteps !== undefined && { evaluateEvery: evaluateEverySteps }),
   } as const;
+}
+
+/** Checks that the options, or on a resume those of config.json, have reached the state machine. */
+function checkPlan({ settings }: World, plan: Plan): void {
+  const { workersWanted, minWorkers, auditRate, checkpointEverySteps, checkpointEveryMs } =
+    settings;
+  const expected = {
+    workersWanted,
+    minWorkers,
+    auditRate,
+    allowMixedNumerics: false,
+    joinTimeoutMs,
+    workerTimeoutMs,
+    stopTimeoutMs,
+    ...(!settings.isPool && { checkpointEverySteps, checkpointEveryMs }),
+  };
+  for (const [name, value] of Object.entries(expected))
+    assert.equal(plan[name as keyof Plan], value, `the plan has another ${name} than ${value}`);
 }
 
 /** A supervisor repeats the first command. A person leaves its options to config.json. */
@@ -103,6 +125,8 @@ async function train(world: World, program: TrainingProgram, ledger: Ledger): Pr
   checkOutcome(ledger, summary === undefined ? 'stopped' : 'completed');
   if (summary === undefined) return 'stopped';
   checkSpeed(world, ledger, summary);
+  checkShares(world, ledger, summary);
+  checkRequest(world);
   return 'done';
 }
 
@@ -180,6 +204,7 @@ function createProgram(life: Life, ledger: Ledger): TrainingProgram {
   const logFile = createLogFile();
   // Lines have the time of day, so they stay out of the trace's hash.
   const output = streamTo((line) => trace.note(() => `log: ${line}`, new Uint8Array()));
+  const fail = (error: unknown): void => void (world.failure ??= error);
   let routes: Routes | undefined;
   let [isScrapeDue, isClosing] = [false, false];
   /** Has Prometheus come after a while, if the port is still open. Sooner, it would get the same text. */
@@ -189,22 +214,26 @@ function createProgram(life: Life, ledger: Ledger): TrainingProgram {
     process.clock.after(250 + delayMs, () => {
       isScrapeDue = false;
       if (routes === undefined) return;
-      void checkScrape(world, ledger, routes);
+      checkScrape(world, ledger, routes).catch(fail);
       if (isClosing) scrapeAfter(2000);
     });
   }
   const watcher: Callback = {
-    // The networks are small: slices and the model have segments all the same.
-    onStart: ({ plan }) =>
-      void Object.assign(plan.lending!, { segmentBytes: 64, modelSegmentBytes: 256 }),
+    onStart({ plan }) {
+      checkPlan(world, plan);
+      // The networks are small: slices and the model have segments all the same.
+      Object.assign(plan.lending!, { segmentBytes: 64, modelSegmentBytes: 256 });
+    },
     onEvent(event) {
       try {
         life.onEvent(event);
         ledger.note(event);
         if (event.do === 'save-grid') checkGenerated(world, event);
       } catch (error) {
-        world.failure ??= error;
+        fail(error);
       }
+      if (event.do === 'record' && routes !== undefined && world.head.state !== undefined)
+        checkRoutes(world, routes).catch(fail);
       const isNews = event.do === 'record' || event.do === 'report-step';
       if (isNews && random.chance(ledger.scrapes === 0 ? 30 : 4)) scrapeAfter(random.below(100));
     },
@@ -213,8 +242,19 @@ function createProgram(life: Life, ledger: Ledger): TrainingProgram {
       scrapeAfter(0);
     },
   };
+  const { log, startProgress } = createConsole('info', logFile, output);
   return {
-    ...createConsole('info', logFile, output),
+    log,
+    startProgress(start) {
+      const progress = startProgress(start);
+      const update: typeof progress.update = (next, nowMs) =>
+        progress.update(() => {
+          const view = next();
+          checkProgressLine(world, view);
+          return view;
+        }, nowMs);
+      return { ...progress, update };
+    },
     logFile,
     stop,
     callbacks: [watcher],

@@ -32,10 +32,22 @@ export class WorldFailure extends Error {
 const maximumEvents = 100_000;
 
 /**
+ * Worlds take turns, since each replaces the operating system. At an unhandled rejection, node:test
+ * begins the next test while the world of the failed one is still ending.
+ */
+let previous: Promise<unknown> = Promise.resolve();
+
+/**
  * Simulates the world of a seed until its run has ended. `emit` gets a line for everything that
  * happens. Throws `WorldFailure`.
  */
-export async function simulate(seed: number, emit?: (line: string) => void): Promise<Lived> {
+export function simulate(seed: number, emit?: (line: string) => void): Promise<Lived> {
+  const lived = previous.then(() => simulateNow(seed, emit));
+  previous = lived.catch(() => {});
+  return lived;
+}
+
+async function simulateNow(seed: number, emit?: (line: string) => void): Promise<Lived> {
   const world = await createWorld(seed, emit);
   const unhandled = (error: unknown): void => void (world.failure ??= error);
   process.on('unhandledRejection', unhandled);

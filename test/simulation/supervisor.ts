@@ -9,7 +9,7 @@ import type { State } from '../../packages/coordinator/src/training/core/state.t
 import { checkSaved, readEvents } from './check-files.ts';
 import type { Process } from './clock.ts';
 import { type End, joinTimeoutMs, runCoordinator } from './coordinator.ts';
-import { ailmentOf, usualBackend } from './training.ts';
+import { ailmentOf, fingerprintOf, usualBackend } from './training.ts';
 import { startWorker } from './worker.ts';
 import { examine, headHost, type Patient, type Place, type World } from './world.ts';
 
@@ -168,6 +168,12 @@ function serving(world: World, state: State): void {
   trace.note(`${head.process!.name} serves at round ${round}`);
   assert.ok(term > head.term, `term ${term} follows term ${head.term}`);
   assert.ok(round >= head.savedRound, `the checkpoint of round ${head.savedRound} is lost`);
+  if (round > 0)
+    assert.equal(
+      state.fingerprint,
+      fingerprintOf(usualBackend),
+      'the fingerprint of a resumed run',
+    );
   Object.assign(head, {
     state,
     term,

@@ -12,6 +12,7 @@ import { createMetrics } from '../../packages/worker/src/metrics/metrics.ts';
 import { type Outcome, runWorker } from '../../packages/worker/src/runtime.ts';
 import { createSharing } from '../../packages/worker/src/wire/sharing.ts';
 import { checkWorkerMetrics, type WorkDone } from './check-metrics.ts';
+import { metricsAddressOf } from './check-status.ts';
 import { type Process, sleep } from './clock.ts';
 import { stopTimeoutMs } from './coordinator.ts';
 import { endpoint } from './network.ts';
@@ -70,6 +71,7 @@ export async function startWorker(life: Life): Promise<Outcome> {
     identity: {
       peer: process.name,
       name,
+      metricsAddress: metricsAddressOf(name),
       // Without a host of its own, it is a worker of a release that knows no probes.
       ...(isSpread ? { host: place.name, version: '0' } : { host: 'host' }),
       ...(backends.length > 1 && { followsRun: true }),

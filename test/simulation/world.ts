@@ -89,6 +89,8 @@ export interface Head extends Patient {
   term: number;
   /** The round of the newest checkpoint that a coordinator has reported as written. */
   savedRound: number;
+  /** The last coordinator that has taken a request for a checkpoint while it trained. */
+  requestedOf?: Process | undefined;
   /** Names of the workers that this coordinator, or events.jsonl at its start, knows to be wrong. */
   wrongWorkers: Set<string>;
   /** Number of coordinators in a row that have ended because of the disk. */

@@ -3,14 +3,24 @@
  * hand, and a client that scrapes the metrics as Prometheus does.
  */
 import assert from 'node:assert/strict';
+import { readFile } from 'node:fs/promises';
 import { Agent, get } from 'node:http';
+import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { describe, test } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { sha256 } from '@lockstep/shared';
 import { kindsOfData } from '../repository/kinds-of-data.ts';
 import { type Run, start, startRun, within } from '../support/harness.ts';
 import { recordLoadedSources } from '../support/loaded-sources.ts';
-import { batchSize, flags, hashesOf, steps, stored } from '../support/main-job.ts';
+import {
+  batchSize,
+  flags,
+  hashesOf,
+  steps,
+  stored,
+  storedOfGenerator,
+} from '../support/main-job.ts';
 import { eventsNamed } from '../support/scenarios.ts';
 
 /** Returns a function that scrapes a run over one connection, by which the run knows a Prometheus. */
@@ -64,6 +74,12 @@ describe('the default GAN on four workers', () => {
     const [summary, metrics] = await Promise.all([run.completed(), scrapeToEnd(run, scrape)]);
 
     assert.deepEqual(await hashesOf(run), stored);
+    const { state, average } = storedOfGenerator;
+    const exported = await readFile(join(run.directory, 'model/generator-average/weights.bin'));
+    assert.deepEqual(
+      [summary.stateSha256, summary.averageSha256, sha256(exported)],
+      [{ generator: state }, { generator: average }, average],
+    );
     for (const { backend } of await eventsNamed(run, 'worker-joined')) assert.equal(backend, 'jit');
     const [ended] = await eventsNamed(run, 'coordinator-ended');
     const shardsCommitted = Object.values(ended!['shardsCommitted'] as Record<string, number>);

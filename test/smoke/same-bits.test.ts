@@ -3,6 +3,7 @@
  * workers, the addresses and the faults.
  */
 import assert from 'node:assert/strict';
+import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { describe, test, type TestContext } from 'node:test';
 import { longOnly } from '../support/form.ts';
@@ -118,12 +119,15 @@ describe('bit-identical training', { concurrency: false }, () => {
     async (t) => {
       const scratch = await temporaryDirectory(t);
       const directory = join(scratch, 'run');
+      const token = join(scratch, 'metrics.token');
+      await writeFile(token, 'a-token-of-the-tests', { mode: 0o600 });
       const first = await startRun(t, {
         directory,
-        args: [...training, ...spawned, '--workers', '2'],
+        args: [...training, ...spawned, '--workers', '2', '--metrics-token', token],
         bind: `ipc://${join(scratch, 'lockstep.sock')}`,
         environment: paced,
       });
+      assert.equal((await fetch(`${await first.metricsUrl()}/metrics`)).status, 401);
       await stepsDone(first, 5);
       await stopWith(first, 'SIGTERM', 21);
       const stoppedAt = (await first.losses()).length;

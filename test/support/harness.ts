@@ -69,6 +69,8 @@ export interface Summary {
   readonly imagesPerSecond: number | null;
   readonly workers: number | null;
   readonly weightsSha256: Readonly<Record<string, string>>;
+  readonly stateSha256?: Readonly<Record<string, string>>;
+  readonly averageSha256?: Readonly<Record<string, string>>;
 }
 
 export type Line = Readonly<Record<string, unknown>>;

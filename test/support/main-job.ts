@@ -21,6 +21,12 @@ export const stored = {
   lossesSha256: '23cd89656a97b36b7aa98f7113ef3850ec7b90a745925dda8c3c2a798e0c234b',
 };
 
+/** The generator's running statistics and moving average, with which samples are drawn. */
+export const storedOfGenerator = {
+  state: '7b53a9635a3f65f102f7e68eaf6087b2ffd4a8b08e0c47619b7fb0886991db29',
+  average: '11944f013b9d68323d8e11098fbd981f138a83750520e909b8e01c1819c0face',
+};
+
 /** Waits for the end of a run. */
 export async function hashesOf(run: Finished) {
   const { weightsSha256 } = await run.completed();

@@ -76,7 +76,12 @@ async function played(
   {
     size = length,
     answered = () => {},
-  }: { readonly size?: number; readonly answered?: (stop: (reason: string) => void) => void } = {},
+    isTraced = false,
+  }: {
+    readonly size?: number;
+    readonly answered?: (stop: (reason: string) => void) => void;
+    readonly isTraced?: boolean;
+  } = {},
 ): Promise<Ending> {
   let serve!: ServerEvents;
   const send = (header: Record<string, unknown>, flats: Float32Array[] = []): void => {
@@ -132,6 +137,7 @@ async function played(
     createModel: (found) => createModel(recipe, found, 1, undefined),
     emit,
     clock: systemClock,
+    isTraced,
   });
   send({ type: 'hello', name: 'w', host: 'h', pid: 1, backend: 'b', device: 'd' });
   const parameters = [{ name: 'only/kernel', shape: [size], offset: 0, initializer }];
@@ -243,6 +249,18 @@ describe('coordinator runtime', () => {
     const second = await playedWith(bug);
     assert.deepEqual(second.ending, { outcome: 'failed', reason: 'x is not a function', bug });
     assert.deepEqual(second.notes.slice(-2), ['bye', 'closed']);
+  });
+
+  test('traces every effect of the first steps, and none of a run without --trace', async () => {
+    for (const isTraced of [true, false]) {
+      const traced = new Set<boolean | 'send'>();
+      const onEvent = (event: RunEvent): void => {
+        if (event.do === 'trace-effect') traced.add(event.isSampled);
+        else if (event.do === 'trace-send') traced.add('send');
+      };
+      await played(onEvent, () => {}, undefined, { isTraced });
+      assert.deepEqual(traced, new Set(isTraced ? [true, 'send'] : []));
+    }
   });
 
   test('completes the shutdown even if an effect fails during it', async () => {
