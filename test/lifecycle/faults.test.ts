@@ -60,23 +60,24 @@ describe('faults', { concurrency: 2, skip: needsProc }, () => {
     ]);
     await stepsDone(run, 3);
     await freeze(b.child.pid!);
-    const left = await eventually(
-      run,
-      'letting go',
-      async () => (await eventsNamed(run, 'worker-left'))[0],
-    );
-    assert.deepEqual([left['worker'], left['cause']], ['b', 'timeout']);
+    // On a busy machine, either worker may also time out by itself, and join again.
+    const eventsOfB = async (name: string) =>
+      (await eventsNamed(run, name)).filter((line) => line['worker'] === 'b');
+    const leaves = await eventually(run, 'letting go', async () => {
+      const found = await eventsOfB('worker-left');
+      return found.length === (await eventsOfB('worker-joined')).length && found;
+    });
+    const left = leaves.at(-1)!;
+    assert.equal(left['cause'], 'timeout');
     assert.match(left['reason'] as string, /did not answer within 2 s \(--worker-timeout\)/);
-    assert.equal((await eventsNamed(run, 'shards-reassigned'))[0]!['worker'], 'b');
+    assert.notDeepEqual(await eventsOfB('shards-reassigned'), []);
     const then = (await run.losses()).length;
     await stepsDone(run, then + 3);
     b.child.kill('SIGCONT');
     await eventually(
       run,
       'its return',
-      async () =>
-        (await eventsNamed(run, 'worker-joined')).filter((line) => line['worker'] === 'b')
-          .length === 2,
+      async () => (await eventsOfB('worker-joined')).length > leaves.length,
     );
     const again = (await run.losses()).length;
     await stepsDone(run, Math.max(steps, again + 3));
@@ -86,7 +87,7 @@ describe('faults', { concurrency: 2, skip: needsProc }, () => {
       'shardsCommitted'
     ] as Record<string, number>;
     assert.ok(
-      committed['b']! > (left['shardsCommitted'] as number),
+      committed['b']! > leaves.reduce((sum, line) => sum + (line['shardsCommitted'] as number), 0),
       'it committed shards after its return',
     );
     assert.deepEqual((await run.losses()).slice(0, steps), (await undisturbed(t)).losses);

@@ -32,6 +32,8 @@ async function tryAll(backend: string): Promise<TriedAll> {
   const { stdout } = await promisify(execFile)(process.execPath, args, {
     cwd: root,
     maxBuffer: 2 ** 26,
+    // The table says what users get. `jit` tries the layers with a limitation, which may run uncompiled.
+    env: { ...process.env, LOCKSTEP_REQUIRE_COMPILING: '' },
   });
   return JSON.parse(stdout.slice(stdout.indexOf('{"layers"'))) as TriedAll;
 }
