@@ -12,20 +12,21 @@ const args = { ...quiet, epochs: 2, batchSize: 8, validationData: [x, y] as neve
 const options = { ...lockstep, shards: 1 };
 
 describe('fit trains as model.fit does', () => {
-  for (const [name, build] of Object.entries(ownModels))
-    test(name, async (t) => {
-      warningsOf(t);
-      const [ours, theirs] = [seeded(build()), seeded(build())];
-      const found = await fit(ours, x, y, { ...args, lockstep: options });
-      assertClose(found.history, (await theirs.fit(x, y, args)).history);
-      assertClose(weightsOf(ours), weightsOf(theirs));
-      assertClose(
-        ...([ours, theirs].map((model) => [model.predict(x)].flat()[0]!.arraySync()) as [
-          unknown,
-          unknown,
-        ]),
-      );
-    });
+  for (const backend of ['wasm', 'jit'] as const)
+    for (const [name, build] of Object.entries(ownModels))
+      test(`${name}, on ${backend}`, async (t) => {
+        warningsOf(t);
+        const [ours, theirs] = [seeded(build()), seeded(build())];
+        const found = await fit(ours, x, y, { ...args, lockstep: { ...options, backend } });
+        assertClose(found.history, (await theirs.fit(x, y, args)).history);
+        assertClose(weightsOf(ours), weightsOf(theirs));
+        assertClose(
+          ...([ours, theirs].map((model) => [model.predict(x)].flat()[0]!.arraySync()) as [
+            unknown,
+            unknown,
+          ]),
+        );
+      });
 });
 
 describe("fit, with a script's own layer", () => {

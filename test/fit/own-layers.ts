@@ -120,6 +120,21 @@ class Tied extends tf.layers.Layer {
   }
 }
 
+/** It leaves a tensor for its own loss, and one for the model's. */
+class Bottleneck extends tf.layers.Layer {
+  static className = 'Bottleneck';
+  sizes!: Tensor;
+  private divergence!: Tensor;
+  override build(): void {
+    this.addLoss(() => this.divergence.asScalar());
+  }
+  override call(inputs: Inputs): Tensor {
+    this.divergence = tf.mean(tf.square(one(inputs)));
+    this.sizes = tf.sum(tf.abs(one(inputs)), 1, true);
+    return tf.tanh(one(inputs));
+  }
+}
+
 class Cell extends tf.layers.RNNCell {
   static className = 'Cell';
   readonly stateSize = 4;
@@ -151,6 +166,12 @@ export const ownModels: Readonly<Record<string, () => LayersModel>> = {
     const kernel = source.weights[0]!.read();
     return compiled(model, (target, output) =>
       tf.add(tf.squaredDifference(target, output), tf.norm(kernel)),
+    );
+  },
+  'losses of tensors that a layer leaves in its fields': () => {
+    const bottleneck = new Bottleneck({});
+    return compiled(stack(bottleneck), (target, output) =>
+      tf.add(tf.squaredDifference(target, output), bottleneck.sizes),
     );
   },
   'a recurrent cell, and a frozen layer in two nested models': () => {

@@ -120,6 +120,7 @@ export {
 } from './inference/built-in-class.ts';
 export { innerLayers, inputOf, isLayer, type Layer, layersOf } from './inference/layer.ts';
 export { trackHeldWeights } from './inference/held-weights.ts';
+export { hasStashed, keepingStashed } from './inference/stashed-tensors.ts';
 export { configOf } from './inference/model-config.ts';
 export { correctRepeatedInputs } from './inference/repeated-inputs.ts';
 export { isAutomaticName, nameWeights, topologyOf } from './inference/topology.ts';

@@ -2,7 +2,13 @@
  * Checks that workers train the script's model on the script's data. The script's side of the
  * comparison takes its samples from `Field.head`, so a fault in reading or sending them shows too.
  */
-import { correctRepeatedInputs, lossAndMetrics } from '@lockstep/models/core';
+import {
+  allLayers,
+  correctRepeatedInputs,
+  isOwnClass,
+  keepingStashed,
+  lossAndMetrics,
+} from '@lockstep/models/core';
 import type { LayersModel, Tensor, Tf } from '@lockstep/shared';
 import { staysInJavaScript, withCompiledKernels } from '@lockstep/tensorflow';
 import { affordableSamples, countActivations, isLarge } from './check-budget.ts';
@@ -90,6 +96,7 @@ function scriptLoss(tf: Tf, model: LayersModel, rows: Rows): number {
   const inputs = model.inputs.map((_, index) => batch[`x${index}`]!);
   correctRepeatedInputs(tf);
   // `predictOnBatch` would insist on the size of a `batchInputShape`, which `model.fit` does not.
-  const outputs = model.predict(inputs, { batchSize: count });
+  const own = allLayers(model).filter(({ constructor }) => isOwnClass(constructor));
+  const outputs = keepingStashed(tf, own, () => model.predict(inputs, { batchSize: count }));
   return lossAndMetrics(tf, model, [outputs].flat(), batch)[0].dataSync()[0]!;
 }

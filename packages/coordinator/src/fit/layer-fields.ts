@@ -17,6 +17,13 @@ const ofSequential = new Set(['model', '_updatable', 'stopTraining_', 'history',
 /** The fields that each call of a layer overwrites, with the values that its copy starts with. */
 export const scratchFields = new WeakMap<object, Readonly<Record<string, null | undefined>>>();
 
+/** Whether a field still has the value that every new layer has, and so its copy too. */
+function isAsInNewLayer(blank: object, layer: Layer, name: string): boolean {
+  const [initial, value] = [blank, layer].map((each): unknown => Reflect.get(each, name));
+  const areEmpty = [initial, value].every((each) => Array.isArray(each) && each.length === 0);
+  return name in blank && (initial === value || areEmpty);
+}
+
 /** `compiled`: a model that has all the fields which TensorFlow.js gives to models. */
 export function fieldsOfLayer(tf: Tf, layer: Layer, compiled: LayersModel): string[] {
   const names = Object.keys(layer).filter((name) => !records.has(name));
@@ -32,5 +39,11 @@ export function fieldsOfLayer(tf: Tf, layer: Layer, compiled: LayersModel): stri
   const Initializer = Object.getPrototypeOf(tf.initializers.zeros().constructor) as Function;
   const isInitializer = (name: string): boolean =>
     !isOwn && layer.built && Reflect.get(layer, name) instanceof Initializer;
-  return names.filter((name) => !(isRecurrent && ofLastCall.has(name)) && !isInitializer(name));
+  const blank = Reflect.construct(tf.layers.Layer, [{ name: 'blank' }]) as object;
+  return names.filter(
+    (name) =>
+      !(isRecurrent && ofLastCall.has(name)) &&
+      !isInitializer(name) &&
+      !isAsInNewLayer(blank, layer, name),
+  );
 }

@@ -264,7 +264,8 @@ export function readValues(
   };
   setFlags(tf, flags);
   // All is made now: a tensor that is first read within a step would be taken for a result of it.
-  entries.forEach((_, index) => read([index]));
+  // The last entries come first, so that the graph of a deep model needs no deep recursion.
+  for (let index = entries.length - 1; index >= 0; index -= 1) read([index]);
   for (const readMember of unread) readMember();
   const tensors = [...made.values()]
     .map((each) => (each instanceof tf.LayerVariable ? each.read() : each))

@@ -33,6 +33,7 @@ import {
   correctRepeatedInputs,
   findBackwardLayers,
   isOwnClass,
+  keepingStashed,
   type Layer,
   layersOf,
   nameWeights,
@@ -142,7 +143,7 @@ async function buildNetwork(
   const regularizers = variables.map((variable) => settingsOf(variable)?.regularizer);
   let current: Pass = plainPass;
   const prepared = prepareLayers(tf, model, recipe, arithmetic, isPrivate, () => current);
-  const { layers, hasNoiseLayers, feeding, moved, averages, heldAverages } = prepared;
+  const { layers, hasNoiseLayers, withOwnLayers, moved, averages, heldAverages } = prepared;
   const frozen = (model.weights as unknown as LayerVariable[]).filter(
     (each) => !variables.includes(each) && !averages.includes(each),
   );
@@ -168,7 +169,7 @@ async function buildNetwork(
     layers,
     drawsNoise:
       hasNoiseLayers ||
-      feeding(() => mayCallRandom(tf, model, dryRun && withVariables(dryRun, variables))),
+      withOwnLayers(() => mayCallRandom(tf, model, dryRun && withVariables(dryRun, variables))),
     state: [...averages, ...kernels],
     split: (flat, tensorOver) => splitFlat(tf, manifest, flat, tensorOver),
     splitState: (flat, start = 0) =>
@@ -181,7 +182,7 @@ async function buildNetwork(
           current = watched;
           const noise = isPrivate ? pass.noise : ofAnyShape(tf, pass.noise, inputs[0]!.shape[0]);
           return withNoise(tf, pass.training ? noise : undefined, () =>
-            feeding(() => applyModel(model, name, inputs, pass)),
+            withOwnLayers(() => applyModel(model, name, inputs, pass)),
           );
         };
         return withTensors(all, used, () => keepingUnreported(heldAverages, pass, run));
@@ -222,14 +223,15 @@ function prepareLayers(
   const feed = (layer: Layer): boolean => feedNoise(tf, layer, currentPass, arithmetic);
   // For every layer: `some` would stop at the first.
   const hasNoiseLayers = layers.filter(feed).length > 0;
-  const feeding: ReturnType<typeof preparingUnlisted> =
-    own.length === 0 ? (run) => run() : preparingUnlisted(tf, layers, feed);
+  const feeding = preparingUnlisted(tf, layers, feed);
+  const withOwnLayers = <Result>(run: () => Result): Result =>
+    own.length === 0 ? run() : feeding(() => keepingStashed(tf, own, run));
   const moved = prepareNormalization(tf, model, layers, held, recipe, currentPass);
   layers.forEach(watchPositions);
   const averages = moved.map(({ variable }) => variable);
   const ofHeld = new Set<unknown>([...held].flatMap(({ weights }) => weights));
   const heldAverages = averages.filter((each) => ofHeld.has(each));
-  return { layers, hasNoiseLayers, feeding, moved, averages, heldAverages };
+  return { layers, hasNoiseLayers, withOwnLayers, moved, averages, heldAverages };
 }
 
 /**

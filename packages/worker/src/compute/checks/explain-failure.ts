@@ -8,7 +8,10 @@ export function explainFailure(
   message: string,
   { batchSize, shardCount }: Pick<RunSettings, 'batchSize' | 'shardCount'>,
 ): string {
-  const reason = message.replace(/^Invalid TF_Status: \d+\s+Message: /, '');
+  const reason = message
+    .replace(/^Invalid TF_Status: \d+\s+Message: /, '')
+    // `jit` takes some kernels of `wasm`, which name their own backend.
+    .replace(/(the )?wasm backend/i, 'this backend');
   const wholeBatch = new RegExp(`(\\[|(?<!,) )${batchSize}(,\\s?-?\\d|\\])`);
   if (shardCount === 1 || !wholeBatch.test(reason)) return reason;
   const shard = shardSizes(batchSize, shardCount)[0]!;

@@ -3,6 +3,7 @@
  * graph. On wasm, the recordings of its networks are replayed from the second call on, and jit compiles
  * them from the first. It and TensorFlow on a CPU also run whole evaluations as graphs.
  */
+import { hasStashed } from '@lockstep/models/core';
 import type { Apply, Tensor } from '@lockstep/shared';
 import type { Accelerator, Backend, PhaseInputs, Replayed } from '@lockstep/tensorflow';
 import type { Network, Weights } from '../../networks/networks.ts';
@@ -100,7 +101,7 @@ function inferenceOf({ tf, replay, compilingChangesBits }: Backend, network: Net
       if (replayed === undefined || network.frozen !== undefined) return apply;
       const call = (...inputs: Tensor[]): unknown => {
         network.checkInputs(inputs);
-        const isEager = staysEager || isDifferentiated();
+        const isEager = staysEager || isDifferentiated() || network.layers?.some(hasStashed);
         staysEager = false;
         if (isEager) return apply(...inputs);
         const outputs = replayed.run({
