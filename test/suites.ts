@@ -37,7 +37,9 @@ export const quickFiles: readonly string[] = [
  * the reader of MNIST and the server of the metrics never belong here.
  */
 export const sideFeatures: readonly string[] = [
+  'packages/coordinator/src/commands/doctor/',
   'packages/coordinator/src/machine/local-workers/backend-check.test.ts',
+  'packages/coordinator/src/planning/initial-weights/',
   'packages/coordinator/src/reporting/live/',
   'packages/coordinator/src/training/arithmetic/rounded-weights.test.ts',
   'packages/data/src/archives/',

@@ -30,7 +30,7 @@ const backend = await loadJit(
 const { tf } = backend;
 useArithmetic(tf, newestArithmetic);
 
-const callCount = Number(process.env['LOCKSTEP_OPERATION_CALLS'] ?? (isLong ? 200 : 6));
+const callCount = Number(process.env['LOCKSTEP_OPERATION_CALLS'] ?? (isLong ? 200 : 3));
 const words = sequence(seed, 0, 0, 0);
 const operations = operationsWith(() => uniform(words));
 

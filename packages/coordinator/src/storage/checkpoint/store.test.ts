@@ -19,6 +19,7 @@ import type { TestContext } from 'node:test';
 import { setImmediate as turn, setTimeout as pause } from 'node:timers/promises';
 import { LockstepError } from '@lockstep/shared';
 import { bundledProgram } from '../../../../../test/support/bundled-program.ts';
+import { longOnly } from '../../../../../test/support/form.ts';
 import { scratchDirectory, smallDisk } from '../../../../shared/src/disk/testing.ts';
 import { checkpointOfStep, latestCheckpoint, readCheckpoint } from './read.ts';
 import { openCheckpointStore } from './store.ts';
@@ -397,7 +398,8 @@ describe('checkpoints on a failing disk', () => {
   });
 });
 
-describe('kill -9 while writing checkpoints', () => {
+// The simulator tries these moments too, and test/faults/checkpoints.test.ts kills a real coordinator.
+describe('kill -9 while writing checkpoints', { skip: longOnly }, () => {
   const here = (name: string): string => JSON.stringify(new URL(name, import.meta.url).href);
   // Five stores at once in one process: each kill hits five of them, at five different points.
   const program = `
