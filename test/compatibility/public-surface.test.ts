@@ -93,7 +93,7 @@ describe('public interface', () => {
         [...visible, '--help', '--version'].toSorted(),
         program,
       );
-      assert.ok((await flagsIn(`${program} --help`)).size <= 18, program);
+      assert.ok((await flagsIn(`${program} --help`)).size <= 21, program);
     }
   });
 

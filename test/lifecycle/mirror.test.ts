@@ -15,7 +15,7 @@ import {
 import { startObjectStore } from '../support/object-store.ts';
 import { freePort } from '../support/processes.ts';
 import { pythonPrograms } from '../support/python.ts';
-import { eventsNamed, quick, spawnOne, steps, undisturbed } from '../support/scenarios.ts';
+import { eventsNamed, quick, spawnOne } from '../support/scenarios.ts';
 
 /**
  * Starts an S3 store with one bucket, `runs`, and returns the environment variables that lead to
@@ -63,19 +63,21 @@ describe('--mirror-to', { concurrency: false }, () => {
     });
     const names = async (): Promise<string> =>
       (await fetch(`${environment['AWS_ENDPOINT_URL']}/runs`)).text();
-    await eventually(first, 'a checkpoint in the store', async () =>
-      (await names()).includes('/step-000020/checkpoint.json'),
-    );
+    // A store that is slower than the training gets only some of the checkpoints.
+    await eventually(first, 'checkpoint and events in the store', async () => {
+      const stored = await names();
+      return stored.includes('/checkpoint.json') && stored.includes('/events.jsonl');
+    });
     first.child.kill('SIGKILL');
     await first.exited;
+    const length = ['--steps', String((await first.losses()).length + 10)];
     await rm(first.directory, { recursive: true, maxRetries: 10 });
 
-    const args = ['--resume', ...mirror, '--workers', '1', '--spawn', '--steps', String(steps)];
+    const args = ['--resume', ...mirror, '--workers', '1', '--spawn', ...length];
     const second = await startRun(t, { args, environment });
-    assert.deepEqual(
-      (await second.completed()).weightsSha256,
-      (await undisturbed(t)).weightsSha256,
-    );
+    const whole = await startRun(t, { args: [...quick, ...spawnOne, ...length] });
+    const [resumed, expected] = await Promise.all([second.completed(), whole.completed()]);
+    assert.deepEqual(resumed.weightsSha256, expected.weightsSha256);
     assert.equal((await eventsNamed(second, 'coordinator-started')).length, 2);
     assert.match(await names(), /<Key>some\/where\/summary\.json</);
 

@@ -5,6 +5,7 @@ import { join } from 'node:path';
 import { test, type TestContext } from 'node:test';
 import { longOnly } from '../support/form.ts';
 import { root, startRun, temporaryDirectory } from '../support/harness.ts';
+import { mayRunUncompiled } from '../support/uncompiled.ts';
 
 /**
  * Flags for a recipe in TypeScript, `evaluated.mjs` with a line that fails in place of another, and
@@ -53,6 +54,7 @@ for (const [what, [line, wrong]] of Object.entries(cases)) {
     `an error in ${what} ends the run with its file and line, and no worker is started again`,
     { skip: what === 'a loss' && longOnly },
     async (t) => {
+      if (wrong.includes('dataSync')) mayRunUncompiled(t);
       const { args, location } = await recipeWith(t, line, wrong);
       const run = await startRun(t, { args });
       assert.deepEqual(await run.exited, { code: 5, signal: null }, run.output());

@@ -531,7 +531,7 @@ describe('building networks', () => {
     const ours = net!.withWeights([table]);
     assert.deepEqual(ours(indices).arraySync(), (stock.predict(indices) as Tensor).arraySync());
     const others = tf.tensor2d([[9, -1, 1]], [1, 3], 'int32');
-    assert.throws(() => ours(others), /the index value 9 is not in \[0, 3\]/);
+    assert.throws(() => ours(others), /index 9, and takes only 0 to 3/);
     const { net: earlier } = await buildNetworks(tf, withNetwork(build), 2);
     assert.deepEqual(earlier!.withWeights([table])(others).arraySync(), [
       [
