@@ -15,7 +15,6 @@ import { roleOf } from '../../packages/coordinator/src/storage/run/file-table.ts
 import { decodeHistory } from '../../packages/coordinator/src/storage/run/history-file.ts';
 import type { EventLine } from '../../packages/coordinator/src/storage/run/line-files.ts';
 import type { Summary } from '../../packages/coordinator/src/storage/run/summary.ts';
-import type { Ledger } from './ledger.ts';
 import { contentOf, entriesOf, type Entry, type View } from './system/disk.ts';
 import {
   ailmentOf,
@@ -208,22 +207,6 @@ function checkExports(world: World): void {
     ? summary.best?.step
     : totalSteps - earlyStopping.patience;
   if (bestStep !== undefined) check('best-model', bestStep, summary.best?.weightsSha256);
-}
-
-/** Checks the shards that a coordinator which has completed the run ascribes to its workers. */
-export function checkShares(world: World, { rounds }: Ledger, { workers }: Summary): void {
-  const { shardCount, onNonfinite } = world.settings.run;
-  const ended = readEvents(world).findLast(({ event }) => event === 'coordinator-ended')!;
-  const counts = Object.values(ended['shardsCommitted'] as Record<string, number>);
-  const sum = counts.reduce((all, count) => all + count, 0);
-  // A replica that dies may have computed shards that it never reports.
-  const least = (rounds.star + (world.faults === 0 ? rounds.lent : 0)) * shardCount;
-  // A round that is computed again, or left out, adds to them.
-  const isExact = world.faults === 0 && onNonfinite === 'stop';
-  assert.ok(isExact ? sum === least : sum >= least, `${sum} of ${least} shards are ascribed`);
-  // It is null, or that of an earlier coordinator, if this one had nothing to train.
-  if (counts.length > 0)
-    assert.equal(workers, counts.filter((count) => count > 0).length, 'workers in summary.json');
 }
 
 /** Checks that a coordinator which has completed the run has kept a checkpoint, if it was asked for one. */

@@ -1,10 +1,11 @@
-/** Compares what the programs tell Prometheus, and the speed in summary.json, with the world. */
+/** Compares what the programs tell Prometheus, and the figures in summary.json, with the world. */
 import assert from 'node:assert/strict';
 import { protocolVersion, version } from '@lockstep/shared';
 import type { Routes } from '../../packages/coordinator/src/reporting/http/routes.ts';
 import { outcomes } from '../../packages/coordinator/src/reporting/metrics/table.ts';
 import type { Summary } from '../../packages/coordinator/src/storage/run/summary.ts';
 import type { Metrics } from '../../packages/worker/src/metrics/metrics.ts';
+import { readEvents } from './check-files.ts';
 import { must } from './checks.ts';
 import { type Labels, type Ledger, type Range, seriesOf } from './ledger.ts';
 import { usualBackend } from './training.ts';
@@ -132,6 +133,22 @@ export function checkSpeed({ reference }: World, { progress }: Ledger, summary: 
     summary.imagesPerSecond!,
     roughly(images / (last.seconds - from.seconds)),
   );
+}
+
+/** Checks the shards that a coordinator which has completed the run ascribes to its workers. */
+export function checkShares(world: World, { rounds }: Ledger, { workers }: Summary): void {
+  const { shardCount, onNonfinite } = world.settings.run;
+  const ended = readEvents(world).findLast(({ event }) => event === 'coordinator-ended')!;
+  const counts = Object.values(ended['shardsCommitted'] as Record<string, number>);
+  const sum = counts.reduce((all, count) => all + count, 0);
+  // A replica that dies may have computed shards that it never reports.
+  const least = (rounds.star + (world.faults === 0 ? rounds.lent : 0)) * shardCount;
+  // A round that is computed again, or left out, adds to them.
+  const isExact = world.faults === 0 && onNonfinite === 'stop';
+  assert.ok(isExact ? sum === least : sum >= least, `${sum} of ${least} shards are ascribed`);
+  // It is null, or that of an earlier coordinator, if this one had nothing to train.
+  if (counts.length > 0)
+    assert.equal(workers, counts.filter((count) => count > 0).length, 'workers in summary.json');
 }
 
 /** What the world has seen of one worker process. */

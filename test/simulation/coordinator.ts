@@ -31,8 +31,8 @@ import { checkpointRequestName } from '../../packages/coordinator/src/storage/ru
 import type { Plan } from '../../packages/coordinator/src/training/core/plan.ts';
 import { createResidentBatches } from '../../packages/coordinator/src/training/data/batches.ts';
 import { WorkerPool } from '../../packages/coordinator/src/training/worker-pool.ts';
-import { checkGenerated, checkRequest, checkShares } from './check-files.ts';
-import { checkOutcome, checkScrape, checkSpeed } from './check-metrics.ts';
+import { checkGenerated, checkRequest } from './check-files.ts';
+import { checkOutcome, checkScrape, checkShares, checkSpeed } from './check-metrics.ts';
 import { checkProgressLine, checkRoutes } from './check-status.ts';
 import type { Process } from './clock.ts';
 import { createLedger, type Ledger } from './ledger.ts';
