@@ -15,6 +15,7 @@ import {
 import { listWeights } from '../inference/held-weights.ts';
 import type { Code, CopiedValues, Reference } from './copied-values.ts';
 import type { Weight } from '../inference/layer-settings.ts';
+import { type FormerScriptModel, rebuild } from './former-script-model.ts';
 import { readValues, refusing } from './value-reader.ts';
 
 type CompileArgs = Parameters<LayersModel['compile']>[0];
@@ -71,10 +72,11 @@ export function lossAndMetrics(
 /** Names the file of a script's further model, which lies beside the recipe of its first. */
 export const nameRecipeFile = (hash: string): string => `recipe-${hash.slice(0, 16)}.cjs`;
 
+/** In the recipes that 0.16.0 and earlier have written, `script` is a function, and has all the code. */
 export function compiledModelRecipe(
   facts: CompiledModel,
-  script: ScriptModel,
-  code: readonly Code[],
+  script: ScriptModel | ((tf: Tf) => FormerScriptModel),
+  code: readonly Code[] = [],
 ): Recipe {
   const { batchSize, data, optimizer, metricNames } = facts;
   const fields = Object.keys(data);
@@ -110,7 +112,13 @@ export function compiledModelRecipe(
     epochs: 1,
     data,
     inputs: {},
-    networks: { model: (tf) => (compiled = copyModel(tf, facts, script, code)) },
+    networks: {
+      model: (tf) =>
+        (compiled =
+          typeof script === 'function'
+            ? rebuild(tf, facts.weights, script(tf))
+            : copyModel(tf, facts, script, code)),
+    },
     optimizers: { model: optimizer },
     phases: [
       {
