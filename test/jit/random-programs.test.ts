@@ -161,11 +161,11 @@ const addShards = (flats: readonly Float32Array[]): Float32Array =>
 
 /** Writes the gradients of the embeddings, which come as rows, into the sum. */
 function withTables({ flat, tables }: ShardSum): Float32Array {
-  for (const { start, end, addends } of tables) {
-    const ofShards = addends.map(({ values, rows: ids }) => {
-      const table = new Float32Array(end - start);
-      const width = values.length / ids.length;
-      values.forEach(
+  for (const { start, addends } of tables) {
+    const ofShards = addends.map(({ size, values, rows }) => {
+      const table = new Float32Array(size);
+      const [ids, width] = [rows!.dataSync(), values.size / rows!.size];
+      read(values).forEach(
         (each, at) => (table[ids[Math.floor(at / width)]! * width + (at % width)]! += each),
       );
       return table;
@@ -187,14 +187,14 @@ function assertFormsAgree(
     const all = tensorsOf(tf, weights, shards);
     const singles = all.map((inputs) => read(phase(inputs).gradient));
     assertSameBits(singles[0]!, wanted, 'with threads, and without the results');
-    const pass = phase.inPlace!(all[0]!)!.compile(all.length)(all.map(({ inputs }) => inputs));
-    const joined = pass.finish(all[0]!.weights, (length) => new Float32Array(length));
+    // Generated code cannot use an array that V8 may move, as it does short ones.
+    const joined = phase.sumShards!(all, (length) => new Float32Array(new ArrayBuffer(4 * length)));
     assertSameBits(withTables(joined), addShards(singles), 'with joined shards');
     const stages = phase.inStages!(all[0]!, { cut: 'buckets' });
-    const staged = stages.begin(all[0]!);
+    const pass = stages.begin(all[0]!);
     const inBuckets = new Float32Array(wanted.length).fill(NaN);
-    for (const { start } of stages.order) inBuckets.set(read(staged.next()[0]!), start);
-    staged.close();
+    for (const { start } of stages.order) inBuckets.set(read(pass.next()[0]!), start);
+    pass.close();
     stages.close();
     assertSameBits(inBuckets, wanted, 'in buckets');
   });

@@ -1,7 +1,7 @@
 /** Lets a test see the passes that a worker computes in place. */
-import type { Backend, ShardSum } from '@lockstep/tensorflow';
+import type { Backend, InPlaceSum } from '@lockstep/tensorflow';
 
-export interface WatchedPass extends ShardSum {
+export interface WatchedPass extends InPlaceSum {
   readonly shardCount: number;
   /** Undefined unless its inputs were made before its job came. */
   readonly hadEarlyStage: boolean | undefined;

@@ -22,6 +22,7 @@ export type {
   PhaseOutputs,
   GradientSegment,
   SegmentedOutputs,
+  InPlaceSum,
   ShardSum,
   Source,
   WeightSources,

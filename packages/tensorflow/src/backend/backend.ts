@@ -47,7 +47,7 @@ export interface LookedUpRows {
   readonly rows: Int32Array;
 }
 
-export interface ShardSum {
+export interface InPlaceSum {
   /** The sum of the gradients, apart from `tables`. */
   readonly flat: Float32Array;
   /** The ranges of `flat` that are still to be written: for each, the sparse gradient of every shard. */
@@ -57,6 +57,11 @@ export interface ShardSum {
   readonly metricNames: readonly string[];
   /** For each shard, its loss and then its metrics. */
   readonly scalars: readonly Float32Array[];
+}
+
+/** An `InPlaceSum` whose rows are tensors, for `sumShards`. */
+export interface ShardSum extends Omit<InPlaceSum, 'tables' | 'rowMemory'> {
+  readonly tables: readonly { readonly start: number; readonly addends: GradientSegment[] }[];
 }
 
 /** Numbers that kernels read where they lie. An array must not change before the pass is finished. */
@@ -81,7 +86,7 @@ export interface InPlacePhase {
 }
 
 /** The forward and backward pass of some shards. To be closed in any case. */
-export interface InPlacePass<Weights = WeightSources, Sum = ShardSum> {
+export interface InPlacePass<Weights = WeightSources, Sum = InPlaceSum> {
   /** Computes the early stage, and says whether there is one. After it, only late weights may change. */
   readonly computeEarly: (weights: Weights) => boolean;
   /** Computes all that is left. `memoryFor` provides the array for the sum. */
@@ -153,6 +158,10 @@ export interface PhaseFunction {
    * not compute in place.
    */
   inPlace?(inputs: PhaseInputs): InPlacePhase | undefined;
+  /** For programs written against 0.16.0: the most shards like the last one that `inPlace` joins. */
+  mostShards?(): number;
+  /** Likewise: one pass of `inPlace`, from tensors to tensors. */
+  sumShards?(shards: readonly PhaseInputs[], memoryFor: (length: number) => Float32Array): ShardSum;
   /** Why the phase has run eagerly, on a backend that does so with what it cannot record. */
   obstacle?(): string | undefined;
   /** Undefined unless such kernels have taken a large share of the phase's time so far. */

@@ -12,6 +12,7 @@ import type {
   TensorFunction,
   WeightSources,
 } from '../backend/backend.ts';
+import { formerSums } from './former-sums.ts';
 import { isFrozen } from './is-frozen.ts';
 import { record, type Recordable, type Recording, requireEqual } from './recording.ts';
 import type { InPlaceSession, InputRole, Session } from './session.ts';
@@ -72,19 +73,24 @@ export function compileRecorded<Call>(
   };
 
   let last: Session | undefined;
+  let weightCount = 0;
+  function takeSession(inputs: PhaseInputs): Session | undefined {
+    weightCount = Object.values(inputs.weights).flat().length;
+    return (last = sessionFor(inputs));
+  }
+  const lastInPlace = (): InPlaceSession | undefined =>
+    last?.inPlace?.(weightCount, 1 + metricNames.length);
   phase.sparse = (inputs) => {
-    last = sessionFor(inputs);
-    const found = last?.runSparse?.(listInputs(inputs), 1 + metricNames.length);
+    const found = takeSession(inputs)?.runSparse?.(listInputs(inputs), 1 + metricNames.length);
     if (found === undefined) return undefined;
     const [loss, ...metrics] = found.scalars;
     return { segments: found.segments, loss: loss!, metrics: named(metrics) };
   };
-  phase.inPlace = (inputs) => {
-    last = sessionFor(inputs);
-    const weightCount = Object.values(inputs.weights).flat().length;
-    const session = last?.inPlace?.(weightCount, 1 + metricNames.length);
+  const inPlace = (inputs: PhaseInputs): InPlacePhase | undefined => {
+    const session = takeSession(inputs) && lastInPlace();
     return session && byNames(session, inputs, metricNames);
   };
+  Object.assign(phase, { inPlace }, formerSums(tf, inPlace, lastInPlace));
   phase.inStages = (inputs, { late = [], pixels = {}, ...options }) => {
     const session = sessionFor(inputs)!;
     const roles = listInputs<InputRole>({

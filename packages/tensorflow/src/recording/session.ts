@@ -5,7 +5,7 @@ import type {
   InPlacePass,
   InPlacePhase,
   Pixels,
-  ShardSum,
+  InPlaceSum,
   SlowKernels,
   Source,
   StageOptions,
@@ -43,7 +43,7 @@ export interface InPlaceSession extends Pick<InPlacePhase, 'joins'> {
 /** `inputs`: those of one shard after the other, without the weights. */
 export type BeginPass = (
   inputs: readonly Source[],
-) => InPlacePass<readonly Source[], Omit<ShardSum, 'metricNames'>>;
+) => InPlacePass<readonly Source[], Omit<InPlaceSum, 'metricNames'>>;
 
 /** `StageOptions` for a recorded phase, whose inputs and outputs have positions instead of names. */
 export interface StagePlan extends Pick<StageOptions, 'cut' | 'rounded'> {

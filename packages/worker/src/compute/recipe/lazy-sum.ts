@@ -19,7 +19,7 @@ import {
   sumInto,
   writeDense,
 } from '@lockstep/shared';
-import type { Backend, GradientSegment, ShardSum } from '@lockstep/tensorflow';
+import type { Backend, GradientSegment, InPlaceSum } from '@lockstep/tensorflow';
 import type { Offer } from '../inputs/tensors.ts';
 import { findUsedRows, sumRows, type Tree, type UsedRows } from './row-sum.ts';
 
@@ -77,7 +77,7 @@ export function holdShardSum({
   flat,
   tables,
   rowMemory,
-}: Pick<ShardSum, 'flat' | 'tables' | 'rowMemory'>): HostSum {
+}: Pick<InPlaceSum, 'flat' | 'tables' | 'rowMemory'>): HostSum {
   if (tables.length === 0) return flat;
   const segments: Segment[] = [];
   let [done, heldElements] = [0, rowMemory.length];
