@@ -15,7 +15,7 @@ import { roleOf } from '../../packages/coordinator/src/storage/run/file-table.ts
 import { decodeHistory } from '../../packages/coordinator/src/storage/run/history-file.ts';
 import type { EventLine } from '../../packages/coordinator/src/storage/run/line-files.ts';
 import type { Summary } from '../../packages/coordinator/src/storage/run/summary.ts';
-import { contentOf, entriesOf, type Entry, type View } from './system/disk.ts';
+import { contentOf, entriesOf, type Entry, filesBelow, type View } from './system/disk.ts';
 import {
   ailmentOf,
   fingerprintOf,
@@ -44,17 +44,6 @@ const readLines = (world: World, path: string, view: View): string[] =>
 
 export const readEvents = (world: World, view: View = 'cached'): EventLine[] =>
   readLines(world, 'events.jsonl', view).map((line) => JSON.parse(line) as EventLine);
-
-/** The files below a folder, by their paths in it. */
-export function filesBelow(folder: Entry | undefined, view: View): Map<string, Buffer> {
-  return new Map(
-    [...entriesOf(folder, view)].flatMap(([name, entry]): [string, Buffer][] =>
-      entry.kind === 'file'
-        ? [[name, contentOf(entry, view)!]]
-        : [...filesBelow(entry, view)].map(([path, bytes]) => [`${name}/${path}`, bytes]),
-    ),
-  );
-}
 
 const stepsUpTo = (last: number): number[] => Array.from({ length: last }, (_, index) => index + 1);
 

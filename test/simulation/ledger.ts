@@ -10,8 +10,8 @@ import {
 } from '../../packages/coordinator/src/reporting/run-events.ts';
 import type { CommittedRound } from '../../packages/coordinator/src/training/arithmetic/round.ts';
 import type { RecordEntry } from '../../packages/coordinator/src/training/core/reports.ts';
-import { filesBelow } from './check-files.ts';
 import type { Process } from './clock.ts';
+import { filesBelow } from './system/disk.ts';
 import { epochMs } from './system/system.ts';
 import { headHost, type Place, plannedSteps, type World } from './world.ts';
 

@@ -110,3 +110,14 @@ export function entriesOf(entry: Entry | undefined, view: View = 'cached'): type
 export function contentOf(entry: Entry | undefined, view: View = 'cached'): Buffer | undefined {
   return entry?.kind === 'file' ? entry[view === 'cached' ? 'bytes' : 'flushed'] : undefined;
 }
+
+/** The files below a folder, by their paths in it. */
+export function filesBelow(folder: Entry | undefined, view: View): Map<string, Buffer> {
+  return new Map(
+    [...entriesOf(folder, view)].flatMap(([name, entry]): [string, Buffer][] =>
+      entry.kind === 'file'
+        ? [[name, contentOf(entry, view)!]]
+        : [...filesBelow(entry, view)].map(([path, bytes]) => [`${name}/${path}`, bytes]),
+    ),
+  );
+}
