@@ -27,6 +27,10 @@ describe('deterministic simulation', () => {
     await simulate(37);
   });
 
+  test('a run that resumes within a step keeps the losses of its earlier rounds', async () => {
+    await simulate(67);
+  });
+
   // The first world has loaded modules and compiled networks, which the same one now finds ready.
   test('a run replays exactly from its seed, and differs for another seed', async () => {
     const { hash } = await simulate(1);
