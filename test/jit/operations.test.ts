@@ -111,7 +111,8 @@ function problemsOf(name: string, args: readonly unknown[]): string[] {
   const { inputs, forward, gradients } = functionsOf(name, args);
   return [forward, ...gradients].flatMap((compute, index) => {
     const wanted = resultsOf(compute, inputs);
-    if (wanted === undefined) return [];
+    // An empty axis is unstacked into nothing.
+    if (wanted === undefined || wanted.length === 0) return [];
     leftToWasm.length = 0;
     const { results, isCompiled } = compiled(compute, inputs);
     // A rule may leave other dtypes and empty tensors, neither of which has a gradient.
@@ -119,7 +120,9 @@ function problemsOf(name: string, args: readonly unknown[]): string[] {
     const isOfFloats = inputs.every(
       ({ dtype, values }) => dtype === 'float32' && values.length > 0,
     );
-    if (unlisted !== undefined && isOfFloats && !/[[,]0[,\]]/.test(unlisted))
+    const hasEmptyResult = (): boolean =>
+      resultsOf(forward, inputs)!.some(({ values }) => values.length === 0);
+    if (unlisted !== undefined && isOfFloats && !hasEmptyResult() && !/[[,]0[,\]]/.test(unlisted))
       return `${shownCall(name, args)} leaves ${unlisted} to wasm`;
     const problem =
       isCompiled || readingValues.test(name) ? findDifference(results, wanted) : 'ran eagerly';

@@ -157,9 +157,17 @@ describe('coordinator state machine', () => {
       code: 'recipe-invalid',
     });
 
+    const training = create({ workersWanted: 1 });
+    join(training, 'a');
+    assert.deepEqual(
+      step(training, leave(training), 0).at(-1),
+      end,
+      'the next worker would get the same samples, so the run does not wait for one',
+    );
+
     const again = create({ workersWanted: 1 });
     join(again, 'a');
-    step(again, leave(again), 0);
+    step(again, { ...leave(again), code: 'compute-failed' } as Event, 0);
     join(again, 'b');
     step(again, { type: 'down', peer: 'b' }, 0);
     assert.match(
