@@ -47,6 +47,8 @@ describe('fit, with large samples', () => {
       own((x) => tf.add(x, tf.mul(tf.mean(x), 0))),
     'mixes samples at random': () =>
       own((x) => tf.add(x, tf.mul(tf.reverse(x, 0), tf.randomUniform([1])))),
+    'shuffles its samples': () =>
+      own((x) => tf.gather(x, tf.topk(tf.randomUniform([x.shape[0]!]), x.shape[0]).indices)),
     'mixes in its second output': () => own((x) => [x.clone(), scale(x)], 2),
     'has a field called layers': () => Object.assign(own(scale), { layers: 2 }),
     'is wrapped in timeDistributed': () => tf.layers.timeDistributed({ layer: own(scale) }),
@@ -54,6 +56,13 @@ describe('fit, with large samples', () => {
   for (const [name, make] of Object.entries(mixing))
     test(`does not split the batch of a layer that ${name}`, () =>
       assert.match(findObstacle(make()) ?? '', /combines the samples of a batch/));
+
+  test('always splits the batch of a layer whose noise often repeats by chance', () => {
+    const dropsSamples = (x: Tensor) =>
+      tf.mul(x, tf.round(tf.randomUniform([x.shape[0]!, 1, 1, 1])));
+    for (let trial = 0; trial < 12; trial += 1)
+      assert.equal(findObstacle(own(dropsSamples)), undefined);
+  });
 
   const separate: Record<string, (x: Tensor) => Tensor> = {
     "divides by each sample's maximum": (x) => tf.div(x, tf.max(x, [1, 2, 3], true)),

@@ -14,6 +14,7 @@ import {
   type Probe,
   realLossProbe,
   runProbe,
+  withFixedNoise,
   withOtherNeighbours,
 } from './probes.ts';
 import type { Field, Rows } from './rows.ts';
@@ -65,13 +66,18 @@ function nameOfNoMean(
  * throws.
  */
 function mixesSamples(tf: Tf, probe: Probe): boolean | undefined {
-  const [all, ...parts] = runProbe(tf, probe, testSamples, [whole, ...halves]) ?? [];
+  const { result, drewNoise } = withFixedNoise(1, () =>
+    runProbe(tf, probe, testSamples, [whole, ...halves]),
+  );
+  const [all, ...parts] = result ?? [];
   if (all === undefined) return undefined;
+  // The halves have had other noise than the whole. And a shuffle leaves two samples in place half the time.
+  if (drewNoise) return [1, 2, 3, 4, 5, 6].some((seed) => dependsOnNeighbours(tf, probe, seed));
   // On `cpu`, a kernel may be compiled for the whole and not for a half, which then round differently.
   const floor = tf.getBackend() === 'cpu' ? 1e-4 * typicalMagnitude(all) : 0;
   const differsFrom = (other: Float32Array = all): boolean =>
     all.some((value, index) => differ(value, other[index]!, floor));
-  // A layer that draws noise differs from itself.
+  // A layer with a generator of its own differs from itself.
   if (differsFrom(joinNumbers(parts)) && !differsFrom(runProbe(tf, probe, testSamples)?.[0]))
     return true;
   return dependsOnNeighbours(tf, probe);
@@ -81,12 +87,12 @@ function mixesSamples(tf: Tf, probe: Probe): boolean | undefined {
  * Whether a sample's output changes with the other sample of its batch. The halves of a batch do not
  * show this if its samples are large, since those all have the same mean and the same maximum.
  */
-function dependsOnNeighbours(tf: Tf, probe: Probe): boolean {
+function dependsOnNeighbours(tf: Tf, probe: Probe, seed = 1): boolean {
   const beside = (scale: number, offset: number): Float32Array | undefined => {
     const changed = withOtherNeighbours(tf, probe, (values) =>
       tf.add(tf.mul(values, scale), offset),
     );
-    const [both] = runProbe(tf, changed, 2) ?? [];
+    const [both] = withFixedNoise(seed, () => runProbe(tf, changed, 2)).result ?? [];
     return both?.subarray(0, both.length / 2);
   };
   const usual = beside(1, 0);

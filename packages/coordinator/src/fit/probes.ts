@@ -10,7 +10,15 @@ import {
   layerSettings,
   lossAndMetrics,
 } from '@lockstep/models/core';
-import { elementCount, inputRows, type LayersModel, type Tensor, type Tf } from '@lockstep/shared';
+import {
+  elementCount,
+  inputRows,
+  type LayersModel,
+  sequence,
+  type Tensor,
+  type Tf,
+  uniform,
+} from '@lockstep/shared';
 import { type Field, type Rows, tensorsOf } from './rows.ts';
 
 /** Some code of the script, with arguments for it. */
@@ -186,6 +194,25 @@ export function distinctLayerProbes(tf: Tf, model: LayersModel): [Layer, Probe][
     return text.replaceAll(/part \d+ of the model/g, 'a part');
   });
   return probes.filter((_, index) => kinds.indexOf(kinds[index]!) === index);
+}
+
+/**
+ * Runs a function whose random numbers follow from a seed, and says whether it drew any. TF.js
+ * seeds its own with `Math.random`.
+ */
+export function withFixedNoise<Result>(
+  seed: number,
+  run: () => Result,
+): { result: Result; drewNoise: boolean } {
+  const { random } = Math;
+  const words = sequence(seed, 0, 0, 0);
+  let drewNoise = false;
+  Math.random = () => ((drewNoise = true), uniform(words));
+  try {
+    return { result: run(), drewNoise };
+  } finally {
+    Math.random = random;
+  }
 }
 
 /** Samples from the first number to before the second. */
