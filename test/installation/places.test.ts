@@ -70,7 +70,9 @@ describe('limits of the system', { skip: notLinux }, () => {
   test('a script, which cannot be started again, is told a flag that works', async (t) => {
     const text = "await (await import('lockstep')).loadTensorFlow({ backend: 'wasm' })";
     const command = [...addresses, process.execPath, ...script(text)] as const;
-    const { output } = await run(t, command, environment);
+    const { code, output } = await run(t, command, environment);
+    if (code === 0)
+      return t.skip('this Node needs no flag: it does without the reservations by itself');
     const [, NODE_OPTIONS] = /^LockstepError: .* set NODE_OPTIONS=(\S+)\.$/m.exec(output) ?? [];
     assert.ok(NODE_OPTIONS, output);
     assert.equal((await run(t, command, { NODE_OPTIONS })).code, 0);

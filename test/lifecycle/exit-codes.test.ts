@@ -90,7 +90,7 @@ const cases: Readonly<
   },
   'numerics-mismatch': {
     'a loss with randomness of its own': async (t) => {
-      const loss = 'clip(tf, tf.neg(networks.discriminator(networks.generator(z))))';
+      const loss = 'clip(tf, tf.neg(networks.discriminator(networks.generator(paced(tf, z)))))';
       const recipe = await recipeFile(t, (tiny) =>
         replaced(tiny, `loss: ${loss}`, `loss: tf.mul(tf.randomUniform([]), ${loss})`),
       );

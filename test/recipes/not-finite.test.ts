@@ -15,8 +15,8 @@ const skip = ['--on-nonfinite', 'skip'];
 
 const sometimesInfinite = (tiny: string): string =>
   tiny.replace(
-    'loss: clip(tf, tf.neg(networks.discriminator(networks.generator(z))))',
-    "loss: tf.div(clip(tf, tf.neg(networks.discriminator(networks.generator(z)))), tf.cast(tf.less(tf.max(z), 3.3), 'float32'))",
+    'loss: clip(tf, tf.neg(networks.discriminator(networks.generator(paced(tf, z)))))',
+    "loss: tf.div(clip(tf, tf.neg(networks.discriminator(networks.generator(paced(tf, z))))), tf.cast(tf.less(tf.max(z), 3.3), 'float32'))",
   );
 
 async function outcomeOf(run: Finished): Promise<object> {
