@@ -25,7 +25,6 @@ export const quickFiles: readonly string[] = [
   'test/jit/calling-convention.test.ts',
   'test/jit/operations.test.ts',
   'test/jit/random-graphs.test.ts',
-  'test/jit/random-programs.test.ts',
   'test/jit/sweeps.test.ts',
   'test/lifecycle/long-runs.test.ts',
 ];

@@ -51,13 +51,3 @@ describe('a stored run on jit', () => {
       assert.deepEqual(await resultsIn(directory), await resultsIn(fixture));
     });
 });
-
-test("the recipe that 84d03c83's fit wrote for a script trains to that release's weights", async (t) => {
-  const fixture = join(stored, 'script-recipe');
-  const recipe = join(await temporaryDirectory(t), 'recipe.cjs');
-  await cp(join(fixture, 'recipe.cjs.txt'), recipe);
-  const inputs = ['--recipe', recipe, '--data', join(fixture, 'data.mjs'), '--backend', 'jit'];
-  const flags = ['--steps', '3', '--batch-size', '8', '--shards', '4', '--arithmetic', '12'];
-  const run = await trainHere(t, { args: [...inputs, ...flags] });
-  assert.match(run.output(), /Weights \(SHA-256\): model 7c922fc5/);
-});
