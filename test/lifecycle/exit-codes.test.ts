@@ -95,8 +95,10 @@ const cases: Readonly<
         replaced(tiny, `loss: ${loss}`, `loss: tf.mul(tf.randomUniform([]), ${loss})`),
       );
       const run = await startRun(t, { args: [...quick, '--recipe', recipe] });
+      const flags = ['--connect', await run.endpoint(), '--backend', 'jit', '--recipe', recipe];
       return {
-        program: await startWorker(t, run, ['--recipe', recipe]),
+        // Such a loss cannot be compiled.
+        program: start(t, 'worker', flags, { LOCKSTEP_REQUIRE_COMPILING: '' }),
         says: /^worker: Recipe 'tiny-gan', phase 'generator' gave two different results for the same inputs/m,
       };
     },

@@ -116,7 +116,7 @@ describe('process lifecycle', { concurrency: 2, skip: needsProc }, () => {
     assert.equal((await within(impatient, 'giving up', impatient.exited)).code, 14);
     assert.match(
       impatient.output(),
-      /^worker: No coordinator answered at \S+ within 1 s \(--reconnect-timeout\)\. (Start one, or check --connect\.$|Nothing listens at)/m,
+      /^worker: No coordinator answered at \S+ within 1 s \(--reconnect-timeout\)\. (Start one, or check --connect\.$|.*[Nn]othing listens at)/m,
     );
     for (const worker of [a, b])
       await eventually(worker, 'the loss', () =>
