@@ -48,7 +48,7 @@ describe('fit, with large samples', () => {
     'mixes samples at random': () =>
       own((x) => tf.add(x, tf.mul(tf.reverse(x, 0), tf.randomUniform([1])))),
     'shuffles its samples': () =>
-      own((x) => tf.gather(x, tf.topk(tf.randomUniform([x.shape[0]!]), x.shape[0]).indices)),
+      own((x) => tf.gather(x, tf.topk(tf.randomUniform([x.shape[0]]), x.shape[0]).indices)),
     'mixes in its second output': () => own((x) => [x.clone(), scale(x)], 2),
     'has a field called layers': () => Object.assign(own(scale), { layers: 2 }),
     'is wrapped in timeDistributed': () => tf.layers.timeDistributed({ layer: own(scale) }),
@@ -59,7 +59,7 @@ describe('fit, with large samples', () => {
 
   test('always splits the batch of a layer whose noise often repeats by chance', () => {
     const dropsSamples = (x: Tensor) =>
-      tf.mul(x, tf.round(tf.randomUniform([x.shape[0]!, 1, 1, 1])));
+      tf.mul(x, tf.round(tf.randomUniform([x.shape[0], 1, 1, 1])));
     for (let trial = 0; trial < 12; trial += 1)
       assert.equal(findObstacle(own(dropsSamples)), undefined);
   });

@@ -204,14 +204,15 @@ export function withFixedNoise<Result>(
   seed: number,
   run: () => Result,
 ): { result: Result; drewNoise: boolean } {
+  // oxlint-disable-next-line no-restricted-properties -- It is replaced, and never called.
   const { random } = Math;
   const words = sequence(seed, 0, 0, 0);
   let drewNoise = false;
-  Math.random = () => ((drewNoise = true), uniform(words));
+  Object.assign(Math, { random: () => ((drewNoise = true), uniform(words)) });
   try {
     return { result: run(), drewNoise };
   } finally {
-    Math.random = random;
+    Object.assign(Math, { random });
   }
 }
 
