@@ -3,10 +3,14 @@
  * or by another one.
  */
 import assert from 'node:assert/strict';
+import { readFile } from 'node:fs/promises';
+import { join } from 'node:path';
 import { describe, test } from 'node:test';
+import { transform } from 'esbuild';
 import { type PlantedBug, plantedBugs } from '../simulation/planted-bugs.ts';
 import { huntPlantedBugs } from '../simulation/planted.ts';
 import { isLong } from '../support/form.ts';
+import { root } from '../support/harness.ts';
 
 const worlds = 400;
 /**
@@ -27,6 +31,13 @@ describe('planted bugs in the simulator', () => {
     const lines: string[] = [];
     const found = await huntPlantedBugs({ bugs, worlds, logLine: (line) => lines.push(line) });
     assert.equal(found, bugs.length, lines.join('\n'));
+  });
+
+  test('every planted bug leaves code that compiles', async () => {
+    for (const { name, file, find, replace } of plantedBugs) {
+      const source = (await readFile(join(root, file), 'utf8')).replace(find, () => replace);
+      await assert.doesNotReject(transform(source, { loader: 'ts' }), name);
+    }
   });
 
   test('the bug hunt reports nothing for unchanged source', async () => {

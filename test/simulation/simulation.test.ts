@@ -19,20 +19,18 @@ const seeds = new Set([
   37,
   // A run that resumes within a step keeps the losses of its earlier rounds.
   67,
-  // Short rounds.
-  19,
-  49,
+  // Short rounds, which take each fast path.
+  259,
+  // Machines with different backends.
+  16,
   ...plantedBugs.flatMap(({ world }) => world ?? []),
 ]);
 
 describe('deterministic simulation', () => {
-  let first: SimulationResult | undefined;
+  const results = new Map<number, SimulationResult>();
 
   test(`the ${seeds.size} worlds that have found a bug keep their invariants`, async () => {
-    for (const seed of seeds) {
-      const result = await simulate(seed);
-      first ??= result;
-    }
+    for (const seed of seeds) results.set(seed, await simulate(seed));
     for (const [path, count] of Object.entries(passes))
       assert.ok(count > 0, `no world has ${path}`);
   });
@@ -40,8 +38,8 @@ describe('deterministic simulation', () => {
   // The first world has loaded modules and compiled networks, which the same one now finds ready.
   test('a run replays exactly from its seed, and differs for another seed', async () => {
     const { hash } = await simulate(1);
-    assert.equal(hash, (first ?? (await simulate(1))).hash);
-    assert.notEqual(hash, (await simulate(2)).hash);
+    assert.equal(hash, (results.get(1) ?? (await simulate(1))).hash);
+    assert.notEqual(hash, (results.get(37) ?? (await simulate(37))).hash);
   });
 
   test('a failure prints the seed, the replay command and the last events', () => {
