@@ -82,7 +82,7 @@ const temporary = makeTemporaryFolder();
 /** Of files that train in their own process. */
 const longestGroup = 6;
 /** A longer process of unit tests would still run when all others have ended. */
-const longestUnitGroup = 70;
+const longestUnitGroup = 100;
 /** Slow files start first, and their tests get longer before they count as hung. */
 const knownSeconds = readTimes(join(root, committedTimes));
 /** A file without a known time is assumed to take this long. Unit tests are quick. */
@@ -281,7 +281,8 @@ function groupFiles(files) {
   }
   const parts = [...groups.values()].flatMap((all) => {
     const count = Math.ceil(
-      all.length / (all[0].startsWith('packages/') ? longestUnitGroup : longestGroup),
+      all.length /
+        (/^(packages|test\/repository)\//.test(all[0]) ? longestUnitGroup : longestGroup),
     );
     return Array.from({ length: count }, (_, part) =>
       all.filter((_, index) => index % count === part),

@@ -22,6 +22,7 @@ export const quickFiles: readonly string[] = [
   'packages/data/src/tables/time-order.test.ts',
   'packages/worker/src/networks/recurrent/scan.test.ts',
   'test/compatibility/jit-runs.test.ts',
+  'test/fit/compare-copy.test.ts',
   'test/jit/calling-convention.test.ts',
   'test/jit/operations.test.ts',
   'test/jit/random-graphs.test.ts',
@@ -40,7 +41,6 @@ export const sideFeatures: readonly string[] = [
   'packages/coordinator/src/machine/local-workers/backend-check.test.ts',
   'packages/coordinator/src/planning/initial-weights/',
   'packages/coordinator/src/reporting/live/',
-  'packages/coordinator/src/training/arithmetic/rounded-weights.test.ts',
   'packages/data/src/archives/',
   'packages/data/src/arrays/arrays.isolated.test.ts',
   'packages/data/src/chats/',
@@ -51,7 +51,6 @@ export const sideFeatures: readonly string[] = [
   'packages/data/src/loading/captions.isolated.test.ts',
   'packages/data/src/loading/downloads.isolated.test.ts',
   'packages/data/src/loading/image-folder.isolated.test.ts',
-  'packages/data/src/loading/published.isolated.test.ts',
   'packages/data/src/media/',
   'packages/data/src/pairs/',
   'packages/data/src/pixels/',
@@ -111,13 +110,22 @@ export const sharingSuites: readonly string[] = [
   'recipes',
 ];
 
-/** Quick files of other suites that share one process, since each trains small models in it. */
-const trainingHere: readonly string[] = [
-  'test/compatibility/jit-runs.test.ts',
-  'test/lifecycle/long-runs.test.ts',
-  'test/smoke/flags.test.ts',
-  'test/smoke/settings.test.ts',
-];
+/** Quick files of other suites that share a process, by what they have in common. */
+const quickGroups: Readonly<Record<string, readonly string[]>> = {
+  'training here': [
+    'test/compatibility/jit-runs.test.ts',
+    'test/lifecycle/long-runs.test.ts',
+    'test/smoke/flags.test.ts',
+    'test/smoke/same-bits.test.ts',
+    'test/smoke/settings.test.ts',
+  ],
+  'generated code': [
+    'test/jit/calling-convention.test.ts',
+    'test/jit/random-graphs.test.ts',
+    'test/jit/sweeps.test.ts',
+  ],
+  'a script': ['test/fit/compare-copy.test.ts', 'test/smoke/fit.test.ts'],
+};
 
 /** Returns the suite of a test file, given its path from the root. */
 export function findSuite(file: string): string {
@@ -129,7 +137,8 @@ export function findSuite(file: string): string {
  * shares with no file, and `*.wasm.test.ts` only with files of the same ending.
  */
 export function findGroup(file: string): string {
-  if (trainingHere.includes(file)) return 'training here';
+  const group = Object.keys(quickGroups).find((name) => quickGroups[name]!.includes(file));
+  if (group !== undefined) return group;
   const suite = findSuite(file);
   if (!sharingSuites.includes(suite) || file.endsWith('.isolated.test.ts')) return file;
   const folder = file.split('/').slice(0, 2).join('/');

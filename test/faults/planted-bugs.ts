@@ -28,7 +28,7 @@ export const plantedBugs: readonly PlantedProcessBug[] = [
     find: 'recipe: recipeFile,',
     replace: 'recipe: undefined,',
     shownBy: inSuite(
-      'smoke/same-bits',
+      'lifecycle/other-workers',
       'a resume with another worker count and transport gives the same weights',
     ),
   },

@@ -529,7 +529,7 @@ export const faults: readonly Fault[] = [
       inSuite('commands/bad-input.isolated', 'other data'),
       inSuite('commands/bad-input.isolated', 'a changed flag'),
       inSuite(
-        'smoke/same-bits',
+        'lifecycle/other-workers',
         'a resume with another worker count and transport gives the same weights',
       ),
     ],

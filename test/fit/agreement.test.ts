@@ -1,8 +1,11 @@
-/** `fit`, `fitDataset` and `trainOnBatch` give what TensorFlow.js's own methods give. */
+/**
+ * `fit` and `fitDataset` give what TensorFlow.js's own methods give, for rarer models and data than
+ * those of `test/smoke/fit.test.ts`.
+ */
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
-import type { Logs, SymbolicTensor, Tensor } from '@tensorflow/tfjs';
-import { fit, fitDataset, trainOnBatch } from '@lockstep/coordinator';
+import type { SymbolicTensor, Tensor } from '@tensorflow/tfjs';
+import { fit, fitDataset } from '@lockstep/coordinator';
 import {
   assertClose,
   dense,
@@ -88,124 +91,6 @@ describe('fit against model.fit', () => {
     assert.equal(warnings(), '');
   });
 
-  test('passes callbacks the same logs, and lets them change weights, rate or stop', async () => {
-    const run = async (model: ReturnType<typeof dense>, isOurs: boolean) => {
-      const seen: unknown[] = [];
-      const callbacks = {
-        onEpochBegin: (epoch: number) =>
-          (model.optimizer as InstanceType<typeof tf.MomentumOptimizer>).setLearningRate(
-            0.1 / (1 + epoch),
-          ),
-        onBatchEnd(batch: number, logs?: Logs) {
-          seen.push({ ...logs }, (model.predict(x) as Tensor).dataSync()[0]);
-          model.setWeights(model.getWeights().map((weight) => tf.mul(weight, 0.9)));
-          model.stopTraining = seen.length > 15 && batch === 1;
-        },
-        onEpochEnd: (epoch: number, logs?: Logs) => void seen.push(epoch, { ...logs }),
-      };
-      const args = {
-        ...quiet,
-        epochs: 9,
-        initialEpoch: 1,
-        batchSize: 20,
-        callbacks,
-        validationData: [x, y] as [Tensor, Tensor],
-      };
-      const { history } = await (isOurs
-        ? fit(model, x, y, { ...args, lockstep })
-        : model.fit(x, y, args));
-      const state = await model.optimizer.getWeights();
-      return [seen, history, weightsOf(model), state.map(({ tensor }) => tensor.arraySync())];
-    };
-    const [ours, theirs] = twins(() =>
-      dense(() => tf.train.momentum(0.1, 0.9, true), { metrics: 'mse' }),
-    );
-    assertClose(await run(ours, true), await run(theirs, false));
-  });
-
-  test('matches fitDataset with uneven batches, an endless dataset and early stopping', async () => {
-    const batchOf = (start: number, size: number) => ({
-      xs: tf.slice(x, start, size),
-      ys: tf.slice(y, start, size),
-    });
-    const dataset = tf.data.generator(function* () {
-      for (const [start, size] of [8, 8, 8, 5, 8, 1].entries()) yield batchOf(5 * start, size);
-    });
-    const [ours, theirs] = twins(() => dense(() => tf.train.adamax(0.05)));
-    const argsOf = [
-      () => ({ epochs: 2, verbose: 0, validationData: dataset, validationBatches: 5 }),
-      () => ({
-        epochs: 30,
-        verbose: 0,
-        batchesPerEpoch: 4,
-        validationData: [x, tf.neg(y)] as [Tensor, Tensor],
-        callbacks: tf.callbacks.earlyStopping(),
-      }),
-    ];
-    for (const [index, args] of argsOf.entries()) {
-      const data = index === 0 ? dataset : dataset.repeat();
-      assertClose(
-        (await fitDataset(ours, data, { ...args(), lockstep })).history,
-        (await theirs.fitDataset(data, args())).history,
-      );
-    }
-    assert.ok(ours.optimizer.iterations < 30 * 4);
-
-    // A dataset that asks the model for its targets needs the weights after each batch.
-    const selfTaught = (model: typeof ours) =>
-      tf.data.generator(function* () {
-        for (let start = 0; start < 4; start += 1) {
-          const xs = tf.slice(x, start, 8);
-          yield { xs, ys: tf.add(model.predict(xs) as Tensor, 1) };
-        }
-      });
-    await fitDataset(ours, selfTaught(ours), { epochs: 1, verbose: 0, lockstep });
-    await theirs.fitDataset(selfTaught(theirs), { epochs: 1, verbose: 0 });
-    assertClose(weightsOf(ours), weightsOf(theirs));
-  });
-
-  test('matches a GAN loop with trainOnBatch and shared frozen layers', async () => {
-    const build = () => {
-      const image = tf.input({ shape: [3] });
-      // Freezing a model does not reach a model within it, so `critic` still trains this layer.
-      const layers = [tf.layers.dense({ inputShape: [3], units: 4, activation: 'tanh' })];
-      const hidden = tf.sequential({ layers }).apply(image);
-      const outputs = [1, 2].map(
-        (units) => tf.layers.dense({ units }).apply(hidden) as SymbolicTensor,
-      );
-      const critic = tf.model({ inputs: image, outputs });
-      const loss = [tf.losses.sigmoidCrossEntropy, 'meanAbsoluteError'];
-      critic.compile({ optimizer: tf.train.adagrad(0.1), loss: loss as never });
-      const generator = tf.sequential({ layers: [tf.layers.dense({ inputShape: [2], units: 3 })] });
-      critic.trainable = false;
-      const noise = tf.input({ shape: [2] });
-      const both = tf.model({
-        inputs: noise,
-        outputs: critic.apply(generator.apply(noise)) as SymbolicTensor[],
-      });
-      both.compile({ optimizer: tf.train.adadelta(1), loss: 'meanSquaredError' });
-      return { critic, both };
-    };
-    const ours = build();
-    const theirs = build();
-    theirs.both.setWeights(ours.both.getWeights());
-    const noise = normal([45, 2], 3);
-    const targets = [ids([45, 1], 2, 4), normal([45, 2], 5)];
-    const leaks: number[] = [];
-    for (let step = 0; step < 3; step += 1)
-      for (const [name, inputs] of [
-        ['critic', x],
-        ['both', noise],
-      ] as const) {
-        const before = tf.memory().numTensors;
-        const found = await trainOnBatch(ours[name], inputs, targets, { lockstep });
-        if (step > 0) leaks.push(tf.memory().numTensors - before);
-        assertClose(found, await theirs[name].trainOnBatch(inputs, targets));
-      }
-    assertClose(weightsOf(ours.both), weightsOf(theirs.both));
-    assert.deepEqual(leaks, [0, 0, 0, 0]);
-  });
-
   test("sends custom layers and losses with their variables' current values", async (t) => {
     const warnings = warningsOf(t);
     const shift = tf.tensor1d([1, 2, 3]);
@@ -257,26 +142,6 @@ describe('fit against model.fit', () => {
     const { history } = await fit(ours, x, y, { ...annealing, lockstep });
     factor = 4;
     assertClose(history, (await theirs.fit(x, y, annealing)).history);
-  });
-
-  test('matches batch normalization for small batches, down to one sample', async (t) => {
-    warningsOf(t);
-    const [ours, theirs] = twins(() => {
-      const layers = [
-        tf.layers.dense({ inputShape: [3], units: 4, useBias: false }),
-        tf.layers.batchNormalization({ momentum: 0.5 }),
-        tf.layers.dense({ units: 1 }),
-      ];
-      const model = tf.sequential({ layers });
-      model.compile({ optimizer: tf.train.sgd(0.05), loss: 'meanSquaredError' });
-      return model;
-    });
-    const args = { ...quiet, epochs: 2, batchSize: 22, validationData: [x, y] as [Tensor, Tensor] };
-    assertClose(
-      (await fit(ours, x, y, { ...args, lockstep })).history,
-      (await theirs.fit(x, y, args)).history,
-    );
-    assertClose(weightsOf(ours), weightsOf(theirs));
   });
 
   test('reads cast tensors by their converted values', async () => {

@@ -9,7 +9,7 @@ import { useArithmetic } from '../../packages/tensorflow/src/index.ts';
 import { loadJit } from '../../packages/tensorflow/src/jit/backend.ts';
 import { listRules } from '../../packages/tensorflow/src/jit/kernels/index.ts';
 import {
-  type Input,
+  Input,
   mapInputs,
   operationsWith,
   runOperation,
@@ -30,9 +30,31 @@ const backend = await loadJit(
 const { tf } = backend;
 useArithmetic(tf, newestArithmetic);
 
-const callCount = Number(process.env['LOCKSTEP_OPERATION_CALLS'] ?? (isLong ? 200 : 3));
+const callCount = Number(process.env['LOCKSTEP_OPERATION_CALLS'] ?? (isLong ? 200 : 1));
 const words = sequence(seed, 0, 0, 0);
 const operations = operationsWith(() => uniform(words));
+
+/** The flags, modes and dtypes among arguments, and the signs of their numbers, each with its place. */
+function attributesOf(value: unknown, place = ''): string[] {
+  if (value instanceof Input) return [`${place} ${value.dtype}`];
+  if (typeof value === 'number') return [`${place} ${value > 1 ? 2 : Math.sign(value)}`];
+  if (typeof value !== 'object' || value === null) return [`${place} ${JSON.stringify(value)}`];
+  // The elements of a list within the arguments, such as a shape, count as one.
+  const isList = place !== '' && Array.isArray(value);
+  return Object.entries(value).flatMap(([key, each]) =>
+    attributesOf(each, `${place}.${isList ? '' : key}`),
+  );
+}
+
+/** Draws `callCount` calls, and of thirty more those that have an attribute which none had before. */
+function drawCalls(argsOf: () => unknown[]): unknown[][] {
+  const seen = new Set<string>();
+  return Array.from({ length: callCount + 30 }, argsOf).filter((args, index) => {
+    const before = seen.size;
+    for (const attribute of attributesOf(args)) seen.add(attribute);
+    return index < callCount || seen.size > before;
+  });
+}
 
 type Results = { shape: number[]; dtype: string; values: number[] }[];
 type Compute = (tensors: readonly Tensor[]) => readonly Tensor[];
@@ -145,7 +167,7 @@ describe('operations on jit', () => {
   for (const [name, argsOf] of Object.entries(operations))
     it(`${name} and its gradients are compiled, and agree with wasm`, (t) => {
       if (readingValues.test(name)) mayRunUncompiled(t);
-      const problems = Array.from({ length: callCount }, () => problemsOf(name, argsOf())).flat();
+      const problems = drawCalls(argsOf).flatMap((args) => problemsOf(name, args));
       assert.deepEqual(problems.slice(0, 3), []);
     });
   for (const [kind, calls] of Object.entries(rareCalls))

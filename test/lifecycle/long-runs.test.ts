@@ -5,8 +5,12 @@ import { join } from 'node:path';
 import { describe, test } from 'node:test';
 import { temporaryDirectory, tinyRecipe } from '../support/harness.ts';
 import { trainBare } from '../support/here.ts';
+import { wasm } from '../support/numerics.ts';
 import { dialects, useObjectStore } from '../support/object-store.ts';
 import { eventsNamed, quick } from '../support/scenarios.ts';
+
+/** On jit, each of these tiny runs would spend a third of its time on compiling. */
+const train: typeof trainBare = (t, options) => trainBare(t, { backendOf: wasm, ...options });
 
 const configOf = async (directory: string) =>
   JSON.parse(await readFile(join(directory, 'config.json'), 'utf8')) as { changes?: unknown };
@@ -23,20 +27,18 @@ const badBatch = `export default {
 describe('long runs', { concurrency: false }, () => {
   test('--config reproduces a run that rolled back with a lower learning rate', async (t) => {
     const first = [...quick, '--steps', '12', '--learning-rate', '0.002', '--grid-every', '11'];
-    const { directory } = await trainBare(t, { args: [...first, '--steps', '5'] });
-    const unchanged = await (
-      await trainBare(t, { directory, args: [...first, '--resume'] })
-    ).summary();
+    const { directory } = await train(t, { args: [...first, '--steps', '5'] });
+    const unchanged = await (await train(t, { directory, args: [...first, '--resume'] })).summary();
     const back = ['--resume', '--step', '5', '--learning-rate', '0.001', '--steps', '9'];
-    const steered = await trainBare(t, { directory, args: back });
+    const steered = await train(t, { directory, args: back });
     assert.match(steered.output(), /Changed: --learning-rate 0\.001 after step 5\./);
     assert.deepEqual(await readdir(join(directory, 'grids')), [
       'step-000005.png',
       'step-000009.png',
     ]);
     // As a scheduler starts the job again.
-    assert.match((await trainBare(t, { directory, args: back })).output(), /nothing is missing/);
-    const restarted = await trainBare(t, { directory, args: [...first, '--resume'] });
+    assert.match((await train(t, { directory, args: back })).output(), /nothing is missing/);
+    const restarted = await train(t, { directory, args: [...first, '--resume'] });
     assert.match(restarted.output(), /the run keeps --learning-rate 0\.001/);
     assert.match(restarted.output(), /Done: 12 steps \(the last 3 in/);
     assert.deepEqual((await configOf(directory)).changes, [{ afterStep: 5, learningRate: 0.001 }]);
@@ -51,7 +53,7 @@ describe('long runs', { concurrency: false }, () => {
         '--topology',
         topology,
       ];
-      const repeated = await trainBare(t, { args: [...config, '--recipe', tinyRecipe] });
+      const repeated = await train(t, { args: [...config, '--recipe', tinyRecipe] });
       assert.deepEqual((await repeated.summary()).weightsSha256, weightsSha256, topology);
     }
   });
@@ -74,14 +76,14 @@ describe('long runs', { concurrency: false }, () => {
       's3://runs/mine',
     ];
     const directory = join(folder, 'run');
-    await assert.rejects(trainBare(t, { directory, args }), {
+    await assert.rejects(train(t, { directory, args }), {
       message: /--resume --run-dir .+ --on-nonfinite skip/,
     });
     assert.ok(store.objects.has('mine/checkpoints/step-000025/checkpoint.json'));
 
     await rm(directory, { recursive: true });
     store.requests.length = 0;
-    const resumed = await trainBare(t, { args: [...args, '--resume', '--on-nonfinite', 'skip'] });
+    const resumed = await train(t, { args: [...args, '--resume', '--on-nonfinite', 'skip'] });
     assert.equal((await eventsNamed(resumed, 'round-skipped')).length, 1);
     assert.deepEqual(
       store.requests.filter((each) => /^PUT .*step-000025/.test(each)),

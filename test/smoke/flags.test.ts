@@ -86,7 +86,7 @@ describe('a worker on a GPU', () => {
     const token = join(await temporaryDirectory(t), 'metrics.token');
     await writeFile(token, 'a-token-of-the-tests', { mode: 0o600 });
     const args = words('--steps 1000000 --execution eager --checkpoint-every 0 --keep 1');
-    const run = await startRun(t, { args: [...tiny, ...args] });
+    const run = await startRun(t, { args: [...tiny, ...args, '--metrics-token', token] });
     const flags = ['--connect', await run.endpoint(), '--recipe', recipe, '--metrics-token', token];
     const environment = { ...(await machine(t, gpus(4))), ...library };
     const worker = start(t, 'worker', [...flags, ...words('--gpu 2 --name third')], environment);
@@ -100,12 +100,14 @@ describe('a worker on a GPU', () => {
     );
 
     await t.test('Prometheus finds its metrics, which need the token', async () => {
-      const answer = await fetch(`${await run.metricsUrl()}/sd`);
+      const headers = { authorization: 'Bearer a-token-of-the-tests' };
+      assert.equal((await fetch(`${await run.metricsUrl()}/metrics`)).status, 401);
+      const answer = await fetch(`${await run.metricsUrl()}/sd`, { headers });
       // The coordinator lists itself first.
       const [, { targets }] = (await answer.json()) as [unknown, { targets: [string] }];
-      const scrape = (headers = {}) => fetch(`http://${targets[0]}/metrics`, { headers });
+      const scrape = (options = {}) => fetch(`http://${targets[0]}/metrics`, options);
       assert.equal((await scrape()).status, 401);
-      const scraped = await scrape({ authorization: 'Bearer a-token-of-the-tests' });
+      const scraped = await scrape({ headers });
       assert.match(await scraped.text(), /^lockstep_connected 1$/m);
     });
 

@@ -3,11 +3,11 @@ import assert from 'node:assert/strict';
 import { readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { describe, test, type TestContext } from 'node:test';
-import { flagOf, type SettingName, settingNames, settingTable } from '@lockstep/shared';
+import { flagOf, type SettingName, settingNames, settingTable, sha256 } from '@lockstep/shared';
 import { type Finished, root } from '../support/harness.ts';
 import { trainBare } from '../support/here.ts';
 import { wasm } from '../support/numerics.ts';
-import { assertLent } from '../support/replicas.ts';
+import { assertLent, resultOf } from '../support/replicas.ts';
 
 interface Trial {
   readonly value: string | number | readonly string[];
@@ -21,7 +21,7 @@ const trials: Readonly<Record<SettingName, Trial>> = {
   seed: { value: 2 },
   execution: { value: 'eager', hasNoEffect: 'wasm runs the same kernels either way' },
   onNonfinite: { value: 'skip', hasNoEffect: 'all gradients are finite' },
-  wire: { value: 'bf16' },
+  wire: { value: 'bf16-both' },
   // Version 9 would hide the effect of arithmeticWithout, where both are given.
   arithmetic: { value: 10, hasNoEffect: 'the model has no layer that later versions change' },
   precision: { value: 'float32', hasNoEffect: 'only GPUs have TF32' },
@@ -48,6 +48,12 @@ function train(t: TestContext, options: object, directory?: string): Promise<Fin
 
 const weightsOf = async (run: Finished): Promise<object> => (await run.completed()).weightsSha256;
 
+/** A hash of all the numbers of a run. `wasm` has the same on every machine. */
+async function numbersOf(run: Finished): Promise<string> {
+  const { averageSha256 } = await run.completed();
+  return sha256(JSON.stringify([await resultOf(run), averageSha256]));
+}
+
 async function readJson(...path: string[]): Promise<Record<string, object>> {
   return JSON.parse(await readFile(join(...path), 'utf8')) as Record<string, object>;
 }
@@ -59,6 +65,12 @@ function trialOf(name: SettingName): [string, Trial['value']] {
   return [typeof option === 'string' ? option : name, value];
 }
 
+const withTrials = (names: readonly SettingName[]) => Object.fromEntries(names.map(trialOf));
+const hasEffect = (name: SettingName): boolean => trials[name]?.hasNoEffect === undefined;
+
+/** Of the run with all second values. It names its arithmetic, so a new one leaves this as it is. */
+const storedNumbers = '315a75926a6510dfca6f2dc5f0a01915235272d4596c34e12be355d8dd0fa080';
+
 describe('run settings', { concurrency: false }, () => {
   let reference: { weights: object; config: Record<string, object> } | undefined;
   async function trainUsually(t: TestContext): Promise<NonNullable<typeof reference>> {
@@ -66,24 +78,29 @@ describe('run settings', { concurrency: false }, () => {
     return { weights: await weightsOf(run), config: await readJson(run.directory, 'config.json') };
   }
 
-  for (const name of settingNames)
+  for (const name of settingNames.filter(hasEffect))
     test(`${name} has its effect in a star`, async (t) => {
-      const [key, value] = trialOf(name);
-      const { hasNoEffect } = trials[name];
       reference ??= await trainUsually(t);
-      const star = await weightsOf(await train(t, { ...usual, [key]: value }));
-      if (hasNoEffect === undefined) assert.notDeepEqual(star, reference.weights);
-      else assert.deepEqual(star, reference.weights, hasNoEffect);
+      const run = await train(t, { ...usual, ...withTrials([name]) });
+      assert.notDeepEqual(await weightsOf(run), reference.weights);
     });
 
-  test('all hold in replicas and after a resume', async (t) => {
-    const changed = Object.fromEntries(settingNames.map(trialOf));
+  test('the others leave the weights as they are', async (t) => {
+    const others = settingNames.filter((name) => !hasEffect(name));
+    reference ??= await trainUsually(t);
+    const run = await train(t, { ...usual, ...withTrials(others) });
+    const reasons = others.map((name) => `${name}: ${trials[name].hasNoEffect}`);
+    assert.deepEqual(await weightsOf(run), reference.weights, reasons.join('\n'));
+  });
+
+  test('all give the stored numbers, also in replicas and after a resume', async (t) => {
+    const changed = withTrials(settingNames);
     const options = { ...usual, ...changed };
-    const star = await weightsOf(await train(t, options));
+    assert.equal(await numbersOf(await train(t, options)), storedNumbers);
     const { directory } = await train(t, { ...options, topology: 'mesh', workers: 2, steps: 1 });
     const resumed = await train(t, { resume: true, steps: usual.steps }, directory);
     await assertLent(resumed);
-    assert.deepEqual(await weightsOf(resumed), star, 'Resumed replicas differ from a star.');
+    assert.equal(await numbersOf(resumed), storedNumbers, 'Resumed replicas differ from a star.');
 
     // The checkpoint knows each value too, and refuses a config.json that has another.
     reference ??= await trainUsually(t);

@@ -189,6 +189,13 @@ describe('coordinator options', () => {
     );
   });
 
+  test("--learning-rate replaces a config file's factor", async () => {
+    const file = { learningRateFactor: 0.5 };
+    assert.equal((await parse('', file)).learningRateFactor, 0.5);
+    const { learningRate, learningRateFactor } = await parse('--learning-rate 0.001', file);
+    assert.deepEqual([learningRate, learningRateFactor], [0.001, undefined]);
+  });
+
   test('a stored run without a shard count defaults to four shards', async () => {
     assert.equal((await parse('--resume', { batchSize: 1024 })).shards, 4);
     assert.equal((await parse('', { batchSize: 1024, about: {} })).shards, 4);

@@ -16,10 +16,6 @@ import { idx, refused, valuesOf, writeFiles } from '../testing.ts';
 import { storedBy } from './testing.ts';
 
 let directory: string;
-beforeEach(async () => {
-  directory = await mkdtemp(join(tmpdir(), 'lockstep-published-'));
-});
-afterEach(() => rm(directory, { recursive: true, force: true }));
 
 const open = (path = '.', split: Split = 'train'): Promise<Dataset> =>
   loadDataset({ path: join(directory, path), split });
@@ -49,6 +45,11 @@ const tables: Record<string, [string[], (row: number) => unknown[], number[]?]> 
 const kaggle = 'label,pixel0,pixel1,pixel2,pixel3\n7,0,128,255,1\n2,9,8,7,6\n';
 
 describe('published data sets', () => {
+  beforeEach(async () => {
+    directory = await mkdtemp(join(tmpdir(), 'lockstep-published-'));
+  });
+  afterEach(() => rm(directory, { recursive: true, force: true }));
+
   test('EMNIST: selects one of several sets in a directory by file', async () => {
     const files = (set: string, first: number): Record<string, Uint8Array> => ({
       [`emnist-${set}-train-images-idx3-ubyte.gz`]: gzipSync(images),

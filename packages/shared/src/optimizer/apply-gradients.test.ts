@@ -5,7 +5,8 @@ import { atOnce } from '../numbers/chunked.ts';
 import { applySummedGradient } from './apply-gradients.ts';
 import { createTrained } from './testing.ts';
 
-const clipNorm = 20;
+/** Each network has its own limit, and the third has none. */
+const clipNorms = [20, 10, undefined, 30];
 
 /** Networks of a phase, each with a gradient of small whole numbers, many of them zero. */
 const gradientsOfNetworks = fc.array(
@@ -19,7 +20,7 @@ const gradientsOfNetworks = fc.array(
 
 function apply(gradients: number[][], isSparse: boolean, factor = 1) {
   const networks = gradients.map(({ length }, index) => {
-    const spec = { kind: 'sgd', learningRate: 1 + index, clipNorm } as const;
+    const spec = { kind: 'sgd', learningRate: 1 + index, clipNorm: clipNorms[index] } as const;
     const optimizer = createTrained(spec, new Float32Array(length));
     const manifest = { parameters: [], length, topology: {} };
     return {
@@ -48,7 +49,7 @@ describe('applySummedGradient, for several networks', () => {
           const { networks, updated } = apply(all, isSparse, factor);
           for (const [index, gradient] of all.entries()) {
             const norm = factor * Math.hypot(...gradient);
-            const rate = (1 + index) * Math.min(1, clipNorm / norm);
+            const rate = (1 + index) * Math.min(1, (clipNorms[index] ?? Infinity) / norm);
             const { name, gradientNorm, updateNorm } = updated![index]!;
             const pairs = [
               [gradientNorm, norm],

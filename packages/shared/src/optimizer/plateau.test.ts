@@ -16,6 +16,14 @@ describe('reduce on plateau', () => {
     assert.deepEqual(factors, [1, 1, 1, 1, 0.5, 0.5, 0.5, 0.25, 0.25, least, least, least]);
   });
 
+  test('counts only evaluations in a row', () => {
+    const plateau = createPlateau({ metric: 'loss', patience: 2 }, {});
+    const drops = [5, 6, 4, 6, 3, 6, 6].map(
+      (loss) => (plateau.changed(), plateau.take(line({ loss }))),
+    );
+    assert.equal(drops.indexOf(true), 6);
+  });
+
   test("counts only a step's first evaluation with the metric, also across a restore", () => {
     const scalars: Record<string, number> = { own: 7 };
     const plateau = createPlateau({ metric: 'test/accuracy', patience: 1 }, scalars);

@@ -12,6 +12,7 @@ import {
   sumInto,
 } from '@lockstep/shared';
 import type { Backend } from '@lockstep/tensorflow';
+import { isLong } from '../../../../test/support/form.ts';
 import type { LocalCompute } from './compute-interface.ts';
 import { createCompute } from './compute.ts';
 import { type Context, cpu, type Loss, ready, tf, tiny } from './testing.ts';
@@ -46,7 +47,7 @@ function levelByLevel(leaves: readonly Float32Array[], level: number, index: num
 
 describe('worker compute', () => {
   test("pre-sums shards into the fewest nodes of the coordinator's summation tree", async () => {
-    for (const shardCount of [1, 2, 3, 5, 6]) {
+    for (const shardCount of [1, 2, 3, 5, ...(isLong ? [6] : [])]) {
       const compute = await ready({ shardCount });
       const all = Array.from({ length: shardCount }, (_, shard) => shard);
       const alone: Float32Array[] = [];

@@ -22,20 +22,26 @@ const inUseBy =
     error.message.includes(`${what} is in use by ${owner}: stop it`);
 const lockModule = JSON.stringify(new URL('./lock.ts', import.meta.url).href);
 
-/**
- * A process that runs `code` (after which it holds a lock), says so, and stays until it is killed.
- */
-async function holder(
-  t: TestContext,
-  code: string,
-): Promise<ChildProcess & { readonly pid: number }> {
-  const program = `import { acquireLock } from ${lockModule}; ${code}; console.log('held'); setInterval(() => {}, 1e6);`;
-  const child = spawn(process.execPath, await bundledProgram(program), {
+/** Takes the lock that its first two arguments name, and then runs the code in the third. */
+const program = `import { acquireLock } from ${lockModule};
+  const [kind, name, code = ''] = process.argv.slice(1);
+  await acquireLock(kind, name);
+  await (0, eval)('(async () => {' + code + '})()');`;
+
+async function startLocker(t: TestContext, ...args: string[]) {
+  const child = spawn(process.execPath, [...(await bundledProgram(program)), ...args], {
     stdio: ['ignore', 'pipe', 'inherit'],
   });
   t.after(() => child.kill('SIGKILL'));
-  await once(child.stdout, 'data');
   return child as typeof child & { readonly pid: number };
+}
+
+/** A process that locks a directory, runs `code`, says so, and stays until it is killed. */
+async function holder(t: TestContext, directory: string, code = '') {
+  const stay = `${code}; console.log('held'); setInterval(() => {}, 1e6);`;
+  const child = await startLocker(t, 'run-directory', directory, stay);
+  await once(child.stdout, 'data');
+  return child;
 }
 
 async function kill(child: ChildProcess): Promise<void> {
@@ -58,8 +64,7 @@ describe('lock', () => {
 
   test('names its holder, survives SIGSTOP and is freed by SIGKILL', async (t) => {
     const directory = scratchDirectory(t);
-    const code = `await acquireLock('run-directory', ${JSON.stringify(directory)})`;
-    const child = await holder(t, code);
+    const child = await holder(t, directory);
     await assert.rejects(acquireLock('run-directory', directory), inUseBy(`process ${child.pid}`));
     if (system.hasSignals) {
       // It cannot answer now, but still holds the lock.
@@ -77,8 +82,8 @@ describe('lock', () => {
     const pidFile = join(scratchDirectory(t), 'pid');
     const child = await holder(
       t,
-      `await acquireLock('run-directory', ${JSON.stringify(directory)});
-       const { spawn } = await import('node:child_process');
+      directory,
+      `const { spawn } = await import('node:child_process');
        const { writeFileSync } = await import('node:fs');
        const grandchild = spawn(process.execPath, ['-e', 'setInterval(() => {}, 1e6)'], { detached: true, stdio: 'ignore' });
        writeFileSync(${JSON.stringify(pidFile)}, String(grandchild.pid))`,
@@ -91,14 +96,7 @@ describe('lock', () => {
   });
 
   test('does not keep its process alive', async (t) => {
-    const child = spawn(
-      process.execPath,
-      await bundledProgram(
-        `import { acquireLock } from ${lockModule}; await acquireLock('endpoint', 'tcp://127.0.0.1:${process.pid}');`,
-      ),
-      { stdio: ['ignore', 'ignore', 'inherit'] },
-    );
-    t.after(() => child.kill('SIGKILL'));
+    const child = await startLocker(t, 'endpoint', `tcp://127.0.0.1:${process.pid}`);
     assert.deepEqual(await once(child, 'exit'), [0, null]);
   });
 });
@@ -186,10 +184,7 @@ describe("other processes on a lock's socket", { skip: !system.isLinux && 'needs
 
   test('a client is answered and disconnected without affecting the holder', async (t) => {
     const directory = scratchDirectory(t);
-    const child = await holder(
-      t,
-      `await acquireLock('run-directory', ${JSON.stringify(directory)})`,
-    );
+    const child = await holder(t, directory);
     const address = addressOfLock(child.pid);
     const strangers = Array.from({ length: 49 }, () => connect(address));
     for (const [index, stranger] of strangers.entries()) {

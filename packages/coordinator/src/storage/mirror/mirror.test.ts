@@ -82,6 +82,15 @@ describe('mirror', () => {
     await run.kill();
   });
 
+  test('uploads a checkpoint from within the step after the one that it has', async (t) => {
+    const bucket = memoryBucket();
+    const run = await openMirroredRun(scratchDirectory(t), bucket);
+    await run.train(10).then(run.mirror.settled);
+    await run.train(0, 1);
+    await run.mirror.finish(false).then(run.kill);
+    assert.ok(bucket.objects.has('checkpoints/step-000010-round-1/checkpoint.json'));
+  });
+
   test('uploads checkpoints while previews are stuck', async (t) => {
     const bucket = memoryBucket();
     const run = await openMirroredRun(scratchDirectory(t), bucket);

@@ -152,7 +152,7 @@ export async function openMirroredRun(path: string, bucket: Bucket, options: Run
     warnings,
     step: (): number => step,
     /** Records some steps, with a preview and a checkpoint. Runs that went back get other weights. */
-    async train(steps: number): Promise<void> {
+    async train(steps: number, roundsIntoStep: 0 | 1 = 0): Promise<void> {
       for (const end = step + steps; step < end;)
         directory.appendLoss({ step: (step += 1), images: step });
       await directory.writePreview(step, 'png', Buffer.from(`preview ${step}`));
@@ -160,7 +160,7 @@ export async function openMirroredRun(path: string, bucket: Bucket, options: Run
       await directory.flush();
       await directory.history.follow(step);
       const length = 4 + rollbacks.length;
-      await mirror.store.write(exampleCheckpoint(step, 0, length), {
+      await mirror.store.write(exampleCheckpoint(step, roundsIntoStep, length), {
         taken() {},
         signal: new AbortController().signal,
         spare: () => (spared === undefined ? [] : [spared]),

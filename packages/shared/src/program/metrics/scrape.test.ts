@@ -32,8 +32,8 @@ describe('process metrics', () => {
     };
     assert.equal(await delay(), undefined, 'nothing was looked at yet');
     await pause(250);
-    const end = performance.now() + 1000;
-    while (performance.now() < end);
+    // Blocks the event loop, and leaves the core to other tests.
+    Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 1000);
     await pause(150);
     const seconds = await delay();
     assert.ok(seconds !== undefined && seconds > 0.7, `${seconds} s`);
