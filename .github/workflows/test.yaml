@@ -54,7 +54,7 @@ jobs:
       - run: npm test -- packages test/repository test/simulation test/smoke
       - name: The reference hashes of Linux on x64, kills and a resume, and an install of the package
         if: ${{ !cancelled() }}
-        run: node scripts/test.mjs test/compatibility/reference-runs.test.ts test/systems/life.test.ts test/installation/one-package.test.ts
+        run: node scripts/test.mjs test/compatibility/reference-runs.test.ts test/systems/life.test.ts test/lifecycle/other-workers.test.ts test/installation/one-package.test.ts
       - name: TensorFlow is installed with Node alone, trains, resumes and samples
         if: ${{ !cancelled() }}
         run: node scripts/test.mjs --long test/systems/tensorflow.test.ts

@@ -19,19 +19,14 @@ import {
 type Pair = [number, number];
 
 /** A convolution whose two sides differ in everything, with padding up to beyond the window. */
-function drawConvolution(
-  tf: Tf,
-  random: Random,
-  [batch, inputs, outputs]: readonly number[],
-  dilations: Pair,
-) {
+function drawConvolution(tf: Tf, random: Random, [batch, inputs, outputs]: readonly number[]) {
   const { between, pick, wholeNumbers } = random;
   const pair = (draw: (side: number) => number): Pair => [draw(0), draw(1)];
   const taps = pair(() => between(2, 4));
+  const strides = pair(() => pick([1, 1, 1, 2]));
+  const pad = pick(['same', 'explicit', 'explicit'] as const);
   // A dilated convolution has no stride, and no gradient with an explicit padding.
-  const isDilated = dilations.includes(2);
-  const strides = pair(() => (isDilated ? 1 : pick([1, 1, 1, 2])));
-  const pad = isDilated ? 'same' : pick(['same', 'explicit', 'explicit'] as const);
+  const dilations = pair(() => (strides.includes(2) || pad === 'explicit' ? 1 : pick([1, 2])));
   const sides = pair((side) => between(5, 9) + (dilations[side]! - 1) * (taps[side]! - 1));
   const borders = [0, 1].map((side) => pair(() => between(0, taps[side]! + 1)));
   const padding = pad === 'same' ? pad : ([[0, 0], ...borders, [0, 0]] as [Pair, Pair, Pair, Pair]);
@@ -59,8 +54,6 @@ describe('convolutions on jit', () => {
           backend.tf,
           createRandom(index + 100 * sizes[1]),
           sizes,
-          // Every fifth is dilated, along one side or the other.
-          index % 5 < 4 ? [1, 1] : (index + sizes[0]) % 4 === 0 ? [1, 2] : [2, 1],
         );
         const compute = withGradients(backend.tf, convolve);
         const fast = compiled(backend, compute, tensors);

@@ -17,9 +17,17 @@ export const normal = (shape: number[], seed: number): Tfjs.Tensor =>
 export const ids = (shape: number[], count: number, seed: number): Tfjs.Tensor =>
   tf.floor(tf.randomUniform(shape, 0, count, 'float32', seed));
 
+/** Draws the random initial weights again, from seeds: the initializers of layers have none. */
+export function withSeededWeights<Model extends Tfjs.LayersModel>(model: Model): Model {
+  for (const [index, weight] of model.weights.entries())
+    if (new Set(weight.read().dataSync()).size > 1)
+      tf.tidy(() => void weight.write(tf.mul(normal(weight.shape as number[], 100 + index), 0.5)));
+  return model;
+}
+
 /** Two models with equal weights: one for Lockstep, and one for TensorFlow.js. */
 export function twins<Model extends Tfjs.LayersModel>(build: () => Model): [Model, Model] {
-  const ours = build();
+  const ours = withSeededWeights(build());
   const theirs = build();
   theirs.setWeights(ours.getWeights());
   return [ours, theirs];

@@ -29,7 +29,7 @@ const seeds = new Set([
 describe('deterministic simulation', () => {
   const results = new Map<number, SimulationResult>();
 
-  test(`the ${seeds.size} worlds that have found a bug keep their invariants`, async () => {
+  test(`the ${seeds.size} chosen worlds keep their invariants`, async () => {
     for (const seed of seeds) results.set(seed, await simulate(seed));
     for (const [path, count] of Object.entries(passes))
       assert.ok(count > 0, `no world has ${path}`);

@@ -16,6 +16,7 @@ import {
   twins,
   warningsOf,
   weightsOf,
+  withSeededWeights,
 } from '../fit/models.ts';
 import { seeded, stack } from '../fit/own-layers.ts';
 
@@ -146,7 +147,7 @@ describe('fit against model.fit', () => {
     };
     const ours = build();
     const theirs = build();
-    theirs.both.setWeights(ours.both.getWeights());
+    theirs.both.setWeights(withSeededWeights(ours.both).getWeights());
     const noise = normal([45, 2], 3);
     const targets = [ids([45, 1], 2, 4), normal([45, 2], 5)];
     const leaks: number[] = [];

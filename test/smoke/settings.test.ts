@@ -68,7 +68,7 @@ function trialOf(name: SettingName): [string, Trial['value']] {
 const withTrials = (names: readonly SettingName[]) => Object.fromEntries(names.map(trialOf));
 const hasEffect = (name: SettingName): boolean => trials[name]?.hasNoEffect === undefined;
 
-/** Of the run with all second values. It names its arithmetic, so a new one leaves this as it is. */
+/** Of the run with all second values. A new trial changes this, and a new arithmetic must not. */
 const storedNumbers = '315a75926a6510dfca6f2dc5f0a01915235272d4596c34e12be355d8dd0fa080';
 
 describe('run settings', { concurrency: false }, () => {

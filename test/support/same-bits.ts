@@ -12,7 +12,7 @@ export const shardsInStep = 2 * 4;
 export const short = ['--grid-every', '0', '--checkpoint-every', '0'];
 export const training = [...short, '--batch-size', '16', '--steps', String(steps)];
 export const spawned = ['--spawn', '--backend', usualBackend()];
-export const localCarrier = process.platform === 'linux' ? 'shm' : 'inline';
+export const localCarrier = process.platform === 'darwin' ? 'inline' : 'shm';
 
 export async function outcomeOf(run: Finished): Promise<Outcome> {
   const { weightsSha256 } = await run.completed();

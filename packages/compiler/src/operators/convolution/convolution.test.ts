@@ -165,6 +165,33 @@ describe('fastConvolutions', () => {
     assert.deepEqual(sharesOf(64, 512, 512, same([4, 4], 3))[0], 0.3);
   });
 
+  it('stay direct if any side is dilated', () => {
+    for (const [inputs, outputs] of [
+      [32, 32],
+      [24, 3],
+      [3, 24],
+    ] as const) {
+      const chooseFor = (slides: Slide[]): Algorithm[] => {
+        const chosen: Algorithm[] = [];
+        const noting = chooseConvolutions((cheapest) => (chosen.push(cheapest), 'direct'));
+        const [x, filter, dy] = shapesOf(8, inputs, outputs, slides).map((shape, at) =>
+          input(at, shape),
+        ) as [Node, Node, Node];
+        noting.convolve(x, filter, slides);
+        noting.filterGradient(x, dy, slides);
+        noting.inputGradient(dy, filter, slides);
+        return chosen.filter((each) => each !== 'direct');
+      };
+      const slides = same([32, 32], 3);
+      assert.notDeepEqual(chooseFor(slides), []);
+      for (const side of [0, 1])
+        assert.deepEqual(
+          chooseFor(slides.with(side, { ...slides[side]!, dilation: 2, before: 2 })),
+          [],
+        );
+    }
+  });
+
   it('leave out the padding of a small image, unless the pieces would be tiny', () => {
     assert.deepEqual(sharesOf(32, 16, 32, same([7, 7], 3)), [0.8, 0.8, 0.8]);
     assert.deepEqual(sharesOf(1, 16, 32, same([7, 7], 3)), [1, 1, 1]);
