@@ -82,6 +82,18 @@ describe('fit against model.fit', () => {
     assertClose(await run(ours, true), await run(theirs, false));
   });
 
+  test('follows a callback that changes nothing but the learning rate', async () => {
+    const [ours, theirs] = twins(() => dense(() => tf.train.sgd(0.1)));
+    const argsFor = ({ optimizer }: typeof ours) => {
+      const onEpochEnd = () =>
+        (optimizer as InstanceType<typeof tf.SGDOptimizer>).setLearningRate(0.01);
+      return { ...quiet, epochs: 2, callbacks: { onEpochEnd } };
+    };
+    await fit(ours, x, y, argsFor(ours));
+    await theirs.fit(x, y, argsFor(theirs));
+    assertClose(weightsOf(ours), weightsOf(theirs));
+  });
+
   test('matches fitDataset with uneven batches, an endless dataset and early stopping', async () => {
     const batchOf = (start: number, size: number) => ({
       xs: tf.slice(x, start, size),

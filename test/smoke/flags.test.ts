@@ -7,12 +7,13 @@ import { existsSync } from 'node:fs';
 import { readdir, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { describe, test, type TestContext } from 'node:test';
-import { system } from '@lockstep/shared';
+import { errorTable, system } from '@lockstep/shared';
 import { requestCheckpoint } from '../../packages/coordinator/src/storage/run/checkpoint-request.ts';
 import { gpus, library, machine } from '../support/gpu-machine.ts';
 import {
   eventually,
   type Finished,
+  refusal,
   root,
   start,
   startRun,
@@ -21,6 +22,7 @@ import {
 } from '../support/harness.ts';
 import { trainBare } from '../support/here.ts';
 import { wasm } from '../support/numerics.ts';
+import { freePort } from '../support/processes.ts';
 import { eventsNamed } from '../support/scenarios.ts';
 
 const recipe = join(root, 'test/fixtures/every-setting.mjs');
@@ -76,6 +78,15 @@ describe("the coordinator's flags", { concurrency: false }, () => {
     const run = await train(t, '--steps 2 --workers 2 --audit 1');
     const [chosen] = await eventsNamed(run, 'topology');
     assert.match(String(chosen!['reason']), /a star.*compares them for --audit/);
+  });
+});
+
+describe('a worker without a coordinator', () => {
+  test('gives up after --reconnect-timeout', async (t) => {
+    const flags = words(`--connect tcp://127.0.0.1:${await freePort()} --reconnect-timeout 1`);
+    const { code, output } = await refusal(t, 'worker', [...flags, '--backend', 'wasm']);
+    assert.equal(code, errorTable['coordinator-unreachable'].exitCode);
+    assert.match(output, /No coordinator answered at \S+ within 1 s/);
   });
 });
 

@@ -96,11 +96,19 @@ describe('run settings', { concurrency: false }, () => {
   test('all give the stored numbers, also in replicas and after a resume', async (t) => {
     const changed = withTrials(settingNames);
     const options = { ...usual, ...changed };
-    assert.equal(await numbersOf(await train(t, options)), storedNumbers);
+    const star = await train(t, options);
+    assert.equal(await numbersOf(star), storedNumbers);
     const { directory } = await train(t, { ...options, topology: 'mesh', workers: 2, steps: 1 });
     const resumed = await train(t, { resume: true, steps: usual.steps }, directory);
     await assertLent(resumed);
     assert.equal(await numbersOf(resumed), storedNumbers, 'Resumed replicas differ from a star.');
+
+    // Only a new run is warned of the faults of its arithmetic.
+    assert.match(
+      star.output(),
+      /WARN With --arithmetic\S* \w+, image and real are augmented differently/,
+    );
+    assert.doesNotMatch(resumed.output(), /With --arithmetic.* augmented/);
 
     // The checkpoint knows each value too, and refuses a config.json that has another.
     reference ??= await trainUsually(t);
@@ -113,14 +121,6 @@ describe('run settings', { concurrency: false }, () => {
         message: new RegExp(`cannot be resumed: .*(${flagOf(key)}|${key})`),
       });
     }
-  });
-
-  test('only a new run is warned that its arithmetic augments pairs apart', async (t) => {
-    const warning = /WARN With --arithmetic 9, image and real are augmented differently/;
-    const first = await train(t, { ...usual, arithmetic: 9, steps: 1 });
-    assert.match(first.output(), warning);
-    const resumed = await train(t, { resume: true, steps: 2 }, first.directory);
-    assert.doesNotMatch(resumed.output(), /With --arithmetic/);
   });
 
   test("keep their released order, which salts a private run's key", async (t) => {

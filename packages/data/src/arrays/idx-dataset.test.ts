@@ -8,7 +8,7 @@ import { gzipSync } from 'node:zlib';
 import { elementCount } from '@lockstep/shared';
 import { type Dataset, fieldBytes } from '../common/dataset.ts';
 import { openIdx } from './idx-dataset.ts';
-import { refused } from '../testing.ts';
+import { idx, refused } from '../testing.ts';
 
 let directory: string;
 
@@ -170,16 +170,18 @@ describe('IDX data sets', () => {
   });
 
   test('rejects unequal image and label counts, naming both files', async () => {
-    await write({
-      'train-images-idx3-ubyte': images,
-      'train-labels-idx1-ubyte': Buffer.from([0, 0, 8, 1, 0, 0, 0, 2, 7, 8]),
-    });
-    await assert.rejects(
-      openIdx('train', directory),
-      refused(
-        /train-images-idx3-ubyte counts 3 images \(offset 4\), but .*train-labels-idx1-ubyte counts 2 labels \(offset 4\)/,
-      ),
-    );
+    for (const count of [2, 4]) {
+      await write({
+        'train-images-idx3-ubyte': images,
+        'train-labels-idx1-ubyte': idx([count], new Uint8Array(count)),
+      });
+      await assert.rejects(
+        openIdx('train', directory),
+        refused(
+          /train-images-idx3-ubyte counts 3 images \(offset 4\), but .*train-labels-idx1-ubyte counts [24] labels \(offset 4\)/,
+        ),
+      );
+    }
   });
 
   test('malformed labels are refused, even if no loss reads them', async () => {

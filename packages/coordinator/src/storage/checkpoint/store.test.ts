@@ -136,6 +136,13 @@ describe('checkpoint store', () => {
     assert.deepEqual(fileNames(store.directory), ['step-000001', 'step-000004', 'step-000005']);
   });
 
+  test('a request during a write keeps the next checkpoint', async (t) => {
+    const store = await openCheckpointStore(scratchDirectory(t));
+    const taking = { taken: () => store.keepNext(), signal: new AbortController().signal };
+    assert.equal((await store.write(exampleCheckpoint(1), taking)).isKept, false);
+    assert.equal((await store.write(exampleCheckpoint(2))).isKept, true);
+  });
+
   test('does not count corrupt checkpoints towards retention, and prunes old ones', async (t) => {
     const store = await openCheckpointStore(scratchDirectory(t), 2);
     for (const step of [1, 2]) await store.write(exampleCheckpoint(step));

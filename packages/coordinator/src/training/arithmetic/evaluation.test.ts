@@ -2,7 +2,13 @@
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import fc from 'fast-check';
-import { evaluationShards, type Recipe, shardSizes, shardStarts } from '@lockstep/shared';
+import {
+  evaluationShards,
+  qualityFeatures,
+  type Recipe,
+  shardSizes,
+  shardStarts,
+} from '@lockstep/shared';
 import { firstEvaluation, isLastOfEvaluation, nextEvaluation } from '../core/cursor.ts';
 import { plan } from '../core/testing.ts';
 import { createEvaluation, type EvaluationLine } from './evaluation.ts';
@@ -145,5 +151,41 @@ describe('evaluation means', () => {
       samples: 2,
       metrics: { mean: 5 },
     });
+  });
+});
+
+describe('the features of quality', () => {
+  test('are scored in the order of their samples, whichever worker answers first', () => {
+    const run = { ...plan.run, batchSize: 5, shardCount: 3 };
+    const evaluate = { everySteps: 0, evaluations: [{ name: 'quality', samples: 10 }] };
+    let scored: number[][] = [];
+    const firstOfEach = (features: Float32Array): number[] =>
+      [...features].filter((_, at) => at % qualityFeatures === 0);
+    const scoreQuality = (...both: Float32Array[]) => ((scored = both.map(firstOfEach)), {});
+    const heldOut = { at: () => assert.fail(), until: () => undefined, scoreQuality };
+    const tally = createEvaluation({}, heldOut as never, { ...plan, run, evaluate });
+    const [starts, sizes] = [shardStarts(5, 3), shardSizes(5, 3)];
+    for (const start of [0, 5]) {
+      // Each real image has its number in all features, and each generated one 100 more.
+      const answerOf = (shard: number): Float32Array => {
+        const real = Array.from(
+          { length: sizes[shard]! },
+          (_, row) => start + starts[shard]! + row,
+        );
+        const numbers = [...real, ...real.map((each) => each + 100)];
+        return Float32Array.from(
+          numbers.flatMap((each) => Array<number>(qualityFeatures).fill(each)),
+        );
+      };
+      tally.begin({ evaluation: 0, start, count: 5 });
+      for (const shards of [[1], [0, 2]])
+        tally.accept(
+          shards.map((shard) => ({ shard, loss: 0, metrics: {} })),
+          shards.map(answerOf),
+        );
+      tally.complete(start === 5, 3);
+    }
+    const all = [...Array(10).keys()];
+    assert.deepEqual(scored, [all, all.map((each) => each + 100)]);
   });
 });
