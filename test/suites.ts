@@ -83,6 +83,8 @@ export const sideFeatures: readonly string[] = [
   'packages/worker/src/metrics/gpus.test.ts',
   'packages/worker/src/networks/',
   'packages/worker/src/team/team.wasm.test.ts',
+  'test/repository/dashboards.test.ts',
+  'test/repository/links.test.ts',
   'test/repository/runner.test.ts',
 ];
 

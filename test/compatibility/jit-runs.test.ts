@@ -10,6 +10,7 @@ import { cp, readFile, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { describe, test } from 'node:test';
 import { PNG } from 'pngjs';
+import { longOnly } from '../support/form.ts';
 import { filesOf, root, temporaryDirectory } from '../support/harness.ts';
 import { trainHere } from '../support/here.ts';
 import { eventsNamed } from '../support/scenarios.ts';
@@ -34,20 +35,24 @@ describe('a stored run on jit', () => {
     ['uncompiled', 'losses that cannot be compiled'],
     ['faults', 'a wrong gradient and a replaced layer, of which it is told,'],
   ] as const)
-    test(`with ${what} resumes to its weights, scores and images`, async (t) => {
-      if (name === 'uncompiled') mayRunUncompiled(t);
-      const fixture = join(stored, 'jit', name);
-      const directory = join(await temporaryDirectory(t), 'run');
-      await cp(fixture, directory, { recursive: true });
-      await rm(join(directory, 'grids'), { recursive: true });
-      const inputs = ['--recipe', `${fixture}.mjs`, '--data', join(stored, 'data')];
-      const args = ['--resume', '--step', '2', ...inputs];
-      const run = await trainHere(t, { directory, args });
-      assert.equal((await eventsNamed(run, 'went-back')).length, 1);
-      assert.match(run.output(), /Evaluation test after step 3/);
-      const told =
-        /keeps an arithmetic in which .*className .* gives a wrong gradient.* Train a new run/;
-      assert.equal(told.test(run.output()), name === 'faults', run.output());
-      assert.deepEqual(await resultsIn(directory), await resultsIn(fixture));
-    });
+    test(
+      `with ${what} resumes to its weights, scores and images`,
+      { skip: name !== 'faults' && longOnly },
+      async (t) => {
+        if (name === 'uncompiled') mayRunUncompiled(t);
+        const fixture = join(stored, 'jit', name);
+        const directory = join(await temporaryDirectory(t), 'run');
+        await cp(fixture, directory, { recursive: true });
+        await rm(join(directory, 'grids'), { recursive: true });
+        const inputs = ['--recipe', `${fixture}.mjs`, '--data', join(stored, 'data')];
+        const args = ['--resume', '--step', '2', ...inputs];
+        const run = await trainHere(t, { directory, args });
+        assert.equal((await eventsNamed(run, 'went-back')).length, 1);
+        assert.match(run.output(), /Evaluation test after step 3/);
+        const told =
+          /keeps an arithmetic in which .*className .* gives a wrong gradient.* Train a new run/;
+        assert.equal(told.test(run.output()), name === 'faults', run.output());
+        assert.deepEqual(await resultsIn(directory), await resultsIn(fixture));
+      },
+    );
 });

@@ -8,6 +8,7 @@ import { locateRound, newestArithmetic, type Recipe, type Tensor } from '@lockst
 import type { Backend } from '@lockstep/tensorflow';
 import { createCompute } from '../../packages/worker/src/compute/compute.ts';
 import type { GradientJob } from '../../packages/worker/src/compute/gradient-job.ts';
+import { longOnly } from '../support/form.ts';
 import { busyWeights, jit } from '../support/numerics.ts';
 import { onTensors, type WatchedPass, watchPasses } from '../support/watch-passes.ts';
 
@@ -116,52 +117,56 @@ describe('a round that is begun early on jit', () => {
   const cases = [
     { threads: 1, shards: [0, 1], joined: 2 },
     { threads: 2, shards: [1], joined: 1 },
-    { threads: 8, shards: all, joined: 4 },
+    { threads: 8, shards: all, joined: 4, skip: longOnly },
     { threads: 4, shards: [0, 1, 2], joined: 2, repeat: 2 },
-    { threads: 2, shards: [2, 3], joined: 1, wire: 'bf16' as const },
+    { threads: 2, shards: [2, 3], joined: 1, wire: 'bf16' as const, skip: longOnly },
   ];
-  for (const { threads, shards, joined, repeat = 1, wire } of cases)
-    test(`has the plain bits with ${threads} threads and the shards ${shards.join()}${wire ? `, in ${wire}` : ''}`, async (t) => {
-      const [backend, recipe] = [await jit(), recipeOf(repeat)];
-      const passes: WatchedPass[] = [];
-      const watched = watchPasses(backend.withThreads!(threads), (pass) => passes.push(pass));
-      const workers = [
-        await openWorker(t, watched, recipe, wire),
-        await openWorker(t, onTensors(backend), recipe, wire),
-      ] as const;
-      const [fast, plain] = workers;
-      const updateAll = (name: string, version: number) =>
-        workers.forEach((each) => each.update(name, version));
-      for (const name of ['left', 'right']) updateAll(name, 0);
-      // Plans are compiled at their fourth request. After that, jobs differ from those that were
-      // announced.
-      const usual = 5 * (1 + repeat);
-      for (let round = 0; round < usual + 6; round += 1) {
-        let job = jobOf(recipe, round, round === usual + 1 ? [3] : shards);
-        const { name } = recipe.phases[job.phase]!;
-        if (round === usual + 3) for (const other of ['left', 'right']) updateAll(other, 40);
-        if (round === usual + 4 || round === usual + 5)
-          job = { ...job, table: tableOf((sample) => sample + round) };
-        passes.length = 0;
-        const [found, wanted] = [
-          await fast.compute.gradient(job),
-          await plain.compute.gradient(job),
-        ];
-        assert.deepEqual(
-          [found.outcomes, found.flats],
-          [wanted.outcomes, wanted.flats],
-          `round ${round}`,
-        );
-        if (round === usual)
+  for (const { threads, shards, joined, repeat = 1, wire, skip } of cases)
+    test(
+      `has the plain bits with ${threads} threads and the shards ${shards.join()}${wire ? `, in ${wire}` : ''}`,
+      { skip },
+      async (t) => {
+        const [backend, recipe] = [await jit(), recipeOf(repeat)];
+        const passes: WatchedPass[] = [];
+        const watched = watchPasses(backend.withThreads!(threads), (pass) => passes.push(pass));
+        const workers = [
+          await openWorker(t, watched, recipe, wire),
+          await openWorker(t, onTensors(backend), recipe, wire),
+        ] as const;
+        const [fast, plain] = workers;
+        const updateAll = (name: string, version: number) =>
+          workers.forEach((each) => each.update(name, version));
+        for (const name of ['left', 'right']) updateAll(name, 0);
+        // Plans are compiled at their fourth request. After that, jobs differ from those that were
+        // announced.
+        const usual = 5 * (1 + repeat);
+        for (let round = 0; round < usual + 6; round += 1) {
+          let job = jobOf(recipe, round, round === usual + 1 ? [3] : shards);
+          const { name } = recipe.phases[job.phase]!;
+          if (round === usual + 3) for (const other of ['left', 'right']) updateAll(other, 40);
+          if (round === usual + 4 || round === usual + 5)
+            job = { ...job, table: tableOf((sample) => sample + round) };
+          passes.length = 0;
+          const [found, wanted] = [
+            await fast.compute.gradient(job),
+            await plain.compute.gradient(job),
+          ];
           assert.deepEqual(
-            [passes[0]!.shardCount, passes[0]!.hadEarlyStage],
-            [joined, threads > 1],
+            [found.outcomes, found.flats],
+            [wanted.outcomes, wanted.flats],
+            `round ${round}`,
           );
-        fast.beginUpdate(name);
-        fast.compute.workAhead({ round: round + 1, shards });
-        updateAll(name, round + 1);
-      }
-    });
+          if (round === usual)
+            assert.deepEqual(
+              [passes[0]!.shardCount, passes[0]!.hadEarlyStage],
+              [joined, threads > 1],
+            );
+          fast.beginUpdate(name);
+          fast.compute.workAhead({ round: round + 1, shards });
+          updateAll(name, round + 1);
+        }
+      },
+    );
 
   test('fails for one id outside its table, in whichever thread group and shard it lies', async (t) => {
     const recipe = recipeOf(1);
