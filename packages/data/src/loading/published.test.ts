@@ -79,7 +79,7 @@ describe('published data sets', () => {
     await assert.rejects(
       open(),
       refused(
-        /holds several data sets: emnist-digits, emnist-letters\. .*--data \S+emnist-digits-test-images/,
+        /holds several data sets: emnist-digits, emnist-letters\. .*--data .+emnist-digits-test-images/,
       ),
     );
     assert.deepEqual(
