@@ -81,7 +81,7 @@ const own = mkdtempSync(join(cache, 'tests-'));
 const temporary = makeTemporaryFolder();
 /** Of files that train in their own process. */
 const longestGroup = 6;
-/** A longer process of unit tests would still run when all others have ended. */
+/** A longer process of unit tests, or of those of the repository, would still run when all others have ended. */
 const longestUnitGroup = 100;
 /** Slow files start first, and their tests get longer before they count as hung. */
 const knownSeconds = readTimes(join(root, committedTimes));
