@@ -8,6 +8,7 @@ import { readdir, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { describe, test, type TestContext } from 'node:test';
 import { errorTable, system } from '@lockstep/shared';
+import { stepOf } from '../../packages/coordinator/src/storage/checkpoint/name.ts';
 import { requestCheckpoint } from '../../packages/coordinator/src/storage/run/checkpoint-request.ts';
 import { gpus, library, machine } from '../support/gpu-machine.ts';
 import {
@@ -33,8 +34,9 @@ const words = (line: string): string[] => line.split(' ');
 const train = (t: TestContext, line: string, ...more: string[]): Promise<Finished> =>
   trainBare(t, { backendOf: wasm, args: [...tiny, ...words(line), ...more] });
 const weightsOf = async (run: Finished) => (await run.completed()).weightsSha256;
+/** The completed steps of each checkpoint. That of a stop may lie between the two phases of a step. */
 const checkpointsOf = async ({ directory }: Finished): Promise<number[]> =>
-  (await readdir(join(directory, 'checkpoints'))).map((name) => Number(name.slice('step-'.length)));
+  (await readdir(join(directory, 'checkpoints'))).map(stepOf);
 
 describe("the coordinator's flags", { concurrency: false }, () => {
   test('decide the length of a run, its checkpoints, its files and its log', async (t) => {
