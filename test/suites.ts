@@ -21,6 +21,7 @@ export const quickFiles: readonly string[] = [
   'packages/data/src/pairs/infer-pairings.test.ts',
   'packages/data/src/tables/time-order.test.ts',
   'packages/worker/src/networks/recurrent/scan.test.ts',
+  'packages/worker/src/networks/weight-settings.test.ts',
   'test/compatibility/jit-runs.test.ts',
   'test/fit/compare-copy.test.ts',
   'test/jit/calling-convention.test.ts',
@@ -117,6 +118,7 @@ const quickGroups: Readonly<Record<string, readonly string[]>> = {
   'training here': [
     'test/compatibility/jit-runs.test.ts',
     'test/lifecycle/long-runs.test.ts',
+    'test/smoke/built-in-recipes.test.ts',
     'test/smoke/flags.test.ts',
     'test/smoke/same-bits.test.ts',
     'test/smoke/settings.test.ts',

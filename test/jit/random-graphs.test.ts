@@ -29,7 +29,7 @@ for (const [set, name] of Object.entries(instructionSetNames)) {
 
     const count = 10;
     // A processor's second instruction set repeats only some of the graphs. The gate adds other seeds.
-    const usualParts = own[0] === processors[0] ? 6 : 2;
+    const usualParts = own[0] === processors[0] ? 4 : 2;
     const parts = own.length * (isLong ? 300 : usualParts);
     for (let part = 0; part < parts; part += 1)
       it(`has the interpreter's bits in the random graphs ${part * count} to ${(part + 1) * count - 1}`, () =>

@@ -1,10 +1,10 @@
 /** Takes every setting of `setting-table.ts` through a second value, both topologies and a resume. */
 import assert from 'node:assert/strict';
-import { readFile, writeFile } from 'node:fs/promises';
+import { cp, readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { describe, test, type TestContext } from 'node:test';
 import { flagOf, type SettingName, settingNames, settingTable, sha256 } from '@lockstep/shared';
-import { type Finished, root } from '../support/harness.ts';
+import { type Finished, root, temporaryDirectory } from '../support/harness.ts';
 import { trainBare } from '../support/here.ts';
 import { wasm } from '../support/numerics.ts';
 import { assertLent, resultOf } from '../support/replicas.ts';
@@ -39,6 +39,17 @@ const usual = {
   evaluateEvery: 2,
   topology: 'star',
 };
+
+const imagesName = 'train-images-idx3-ubyte';
+
+/** The usual images, behind the 16 bytes of their header. Only a thread calls a data module. */
+const dataModule = `import { readFileSync } from 'node:fs';
+const file = readFileSync(${JSON.stringify(join(usual.data, imagesName))});
+const imageOf = (id) => [...file.subarray(16 * (id + 1), 16 * (id + 2))];
+export default {
+  fields: { image: { shape: [4, 4, 1], dtype: 'uint8' } },
+  splits: { train: { length: 96, read: (ids) => ({ image: Uint8Array.from([...ids].flatMap(imageOf)) }) } },
+};`;
 
 function train(t: TestContext, options: object, directory?: string): Promise<Finished> {
   const args = Object.entries(options).map(([name, value]) => `${flagOf(name)}=${String(value)}`);
@@ -121,6 +132,28 @@ describe('run settings', { concurrency: false }, () => {
         message: new RegExp(`cannot be resumed: .*(${flagOf(key)}|${key})`),
       });
     }
+  });
+
+  test('a resume refuses other data and another recipe', async (t) => {
+    const { directory } = await train(t, { ...usual, steps: 1 });
+    const copies = await temporaryDirectory(t);
+    const [data, recipe] = [join(copies, 'data'), join(copies, 'every-setting.mjs')];
+    await cp(usual.data, data, { recursive: true });
+    const images = await readFile(join(data, imagesName));
+    await writeFile(
+      join(data, imagesName),
+      images.map((byte, at) => (at < 16 ? byte : byte ^ 1)),
+    );
+    await writeFile(recipe, (await readFile(usual.recipe, 'utf8')).replace('0.05', '0.06'));
+    await assert.rejects(train(t, { resume: true, data }, directory), /data set is not the one/);
+    await assert.rejects(train(t, { resume: true, recipe }, directory), /recipe is not the one/);
+  });
+
+  test('data that a thread reads ahead gives the stored numbers of data in memory', async (t) => {
+    const data = join(await temporaryDirectory(t), 'images.mjs');
+    await writeFile(data, dataModule);
+    const run = await train(t, { ...usual, ...withTrials(settingNames), data });
+    assert.equal(await numbersOf(run), storedNumbers);
   });
 
   test("keep their released order, which salts a private run's key", async (t) => {

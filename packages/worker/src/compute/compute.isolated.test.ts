@@ -12,7 +12,7 @@ import {
   sumInto,
 } from '@lockstep/shared';
 import type { Backend } from '@lockstep/tensorflow';
-import { isLong } from '../../../../test/support/form.ts';
+import { isLong, scaleRuns } from '../../../../test/support/form.ts';
 import type { LocalCompute } from './compute-interface.ts';
 import { createCompute } from './compute.ts';
 import { type Context, cpu, type Loss, ready, tf, tiny } from './testing.ts';
@@ -226,14 +226,14 @@ describe('worker compute', () => {
     assert.notDeepEqual(await other.generate({ count: 6 }), images);
   });
 
-  test('leaks no tensors over 40 steps, and dispose frees all', async () => {
+  test('leaks no tensors over many steps, and dispose frees all', async () => {
     const before = tf.memory().numTensors;
     const compute = await ready();
     const [generator, discriminator] = ['generator', 'discriminator'].map((network) =>
       initialFlat(compute.manifests[network]!, 1, 1),
     );
     const counts = new Set<number>();
-    for (let step = 0; step < 40; step += 1) {
+    for (let step = 0; step < scaleRuns(40); step += 1) {
       await compute.gradient({
         phase: 0,
         round: step * 2,

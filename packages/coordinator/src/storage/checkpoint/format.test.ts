@@ -1,4 +1,5 @@
 import assert from 'node:assert/strict';
+import { join } from 'node:path';
 import { describe, test } from 'node:test';
 import { LockstepError } from '@lockstep/shared';
 import { executions } from '@lockstep/shared';
@@ -6,6 +7,7 @@ import fc from 'fast-check';
 import { scaleRuns } from '../../../../../test/support/form.ts';
 import { decodeCheckpoint } from './format.ts';
 import { type Checkpoint, decodeHeader, headerFileName } from './header.ts';
+import { readCheckpoint } from './read.ts';
 import { exampleCheckpoint, filesOf } from './testing.ts';
 
 function decode(files: ReadonlyMap<string, Uint8Array>): Checkpoint {
@@ -131,6 +133,15 @@ describe('checkpoint format', () => {
     const names = [...filesOf({ ...example, networks }).keys()];
     assert.equal(new Set(names.map((name) => name.toLowerCase())).size, 5 * 3 + 1);
     for (const name of names) assert.match(name, /^[A-Za-z0-9][A-Za-z0-9._-]*\.(bin|json)$/);
+  });
+
+  test('reads the settings of the run from a checkpoint of format 1', async () => {
+    const runs = join(import.meta.dirname, '../../../../../test/fixtures/stored-runs');
+    const { run, cursor } = await readCheckpoint(join(runs, 'format-1/checkpoints/step-000155'));
+    assert.deepEqual(
+      [run.recipe.name, run.seed, run.batchSize, run.shardCount, cursor.samplePosition],
+      ['tiny-gan', 1, 16, 3, 2480],
+    );
   });
 
   test('writes little-endian float32', () => {

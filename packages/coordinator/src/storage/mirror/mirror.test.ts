@@ -4,6 +4,7 @@ import { cp, mkdir, readdir, readFile, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { describe, test } from 'node:test';
 import { setImmediate as nextTurn } from 'node:timers/promises';
+import { scaleRuns } from '../../../../../test/support/form.ts';
 import { scratchDirectory } from '../../../../shared/src/disk/testing.ts';
 import { withOwnCopies } from '../../planning/initial-weights/bases.ts';
 import { latestCheckpoint } from '../checkpoint/read.ts';
@@ -446,7 +447,7 @@ describe('createCopy', () => {
       return readFile(join(other, 'losses.jsonl'), 'latin1');
     };
     let text = '';
-    for (let step = 0; step < 300; step += 1) {
+    for (let step = 0; step < scaleRuns(300); step += 1) {
       await write((text += `${JSON.stringify({ step, loss: step / 7 })}\n`.repeat(10)));
       if (step % 50 === 49) assert.ok((await copied()) === text, `after step ${step}`);
       assert.ok(bucket.objects.size <= 32, `${bucket.objects.size} objects`);

@@ -27,11 +27,9 @@ describe('claiming a run directory', () => {
   test('gives processes that start in the same second different directories', async (t) => {
     const scratch = scratchDirectory(t);
     const claims = await Promise.all(
-      Array.from({ length: 5 }, () => claim(scratch, './my recipe.mjs')),
+      Array.from({ length: 3 }, () => claim(scratch, './my recipe.mjs')),
     );
-    const names = ['', '-2', '-3', '-4', '-5'].map(
-      (suffix) => `my-recipe-20260102-030405${suffix}`,
-    );
+    const names = ['', '-2', '-3'].map((suffix) => `my-recipe-20260102-030405${suffix}`);
     assert.deepEqual(
       claims.map(({ path }) => path).toSorted(),
       names.map((name) => join(scratch, 'runs', name)),

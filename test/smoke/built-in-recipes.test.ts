@@ -1,0 +1,50 @@
+/**
+ * The built-in models for MNIST keep their numbers, on small images that are not square.
+ * test/numerics/built-in-recipes.test.ts has all recipes at their usual size, and says what to do if
+ * one is meant to change.
+ */
+import assert from 'node:assert/strict';
+import { describe, test, type TestContext } from 'node:test';
+import { loadRecipe } from '@lockstep/models';
+import { mnistArguments, sha256 } from '@lockstep/shared';
+import { readyCompute } from '../support/numerics.ts';
+
+const image = { shape: [8, 12, 1], range: [0, 1] } as const;
+
+/** What 0.17.0 gave: a hash of each recipe's fingerprint and its own hash, by which runs resume. */
+const stored = {
+  'conv-gan': '478ea182cee722c7',
+  'dense-gan': 'f26cb8559cfb3964',
+  gan: '5b43ac0d4768321b',
+  dcgan: 'ef885f50beeb82ba',
+  'wgan-gp': '88864635ec8be405',
+  'conditional-gan': '4740d78c6d9964cd',
+  digits: 'f1454b79a04a3992',
+  aae: '126250268c40771a',
+  vae: 'c0cb74230f5c1500',
+};
+
+async function open(t: TestContext, name: string) {
+  const { recipe, hash } = await loadRecipe(name, (settings) => {
+    const usual = mnistArguments(settings);
+    return { ...usual, data: { ...usual.data, image }, real: image };
+  });
+  const compute = await readyCompute({ ...recipe, gridRows: 1 }, 2, 1);
+  t.after(compute.dispose);
+  return { compute, hash };
+}
+
+describe('built-in recipes on wasm', { concurrency: false }, () => {
+  for (const [name, wanted] of Object.entries(stored))
+    test(`${name} keeps its losses, gradients and images`, async (t) => {
+      const { compute, hash } = await open(t, name);
+      assert.equal(sha256(hash + (await compute.fingerprint())).slice(0, 16), wanted);
+    });
+
+  test('conv-gan keeps its images with --mix', async (t) => {
+    const { compute } = await open(t, 'conv-gan');
+    const styling = { truncation: 1, arrangement: { kind: 'mix', sources: 2 } } as const;
+    const images = await compute.generate({ count: 9, styling });
+    assert.equal(sha256(images.join()).slice(0, 16), '872fc22d542677ea');
+  });
+});
