@@ -35,8 +35,11 @@ for (const [set, name] of Object.entries(instructionSetNames)) {
       it(`has the interpreter's bits in the random graphs ${part * count} to ${(part + 1) * count - 1}`, () =>
         assert.deepEqual(compareRandomGraphs(own, seed, count, part * count), []));
 
-    it('had an early stage in some of those', { skip }, () =>
-      assert.ok(earlyStages.count >= 5, `${earlyStages.count}`),
-    );
+    it('had an early stage in some of those', { skip }, () => {
+      const { count: found } = earlyStages;
+      earlyStages.count = 0;
+      // About a third of the graphs have one.
+      assert.ok(found >= (parts * count) / 10, `${found}`);
+    });
   });
 }

@@ -44,10 +44,13 @@ describe('long runs', { concurrency: false }, () => {
     assert.deepEqual((await configOf(directory)).changes, [{ afterStep: 5, learningRate: 0.001 }]);
     const { weightsSha256 } = await restarted.summary();
     assert.notDeepEqual(weightsSha256, unchanged.weightsSha256);
-    // The runs so far were stars.
     const config = ['--config', join(directory, 'config.json'), '--recipe', tinyRecipe];
-    const repeated = await train(t, { args: [...config, '--workers', '2', '--topology', 'mesh'] });
-    assert.deepEqual((await repeated.summary()).weightsSha256, weightsSha256);
+    for (const topology of ['star', 'mesh']) {
+      const repeated = await train(t, {
+        args: [...config, '--workers', '2', '--topology', topology],
+      });
+      assert.deepEqual((await repeated.summary()).weightsSha256, weightsSha256, topology);
+    }
   });
 
   test('a run ended by a bad batch resumes from its mirror with --on-nonfinite skip', async (t) => {

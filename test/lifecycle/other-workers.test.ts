@@ -28,7 +28,7 @@ import { stepsDone } from '../support/scenarios.ts';
 
 const threeInMessages = [...spawned, '--workers', '3', '--carrier', 'inline'];
 /** Workers with this environment rest between shards, so that a test can interrupt their run. */
-const paced = { [pauseVariable]: '15' };
+const paced = { [pauseVariable]: '40' };
 
 describe('other workers', { concurrency: false }, () => {
   test('6 workers with unequal shards give the same weights as 1', async (t) => {
@@ -70,7 +70,9 @@ describe('other workers', { concurrency: false }, () => {
       assert.ok(stoppedAt < steps, `stopped in the middle, at ${stoppedAt}`);
       const before = await assertAllWorked(first, 2, localCarrier);
 
-      const second = await startRun(t, { directory, args: ['--resume', ...threeInMessages] });
+      // A resumed run would start without a worker that is late.
+      const args = ['--resume', ...threeInMessages, '--min-workers', '3'];
+      const second = await startRun(t, { directory, args });
       assert.deepEqual(await outcomeOf(second), await undisturbed(t));
       // The stop may fall between the answers of a round, whose shards are then computed again.
       const repeated = before + (await assertAllWorked(second, 3, 'inline')) - steps * shardsInStep;

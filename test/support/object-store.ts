@@ -151,7 +151,10 @@ export async function startObjectStore(
   };
 }
 
-/** Starts a store, and sets this process up as its users do, until the test ends. One test at a time. */
+/**
+ * Starts a store until the test ends, and sets this process up as its users do. One test at a time.
+ * The variables stay, so that a late request goes to the closed store, and not to AWS.
+ */
 export async function useObjectStore(
   t: TestContext,
   dialect: Dialect,

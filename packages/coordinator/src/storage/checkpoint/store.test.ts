@@ -241,7 +241,7 @@ describe('a damaged checkpoint', () => {
     for (const name of fileNames(path)) {
       const file = join(path, name);
       const whole = await readFile(file);
-      for (const fraction of [0, 0.01, 0.5]) {
+      for (const fraction of [0, 0.01, 0.99]) {
         await writeFile(file, whole.subarray(0, Math.floor(whole.length * fraction)));
         const { latest, skipped } = await latestCheckpoint(store.directory);
         assert.equal(basename(latest!.path), 'step-000001', `${name} cut at ${fraction}`);
