@@ -19,6 +19,7 @@ export const quickSuites: readonly string[] = [
 export const quickFiles: readonly string[] = [
   'packages/data/src/images/pixel-cache.test.ts',
   'packages/data/src/pairs/infer-pairings.test.ts',
+  'packages/data/src/pixels/pixels.test.ts',
   'packages/data/src/tables/time-order.test.ts',
   'packages/worker/src/networks/recurrent/scan.test.ts',
   'packages/worker/src/networks/weight-settings.test.ts',

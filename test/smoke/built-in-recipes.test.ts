@@ -5,7 +5,7 @@
  */
 import assert from 'node:assert/strict';
 import { describe, test, type TestContext } from 'node:test';
-import { loadRecipe } from '@lockstep/models';
+import { builtInRecipe, loadRecipe } from '@lockstep/models';
 import { mnistArguments, sha256 } from '@lockstep/shared';
 import { readyCompute } from '../support/numerics.ts';
 
@@ -24,6 +24,40 @@ const stored = {
   vae: 'c0cb74230f5c1500',
 };
 
+/** What 0.17.0 gave: a hash of the settings of training, which no fingerprint covers. */
+const storedSettings = {
+  digits: '2fe86d92',
+  aae: '7684df56',
+  vae: '92ad7025',
+  gan: '1048d93c',
+  'gan-seed': '0fd6dfb4',
+  dcgan: 'f6ea8bb1',
+  'wgan-gp': '351398ed',
+  'conditional-gan': 'dc832738',
+  'dense-gan': 'd2d0b0d4',
+  'conv-gan': 'b56a3dc4',
+  stylegan: '6093910a',
+  pix2pix: 'b972b947',
+  cyclegan: 'e0cafc56',
+  classifier: '0090fd78',
+  'small-classifier': 'b8073506',
+  'resnet-classifier': 'd1766cb8',
+  diffusion: 'bbcd2302',
+  flow: '7c655b51',
+  pictures: '6dfced14',
+  points: '4b4cc420',
+  numbers: '3248996e',
+  table: '19eef205',
+  gpt: 'd00b5fed',
+  distilgpt2: '4bf837d6',
+  gpt2: '4bf837d6',
+  llama: 'c7f3f451',
+  dpo: '27bd3789',
+  music: '5dd3df1c',
+  sound: 'a24bc1ce',
+  video: '917e19a4',
+};
+
 async function open(t: TestContext, name: string) {
   const { recipe, hash } = await loadRecipe(name, (settings) => {
     const usual = mnistArguments(settings);
@@ -40,6 +74,14 @@ describe('built-in recipes on wasm', { concurrency: false }, () => {
       const { compute, hash } = await open(t, name);
       assert.equal(sha256(hash + (await compute.fingerprint())).slice(0, 16), wanted);
     });
+
+  test('all keep their batch sizes, lengths of training and optimizers', () => {
+    const settings = Object.keys(storedSettings).map((name) => {
+      const { batchSize, epochs, onGpu, optimizers } = builtInRecipe(name);
+      return [name, sha256(JSON.stringify([batchSize, epochs, onGpu, optimizers])).slice(0, 8)];
+    });
+    assert.deepEqual(Object.fromEntries(settings), storedSettings);
+  });
 
   test('conv-gan keeps its images with --mix', async (t) => {
     const { compute } = await open(t, 'conv-gan');

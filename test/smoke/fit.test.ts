@@ -49,6 +49,20 @@ describe('fit against model.fit', () => {
     assertClose(weightsOf(ours), weightsOf(theirs));
   });
 
+  test('trains a model that draws noise also outside of training, as a VAE does', async () => {
+    const sampling = new (class extends tf.layers.Layer {
+      static className = 'Sampling';
+      override call(inputs: Tensor | Tensor[]) {
+        const mean = [inputs].flat()[0]!;
+        return tf.add(mean, tf.randomNormal(mean.shape));
+      }
+    })({ name: 'sampling' });
+    const model = seeded(stack(sampling));
+    const before = weightsOf(model);
+    await fit(model, normal([16, 4], 1), normal([16, 1], 2), { ...quiet, batchSize: 8 });
+    assert.notDeepEqual(weightsOf(model), before);
+  });
+
   test('passes callbacks the same logs, and lets them change weights, rate or stop', async () => {
     const run = async (model: ReturnType<typeof dense>, isOurs: boolean) => {
       const seen: unknown[] = [];

@@ -76,6 +76,19 @@ describe('straggler detection', () => {
     assert.ok(Math.abs(stragglers.standings.get('d')!.lateSeconds - 0.2) < 0.02);
   });
 
+  test('measures the delay of a straggler against its number of shards', () => {
+    const stragglers = createStragglers();
+    const workers = { a: { shards: 4 }, b: { shards: 3, compute: 0.3 }, c: { shards: 5 } };
+    feed(stragglers, 12, { ...workers, d: { shards: 4 } });
+    assert.deepEqual(causes(stragglers), {
+      a: undefined,
+      b: 'compute',
+      c: undefined,
+      d: undefined,
+    });
+    assert.ok(Math.abs(stragglers.standings.get('b')!.lateSeconds - 0.3) < 0.03);
+  });
+
   test('flags workers just as fast when their shards are computed by others', () => {
     const stragglers = createStragglers();
     feed(stragglers, 2, { a: {}, b: { compute: 0.2 }, c: {}, d: { link: 0.2 } });
