@@ -63,6 +63,17 @@ describe('fit against model.fit', () => {
     assert.notDeepEqual(weightsOf(model), before);
   });
 
+  test('refuses a loss that calls Math.random, in a model of built-in layers', async () => {
+    const model = stack();
+    const loss = (target: Tensor, output: Tensor) =>
+      tf.mul(tf.squaredDifference(target, output), Math.random() < 1e-9 ? 0 : 1);
+    model.compile({ optimizer: 'sgd', loss });
+    await assert.rejects(
+      fit(model, normal([16, 4], 1), normal([16, 1], 2), quiet),
+      /A loss or a metric calls Math\.random/,
+    );
+  });
+
   test('passes callbacks the same logs, and lets them change weights, rate or stop', async () => {
     const run = async (model: ReturnType<typeof dense>, isOurs: boolean) => {
       const seen: unknown[] = [];

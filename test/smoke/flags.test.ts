@@ -4,7 +4,7 @@
  */
 import assert from 'node:assert/strict';
 import { existsSync } from 'node:fs';
-import { readdir, writeFile } from 'node:fs/promises';
+import { readdir, readFile, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { describe, test, type TestContext } from 'node:test';
 import { errorTable, system } from '@lockstep/shared';
@@ -65,6 +65,16 @@ describe("the coordinator's flags", { concurrency: false }, () => {
       doubled.directory,
     );
     assert.deepEqual(await weightsOf(still), hashes);
+    assert.match(await readFile(join(still.directory, 'coordinator.log'), 'utf8'), /step 1\/1/);
+
+    // As if it had died before its first checkpoint.
+    const { directory } = still;
+    for (const name of ['checkpoints', 'model', 'summary.json', 'losses.jsonl', 'events.jsonl'])
+      await rm(join(directory, name), { recursive: true });
+    const args = ['--resume', '--recipe', recipe];
+    const resumed = await trainBare(t, { backendOf: wasm, directory, args });
+    assert.match(resumed.output(), /has no checkpoint yet/);
+    assert.deepEqual(await weightsOf(resumed), hashes);
   });
 
   test('--keep-best keeps a checkpoint, and --patience ends the run', async (t) => {
