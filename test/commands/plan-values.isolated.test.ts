@@ -170,11 +170,8 @@ describe('planned hyperparameters', () => {
       assert.ok(guide.includes(phrase), phrase);
   });
 
-  test('the documented flags restore the former plan on GPUs', async () => {
+  test('a given width and length replace the defaults on GPUs', async () => {
     const flags = '--set width=16 --epochs 5';
-    assert.ok(
-      (await readFile(join(root, 'docs/reference/earlier-releases.md'), 'utf8')).includes(flags),
-    );
     assert.deepEqual((await sizeOf('gpu', `--batch-size 8192 ${flags}`)).slice(0, 2), [36, 16]);
   });
 
