@@ -107,8 +107,6 @@ describe('training on tables', () => {
       const rows = join(scratch, 'new.csv');
       const to = join(scratch, 'answers.csv');
       await writeFile(rows, 'note;Height;SOIL;planted;step\n=1+1;104,5;sand;;1,5\n');
-      // A release that kept no record of its results has written here before.
-      await writeFile(to, 'step;predicted_kind;probability\n2;oak;"0,5"\n');
       const predicting = start(t, 'coordinator', [
         'predict',
         '--run-dir',

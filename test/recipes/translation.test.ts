@@ -69,10 +69,8 @@ describe('pix2pix', () => {
       assert.equal((await readPng(to, 'album/tiny.png')).height, 5);
       assert.equal((await readImageFile(join(to, 'photo.JPG'))).width, 45);
     });
-    await t.test('replaces its own results, with or without a record, but no targets', async () => {
+    await t.test('replaces its own results, but no targets', async () => {
       const to = await predictImages(t, directory, join(folder, 'new'));
-      await predictImages(t, directory, join(folder, 'new'), '--to', to);
-      await rm(join(to, '.lockstep-results.jsonl'));
       await predictImages(t, directory, join(folder, 'new'), '--to', to);
       const targets = join(folder, 'domains/testB');
       await assert.rejects(
@@ -176,6 +174,11 @@ describe('pix2pix', () => {
         (await readdir(join(directory, 'evaluation'))).toSorted().join(),
         /^[^,]*-set,[^,]*-set-2$/,
       );
+      // Scores without a record stay as they are.
+      const folders = async () => (await readdir(join(directory, 'evaluation'))).toSorted();
+      await rm(join(directory, 'evaluation', (await folders())[0]!, '.lockstep-results.jsonl'));
+      await evaluate([directory, '--data', places[0]!, ...quiet]);
+      assert.match((await folders()).join(), /-set,[^,]*-set-2,[^,]*-set-3$/);
 
       // A folder with the name of the file that is written first.
       await writeFiles(folder, { 'blocked/.tmp-evaluation.json/file': '' });

@@ -35,8 +35,7 @@ export async function evaluateMedia(
   flags: TypedFlags<OptionTable>,
 ): Promise<Evaluation> {
   const { model, seed, log } = context;
-  // Released versions accept --test for media too. It has no effect.
-  refuseOtherFlags(flags, ['test'], () => `does not apply to ${media.medium.kind}`);
+  refuseOtherFlags(flags, [], () => `does not apply to ${media.medium.kind}`);
   const scores = await media.output.loadScores();
   const read = (split: 'train' | 'test'): Promise<Samples> =>
     withSplit(model, split, (dataset) => readSpacedSamples(dataset, media, mostReal));

@@ -1,6 +1,6 @@
 /** The output of `coordinator predict`: the user's table, with columns for the predictions. */
 import type { NewSample, NewSamples } from '@lockstep/data/core';
-import { LockstepError, type Logger, readAt, withFile } from '@lockstep/shared';
+import { LockstepError, type Logger } from '@lockstep/shared';
 import { csvLine } from '../common/csv-lines.ts';
 import type { BatchPredictor, Prediction, Task } from './predictor.ts';
 
@@ -69,14 +69,6 @@ export async function* predictAsCsv(
   const { recipe } = task.run;
   log.info(
     `Predicted '${task.name}' for ${answered} ${answered === 1 ? 'sample' : 'samples'}, with ${recipe.name} after step ${task.run.step}.`,
-  );
-}
-
-/** Whether a file's header ends with the columns that `predictAsCsv` adds. */
-export async function resemblesPredictions(path: string): Promise<boolean> {
-  const start = await withFile(path, 'r', (file) => readAt(file, 0, 2 ** 20));
-  return /^.*[,;\t|]"?predicted_([^,;\t|\n]*|[^"\n]*")([,;\t|]probability(_\d+)?)?\n/.test(
-    start.toString(),
   );
 }
 

@@ -12,7 +12,7 @@ import {
 } from '@lockstep/shared';
 import type { StoredRun } from '../common/stored-run.ts';
 import { alphaOf } from '../tiles/transparency.ts';
-import { encodeResult, isJpeg, resemblesResult } from './encode-result.ts';
+import { encodeResult, isJpeg } from './encode-result.ts';
 import { describeScaling, trainingSizeOf } from './preparation.ts';
 import type { Translator } from './translator.ts';
 
@@ -123,7 +123,7 @@ export async function translateFiles(
   onProgress: (share: number) => void,
   options: FileOptions = {},
 ): Promise<number> {
-  const results = openResultFiles({ flag: '--to', log, resemblesResult });
+  const results = openResultFiles({ flag: '--to', log });
   await results.check(jobs.map(({ to }) => to));
   const { translation, size, memoryBytes } = translator;
   const halfOf = await createHalfRule(run, translator, jobs[0]!.from);

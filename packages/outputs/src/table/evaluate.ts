@@ -14,16 +14,13 @@ import { tableSections } from './table-sections.ts';
 const notPrivate =
   'This evaluation is not private: it shows exact figures of the real rows, which epsilon does not cover. Do not publish it.';
 
-/** Released versions accept these flags of images for a table too. They have no effect. */
-const ignoredFlags = ['test', 'features', 'classifier'];
-
 export async function evaluateTable(
   { model, seed, log }: CommandContext,
   flags: TypedFlags<typeof evaluateFlags>,
 ): Promise<Evaluation> {
   const { recipe, settings, dataset, dataRequest: request } = model;
   if (recipe.columns === undefined) refuseCommand(model, 'numbers');
-  refuseOtherFlags(flags, ['target', ...ignoredFlags], () => 'does not apply to tables');
+  refuseOtherFlags(flags, ['target'], () => 'does not apply to tables');
   const { count = 10_000 } = flags;
   const generated = recipe.columns;
   const target = findTarget(generated, flags.target);

@@ -5,12 +5,8 @@ import { join } from 'node:path';
 import { describe, test, type TestContext } from 'node:test';
 import { openResultFiles, resultRecordName } from './result-files.ts';
 
-const open = (resembles = false, warn: (sentence: unknown) => void = () => {}) =>
-  openResultFiles({
-    flag: '--to',
-    log: { info() {}, warn },
-    resemblesResult: async () => resembles,
-  });
+const open = (warn: (sentence: unknown) => void = () => {}) =>
+  openResultFiles({ flag: '--to', log: { warn } });
 
 async function setUp(t: TestContext): Promise<{ folder: string; path: string }> {
   const folder = await mkdtemp(join(tmpdir(), 'lockstep-results-'));
@@ -39,19 +35,8 @@ describe('openResultFiles', () => {
     await rm(path);
     await open().write(path, 'result');
     await appendFile(path, ', corrected');
-    await assert.rejects(open(true).write(path, 'result'), /has changed since/);
+    await assert.rejects(open().write(path, 'result'), /has changed since/);
     assert.equal(await readFile(path, 'utf8'), 'result, corrected');
-  });
-
-  test('backs up an unrecorded result only if the new one differs', async (t) => {
-    const { folder } = await setUp(t);
-    for (const text of ['old', 'new']) {
-      await writeFile(join(folder, text), text);
-      await open(true).write(join(folder, text), 'new');
-    }
-    const backups = join(folder, '.lockstep-replaced');
-    const texts = (await readdir(backups)).map((name) => readFile(join(backups, name), 'utf8'));
-    assert.deepEqual(await Promise.all(texts), ['old']);
   });
 
   test('warns when it replaces the result of another known input', async (t) => {
@@ -59,7 +44,7 @@ describe('openResultFiles', () => {
     const warnings: unknown[] = [];
     const writes = [['one'], ['two', 'a'], ['three', 'a'], ['three', 'moved'], ['four', 'b']];
     for (const [text, input] of writes)
-      await open(false, (each) => warnings.push(each)).write(path, text!, undefined, input);
+      await open((each) => warnings.push(each)).write(path, text!, undefined, input);
     assert.match(
       warnings.join('\n'),
       /^.*a.csv held the result of moved, which that of b .*--to\.$/,

@@ -9,22 +9,15 @@ import { appendFile, lstat, readFile } from 'node:fs/promises';
 import { basename, dirname, join, resolve } from 'node:path';
 import { LockstepError } from '../program/errors.ts';
 import type { Logger } from '../program/logger.ts';
-import { renamePatiently } from '../program/rename.ts';
 import { ignoring, makeDirectory, onDisk, writeFileAtomically } from './files.ts';
 import { objectIn } from './json.ts';
 
 export const resultRecordName = '.lockstep-results.jsonl';
-const backupFolderName = '.lockstep-replaced';
 
 interface ResultOptions {
   /** The flag that names the destination, such as `--to`. */
   readonly flag: string;
-  readonly log: Pick<Logger, 'info' | 'warn'>;
-  /**
-   * Whether a file without a record looks like a result, as of a release that kept no records. That
-   * is a guess, so such a file is moved to a backup folder if the new result differs from it.
-   */
-  readonly resemblesResult?: (path: string) => Promise<boolean>;
+  readonly log: Pick<Logger, 'warn'>;
 }
 
 export interface ResultFiles {
@@ -49,7 +42,7 @@ export interface ResultFiles {
 interface ResultOrigin {
   /** Identifies all that the result was computed from, the model included. */
   readonly source?: string | undefined;
-  /** Names the data that it was computed from, such as a real path. 0.14.0 recorded none. */
+  /** Names the data that it was computed from, such as a real path. */
   readonly input?: string | undefined;
 }
 
@@ -62,7 +55,7 @@ const refusals = {
   changed: 'which has changed since Lockstep wrote it',
   special: 'which is not a regular file',
 } as const;
-type FileState = 'replaceable' | 'unrecorded' | keyof typeof refusals;
+type FileState = 'replaceable' | keyof typeof refusals;
 
 /** Reads the record of each folder once. */
 function openRecords() {
@@ -95,9 +88,8 @@ function openRecords() {
   };
 }
 
-export function openResultFiles({ flag, log, resemblesResult }: ResultOptions): ResultFiles {
+export function openResultFiles({ flag, log }: ResultOptions): ResultFiles {
   const { entriesOf, entryOf, append } = openRecords();
-  let hasBackups = false;
   let hasWarned = false;
 
   async function stateOf(path: string): Promise<FileState> {
@@ -105,8 +97,7 @@ export function openResultFiles({ flag, log, resemblesResult }: ResultOptions): 
     if (stats?.isFile() === false) return 'special';
     // An empty file, as mktemp makes it, holds nothing to lose.
     if (stats === undefined || stats.size === 0) return 'replaceable';
-    if ((await entriesOf(path)).length === 0)
-      return (await onDisk(path, async () => resemblesResult?.(path))) ? 'unrecorded' : 'foreign';
+    if ((await entriesOf(path)).length === 0) return 'foreign';
     return (await entryOf(path)) === undefined ? 'changed' : 'replaceable';
   }
 
@@ -114,8 +105,7 @@ export function openResultFiles({ flag, log, resemblesResult }: ResultOptions): 
     const refused: string[] = [];
     for (const path of paths) {
       const state = await stateOf(path);
-      if (state !== 'replaceable' && state !== 'unrecorded')
-        refused.push(`${path}, ${refusals[state]}`);
+      if (state !== 'replaceable') refused.push(`${path}, ${refusals[state]}`);
     }
     if (refused.length === 0) return;
     const [more, them] =
@@ -126,24 +116,9 @@ export function openResultFiles({ flag, log, resemblesResult }: ResultOptions): 
     );
   }
 
-  async function backUp(path: string, sha256: string): Promise<void> {
-    const folder = join(dirname(path), backupFolderName);
-    await makeDirectory(folder);
-    await renamePatiently(path, join(folder, `${sha256.slice(0, 8)}-${basename(path)}`));
-    if (!hasBackups)
-      log.info(
-        `${path} looks like an earlier result, but there is no record of it. Such files are moved to ${folder}, which you can delete.`,
-      );
-    hasBackups = true;
-  }
-
   /** Checks the path again, since computing takes time, and records its next content. */
   async function claim(path: string, entry: Entry): Promise<void> {
-    const state = await stateOf(path);
-    if (state === 'unrecorded') {
-      const former = (await hashFile(path))!;
-      if (former !== entry.sha256) await backUp(path, former);
-    } else if (state !== 'replaceable') await check([path]);
+    await check([path]);
     const replaced = hasWarned ? undefined : await entryOf(path);
     if (replaced !== undefined && isOfOtherInput(replaced, entry)) {
       log.warn(

@@ -2,7 +2,8 @@
  * `coordinator evaluate`: writes the scores of what a model generates and of its recipe's
  * evaluations, as evaluation.json and report.html. The same seed gives the same digits.
  */
-import { readFile, realpath } from 'node:fs/promises';
+import { existsSync } from 'node:fs';
+import { realpath } from 'node:fs/promises';
 import { basename, join } from 'node:path';
 import {
   findOutputKind,
@@ -99,7 +100,7 @@ export async function evaluate(argv: readonly string[]): Promise<number> {
           'usage',
           `${flagOf(name)} is for models that translate files of images. Drop it.`,
         );
-    const files = openResultFiles({ flag: '--to', log, resemblesResult: resemblesEvaluation });
+    const files = openResultFiles({ flag: '--to', log });
     const scored = opensOwnData ? options : { data: otherData };
     const input = await describeInput(scored);
     // The scores of other data do not replace those of the test split.
@@ -144,11 +145,14 @@ async function describeInput({ data, fields, splits }: Partial<EvaluateOptions>)
   ].join(' ');
 }
 
-/** The first of `wanted`, `wanted-2` and so on that holds no scores of another input. */
+/** The first of `wanted`, `wanted-2` and so on without scores of another input, or unrecorded ones. */
 async function findOwnFolder(wanted: string, input: string, files: ResultFiles): Promise<string> {
   for (let number = 1; ; number += 1) {
     const folder = number === 1 ? wanted : `${wanted}-${number}`;
-    if (((await files.originOf(join(folder, scoresName)))?.input ?? input) === input) return folder;
+    const scores = join(folder, scoresName);
+    const origin = await files.originOf(scores);
+    if (origin === undefined ? !existsSync(scores) : (origin.input ?? input) === input)
+      return folder;
   }
 }
 
@@ -162,9 +166,6 @@ async function kindOpensOwnData(options: EvaluateOptions): Promise<boolean> {
   const { recipe } = (await readTrainedRun({ ...options, ...withoutData }, silentLogger)).prepared;
   return kinds.some((kind) => kind === findOutputKind(recipe));
 }
-
-const resemblesEvaluation = async (path: string): Promise<boolean> =>
-  /"weightsSha256"|<title>Evaluation of /.test(await readFile(path, 'utf8'));
 
 async function prepareProcess(
   run: StoredRun,

@@ -9,11 +9,12 @@ import {
   filePath,
   listClasses,
   LockstepError,
+  openResultFiles,
   type OptionTable,
   parseCommandLine,
   plainLogger,
-  whole,
   type ResultFiles,
+  whole,
 } from '@lockstep/shared';
 import {
   checkFields,
@@ -39,7 +40,6 @@ import { planModel } from '../../planning/plan-run.ts';
 import type { ConfiguredModel } from '../../planning/plan.ts';
 import { inheritOptions } from '../../planning/fine-tuning/earlier-run.ts';
 import { gridOf, mediaOf, readSamples, sampleLines, type Samples } from './samples.ts';
-import { openNamedResults } from '../named-results.ts';
 
 const ownTable = {
   count: { default: 8, describe: 'Number of samples to show', check: whole(0, 1024) },
@@ -164,7 +164,7 @@ export async function inspect(argv: readonly string[]): Promise<number> {
         samples,
         medium && withOutput(medium),
         out,
-        openNamedResults('--out', options.data, log),
+        openResultFiles({ flag: '--out', log }),
       );
   } finally {
     dataset.close();

@@ -10,7 +10,6 @@ import {
   loadTranslator,
   planImageFiles,
   predictAsCsv,
-  resemblesPredictions,
   translateFiles,
 } from '@lockstep/outputs/predict';
 import {
@@ -120,7 +119,7 @@ export async function predict(argv: readonly string[]): Promise<number> {
   const table = await task.source.open(data, sheet);
   if (to !== undefined && (await realpath(to).catch(() => undefined)) === (await realpath(data)))
     throw new LockstepError('usage', `--to ${to} would overwrite the data. Give another file.`);
-  const results = openResultFiles({ flag: '--to', log, resemblesResult: resemblesPredictions });
+  const results = openResultFiles({ flag: '--to', log });
   if (to !== undefined) await results.check([to]);
   for (const note of table.notes) log.info(note);
   for (const warning of table.warnings ?? []) log.warn(warning);

@@ -4,12 +4,12 @@ import { refuseCommand } from '@lockstep/outputs';
 import {
   LockstepError,
   makeDirectory,
+  openResultFiles,
   type OptionTable,
   systemErrorCode,
   whole,
   writeFileAtomically,
 } from '@lockstep/shared';
-import { openNamedResults } from '../named-results.ts';
 import { readCommandFlags, samplingTable, withTrained } from '../trained/with-trained.ts';
 
 const sampleTable = {
@@ -73,9 +73,7 @@ export async function sample(argv: readonly string[]): Promise<number> {
     });
     // The default folder is Lockstep's own, and needs no record of what it wrote there.
     const write =
-      options.to === undefined
-        ? writeFileAtomically
-        : openNamedResults('--to', model.dataRequest.path, log).write;
+      options.to === undefined ? writeFileAtomically : openResultFiles({ flag: '--to', log }).write;
     const { values, backend } = await model.generate({ sampleSeed: seed, ...request });
     for await (const [name, content] of files(values)) await write(join(directory, name), content);
     log.info(
