@@ -5,15 +5,7 @@
  * machine.
  */
 import { spawnSync } from 'node:child_process';
-import {
-  chmodSync,
-  mkdirSync,
-  mkdtempSync,
-  readlinkSync,
-  rmSync,
-  symlinkSync,
-  writeFileSync,
-} from 'node:fs';
+import { chmodSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { TestContext } from 'node:test';
@@ -53,18 +45,14 @@ export function addProgram(machine: Machine, name: string, body: string): void {
   chmodSync(path, 0o755);
 }
 
-/** Puts an installation into the machine's store as 0.7.2 does: a folder and the link to it. */
+/** Puts an installation into the machine's store whose record lacks its libraries. */
 export function addEarlierBuild(machine: Machine): void {
-  mkdirSync(join(machine.store, 'tensorflow-before'));
-  writeFileSync(
-    join(machine.store, 'tensorflow-before', 'build.json'),
-    '{"key":"before","files":[]}',
-  );
-  symlinkSync('tensorflow-before', join(machine.store, 'tensorflow'));
+  mkdirSync(join(machine.store, 'tensorflow'));
+  writeFileSync(join(machine.store, 'tensorflow', 'build.json'), '{"key":"before","files":[]}');
 }
 
 export function currentBuild(machine: Machine): string {
-  return readlinkSync(join(machine.store, 'tensorflow'));
+  return JSON.parse(readFileSync(join(machine.store, 'tensorflow', 'build.json'), 'utf8')).key;
 }
 
 export interface Outcome {

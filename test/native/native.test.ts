@@ -19,11 +19,11 @@ function assertRefused(machine: Machine, outcome: Outcome, sentence: RegExp, exi
   );
   assert.match(outcome.errors, /^lockstep-native: .+\n$/);
   assert.equal(outcome.status, exitCode);
-  assert.equal(currentBuild(machine), 'tensorflow-before');
+  assert.equal(currentBuild(machine), 'before');
   const builds = readdirSync(machine.store).filter(
     (name) => !['.gitignore', 'tensorflow.download'].includes(name),
   );
-  assert.deepEqual(builds.sort(), ['tensorflow', 'tensorflow-before']);
+  assert.deepEqual(builds, ['tensorflow']);
 }
 
 const playing = (platform: string, arch: string): string =>

@@ -104,7 +104,7 @@ async function makePlan({ kind, libtensorflow }: Request, context: Context): Pro
     // The libraries tell systems apart, which may share a project: Windows and its WSL.
     isMetBy: (record) =>
       isDeepStrictEqual(record.wheels, wheels) &&
-      record.files.some(({ path }) => pin.libraries.includes(path)),
+      pin.libraries.some((path) => record.libraries?.includes(path)),
     obtain: (directory) =>
       obtainPinned(
         { ...pin, wheels: needs.wheels },

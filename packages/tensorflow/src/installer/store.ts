@@ -3,17 +3,7 @@
  * made beside it, as `tensorflow.tmp-XXXXXX`, and then takes its name. No link is made, since Windows
  * wants a privilege for that.
  */
-import {
-  chmod,
-  mkdir,
-  mkdtemp,
-  readdir,
-  readFile,
-  readlink,
-  rm,
-  stat,
-  writeFile,
-} from 'node:fs/promises';
+import { chmod, mkdir, mkdtemp, readdir, readFile, rm, stat, writeFile } from 'node:fs/promises';
 import { isAbsolute, join, relative, resolve } from 'node:path';
 import {
   freeBytesAt,
@@ -152,8 +142,6 @@ export async function replaceFolder<Kept extends BuildRecord>(
   make: (directory: string) => Promise<Kept>,
 ): Promise<Kept> {
   await refuseForeign(name);
-  // Up to 0.7.2, `name` is a link to the folder `name-XXXXXX`.
-  const linked = await readlink(join(storeDirectory(), name)).catch(() => '');
   const directory = await mkdtemp(join(storeDirectory(), temporaryName(name)));
   try {
     // mkdtemp's 0700 would keep it from workers of another user. A disk without modes may refuse.
@@ -161,7 +149,6 @@ export async function replaceFolder<Kept extends BuildRecord>(
     const record = await make(directory);
     await writeFile(join(directory, 'build.json'), `${JSON.stringify(record, null, 2)}\n`);
     await swap(directory, join(storeDirectory(), name));
-    if (linked.startsWith(`${name}-`)) await removeFolder(linked);
     await sweep(name);
     return record;
   } catch (error) {

@@ -1,7 +1,7 @@
 /** Finds the TensorFlow that `lockstep-native` has installed. */
 import { existsSync, readFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
-import { basename, join, resolve } from 'node:path';
+import { join, resolve } from 'node:path';
 import { commandFor, LockstepError } from '@lockstep/shared';
 import { storeDirectory } from './store-directory.ts';
 
@@ -23,10 +23,7 @@ export interface TensorFlowRecord extends BuildRecord {
   readonly tensorflow: string;
   /** Absent for a TensorFlow of the user's own. */
   readonly wheels?: readonly { readonly name: string; readonly version: string }[] | undefined;
-  /**
-   * In the order of loading. Absent up to 0.7.2, which lists them among the files, in the opposite
-   * order.
-   */
+  /** In the order of loading. An installation without them is damaged, and is installed again. */
   readonly libraries?: readonly string[];
 }
 
@@ -82,9 +79,7 @@ export function findInstallation(kind: NativeKind): Installation | undefined {
   const files = record.files.map(({ path }) => resolve(directory, path));
   const missing = files.find((path) => !existsSync(path));
   if (missing !== undefined) refuse(`lacks ${missing}`);
-  const libraries =
-    record.libraries ??
-    files.filter((path) => basename(path).startsWith('libtensorflow')).toReversed();
+  const libraries = record.libraries ?? refuse('has a build.json that names no libraries');
   return { directory, libraries: libraries.map((path) => resolve(directory, path)) };
 }
 
