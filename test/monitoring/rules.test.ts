@@ -37,15 +37,7 @@ describe('promtool', { skip }, () => {
   test('accepts the configuration with a token', () =>
     check(['check', 'config', '--syntax-only', 'prometheus-with-token.yaml']));
   test('finds no problems in the rules', () =>
-    check([
-      'check',
-      'rules',
-      '--lint=all',
-      '--lint-fatal',
-      'recording.yaml',
-      'former-names.yaml',
-      'alerts.yaml',
-    ]));
+    check(['check', 'rules', '--lint=all', '--lint-fatal', 'recording.yaml', 'alerts.yaml']));
   test('confirms that every alert fires exactly when it should', () =>
     check(['test', 'rules', ...readdirSync(tests).map((file) => join(tests, file))]));
 

@@ -9,7 +9,6 @@ import { isDeepStrictEqual } from 'node:util';
 import { describe, test } from 'node:test';
 import { flagOf, type OptionSpec, type OptionTable, parseCommandLine } from '@lockstep/shared';
 import { parseCommandLine as parseCoordinator } from '../../packages/coordinator/src/options/command-line.ts';
-import { formerTable } from '../../packages/coordinator/src/options/former-names.ts';
 import { optionTable, sourceTable } from '../../packages/coordinator/src/options/option-table.ts';
 import {
   optionsWithoutEffect,
@@ -22,7 +21,7 @@ import { resolveOptions as resolveWorker } from '../../packages/worker/src/optio
 import { temporaryDirectory } from '../support/harness.ts';
 
 const tables: Readonly<Record<string, OptionTable>> = {
-  coordinator: { ...sourceTable, ...optionTable, ...formerTable },
+  coordinator: { ...sourceTable, ...optionTable },
   worker: workerTable,
 };
 const numbers = [2, 3, 0.01, 0.02];
@@ -39,8 +38,8 @@ const texts = [
   ',',
   'a:min',
   'a:max',
-  'tunesXla',
-  'ordersSums',
+  'pinsCudnnEngine',
+  'sumsShardsOnGpu',
 ];
 const places = ['ipc://a', 'ipc://b', 'https://a/', 'https://b/', 's3://a', 's3://b'];
 
@@ -133,7 +132,6 @@ describe('option sources', () => {
         code: 'config-invalid',
         message: new RegExp(`'${name}'`),
       });
-      if (name in formerTable) continue;
       let outcome: unknown;
       try {
         outcome = resolved({ [name]: value })[name];
@@ -158,7 +156,7 @@ describe('option sources', () => {
 
   test('an overridden option, or one missing its prerequisite, is reported', async () => {
     const commandLine = await parseCoordinator(
-      '--set a=1 b=1 --set a=2 --xla --execution eager --mesh-port 5600'.split(' '),
+      '--set a=1 b=1 --set a=2 --mesh-port 5600'.split(' '),
     );
     const base = { path: 'options.json', file: { backend: 'wasm' } };
     const warnings = [
@@ -169,7 +167,6 @@ describe('option sources', () => {
       await resolveWorker(line.split(' '), (each) => warnings.push(each));
     assert.deepEqual(warnings, [
       "--set a is given more than once: '2' is used, and not '1'.",
-      '--xla is now --execution xla. It has no effect when the new name is given too.',
       '--backend has no effect without --spawn: give it to each worker.',
       '--mesh-port has no effect without --spawn: give it to each worker.',
       '--hold-out has no effect without --data.',

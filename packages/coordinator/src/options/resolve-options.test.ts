@@ -1,13 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
-import {
-  defaultsOf,
-  durationMs,
-  flagOf,
-  leavesHost,
-  LockstepError,
-  newestArithmetic,
-} from '@lockstep/shared';
+import { defaultsOf, durationMs, flagOf, leavesHost, LockstepError } from '@lockstep/shared';
 import { parseCommandLine } from './command-line.ts';
 import { checkBatch, checkWorkers, type ConfigFile, resolveOptions } from './resolve-options.ts';
 import { type Options, optionNames, optionTable } from './option-table.ts';
@@ -103,41 +96,25 @@ describe('coordinator options', () => {
     test(`rejects '${line}', naming the option`, () => refused(line, 'usage', pattern));
   }
 
-  for (const [line, expected, present] of [
-    [
-      '--sample-every 3',
-      { gridEvery: 3, execution: 'graph' },
-      ['--sample-every is now --grid-every'],
-    ],
-    [
-      '--sample-every 3 --grid-every 4',
-      { gridEvery: 4, execution: 'graph' },
-      ['--sample-every is now --grid-every'],
-    ],
-    [
-      '--no-compile',
-      { gridEvery: undefined, execution: 'eager' },
-      ['--no-compile is now --execution eager'],
-    ],
-    [
-      '--xla --compile',
-      { gridEvery: undefined, execution: 'xla' },
-      ['--compile is now --execution graph', '--xla is now --execution xla'],
-    ],
-  ] as const) {
-    test(`accepts the deprecated names in '${line}' and suggests the current ones`, async () => {
-      const { gridEvery, execution } = await parse(line);
-      assert.deepEqual({ gridEvery, execution }, expected);
-      const { warnings } = await parseCommandLine(line.split(' '));
-      const effect = line.includes('--grid-every')
-        ? 'It has no effect when the new name is given too.'
-        : 'The former name still works.';
-      assert.deepEqual(
-        warnings,
-        present.map((sentence) => `${sentence}. ${effect}`),
-      );
-    });
-  }
+  test('refuses --arithmetic as unknown, and does not take it for --arithmetic-without', async () => {
+    const unknown = /^Unknown argument: arithmetic\. See coordinator --help all\.$/;
+    for (const line of [
+      '--arithmetic 14',
+      '--arithmetic=14',
+      '--arithmetic',
+      '--arithmetic pinsCudnnEngine',
+      '--resume --arithmetic 14',
+    ])
+      await refused(line, 'usage', unknown);
+    await refused(
+      '',
+      'config-invalid',
+      /^config\.json: 'arithmetic' is not an option [\w ]+\. Remove it\.$/,
+      {
+        arithmetic: 14,
+      } as ConfigFile,
+    );
+  });
 
   test('the checkpoint interval is a step count or a duration, also in a config file', async () => {
     for (const [typed, value] of [
@@ -235,7 +212,6 @@ describe('coordinator options', () => {
       ['--shards 2', '--shards'],
       ['--batch-size 32', '--batch-size'],
       ['--execution eager', '--execution'],
-      ['--arithmetic 1', '--arithmetic'],
       ['--wire bf16', '--wire'],
       ['--allow-mixed-numerics', '--allow-mixed-numerics'],
     ] as const) {
@@ -289,19 +265,6 @@ describe('coordinator options', () => {
     ]);
     assert.deepEqual(await set('--resume --set depth=2 width=32'), base.file.set);
     assert.deepEqual(await set('--recipe pictures --set width=8'), ['width=8']);
-  });
-
-  test('a stored run keeps its arithmetic version, defaulting to the first', async () => {
-    const arithmeticOf = async (file: ConfigFile): Promise<number> =>
-      (await parse('', file)).arithmetic;
-    assert.deepEqual(
-      [
-        await arithmeticOf({ about: {} }),
-        await arithmeticOf({ about: {}, arithmetic: 2 }),
-        await arithmeticOf({}),
-      ],
-      [1, 2, newestArithmetic],
-    );
   });
 
   test("--keep-best keeps a resumed run's direction, and demands one for unknown metrics", async () => {

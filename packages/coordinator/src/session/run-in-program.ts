@@ -8,6 +8,7 @@ import {
 } from '@lockstep/shared';
 import type { CommandLine } from '../options/command-line.ts';
 import { type Options, optionNames, sourceTable } from '../options/option-table.ts';
+import { suggestOption } from '../options/suggest-option.ts';
 import { createConsole } from '../reporting/console.ts';
 import { createLogFile } from '../reporting/log-file.ts';
 import type { ProgressStream } from '../reporting/progress.ts';
@@ -83,7 +84,7 @@ export function commandLineOf({
   if (unknown !== undefined)
     throw new LockstepError(
       'usage',
-      `train has no option '${unknown}'. It has ${optionNames.join(', ')}.`,
+      `train has no option '${unknown}'. ${suggestOption(unknown, optionNames, 'TrainOptions')}`,
     );
   return {
     typed,

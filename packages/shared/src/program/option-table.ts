@@ -24,7 +24,7 @@ export interface OptionSpec {
   readonly defaultDescription?: string;
   /** The placeholder for the value in --help, instead of the check's. */
   readonly placeholder?: string;
-  /** Hides a former name, or an option for programs, from --help. */
+  /** Hides an option for programs from --help. */
   readonly isHidden?: true;
   readonly check: Check;
 }
