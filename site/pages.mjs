@@ -4,7 +4,6 @@
 import { cpSync, mkdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { dirname, join, posix } from 'node:path';
 import { pageOf, root } from './contents.mjs';
-import { moved } from './moved.mjs';
 
 const pages = join(root, 'site/pages');
 
@@ -40,14 +39,4 @@ for (const document of documents) {
   // A search finds the manual, and not the accounts of tests and decisions.
   const isManual = /^(README\.md|docs\/(start|guides|reference|benchmarks)\/)/.test(document);
   write(pageOf(document), isManual ? text : `---\nsearch: false\n---\n\n${text}`);
-}
-
-for (const [name, place] of Object.entries(moved)) {
-  const [document, anchor] = place.split('#');
-  const address = pageOf(document).replace(/\.md$/, '.html');
-  const script = `location.replace('${address}' + (location.hash || '${anchor === undefined ? '' : `#${anchor}`}'))`;
-  write(
-    `public/${name}.html`,
-    `<!doctype html><title>Moved</title><script>${script}</script><a href="${address}">This page has moved.</a>\n`,
-  );
 }

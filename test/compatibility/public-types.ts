@@ -1,7 +1,7 @@
 /**
- * What programs and recipes of the last release may say, for the compiler: each type that @lockstep/coordinator
- * exports, and each field of a recipe. Never run; if it no longer compiles, neither do they.
- * Nothing is ever taken out.
+ * What programs and recipes that follow the manual may say, for the compiler: each type that
+ * @lockstep/coordinator exports, and each field of a recipe. Never run; if it no longer compiles,
+ * neither do they.
  */
 import {
   type Apply,
@@ -30,11 +30,57 @@ import {
   type TrainOptions,
 } from '@lockstep/coordinator';
 
-export type { ShortEvaluation, ShortPhase, ShortRecipe } from '@lockstep/coordinator';
+export type {
+  AdaptedLlama,
+  Augmentation,
+  Base,
+  BaseSpec,
+  BaseWeight,
+  BaseWeights,
+  CaptionSpec,
+  ClassSpec,
+  EditSource,
+  EvaluationLine,
+  FitArgs,
+  FitDatasetArgs,
+  FitOptions,
+  Given,
+  GivenColumn,
+  ImageStatistics,
+  LlamaOptions,
+  LoopState,
+  MediumFormat,
+  Needs,
+  PictureSpec,
+  Prediction,
+  Predictor,
+  RecipeArguments,
+  RecipeFunction,
+  ResNetOptions,
+  Settings,
+  ShortEvaluation,
+  ShortPhase,
+  ShortRecipe,
+  TensorFlowOptions,
+  TrainingStep,
+} from '@lockstep/coordinator';
 
-// Released types that have since been renamed, or are now used only by other packages.
-export type { MediaFile, References, Samples, Understanding } from '@lockstep/data';
-export type { Given, RecipeGiven, Writing } from '@lockstep/shared';
+// The manual offers the types of recipes from this package too.
+export type {
+  Apply,
+  DataSpec,
+  GenerateContext,
+  Given as SharedGiven,
+  InputSpec,
+  Needs as SharedNeeds,
+  OptimizerSpec,
+  Phase,
+  PhaseContext,
+  PhaseResult,
+  Recipe,
+  RecipeArguments as SharedArguments,
+  ShortRecipe as SharedShortRecipe,
+} from '@lockstep/shared';
 
 const image: RealSpec = { shape: [4], range: [0, 1] };
 const label: NumberSpec = { shape: [], dtype: 'int32', classes: 2 };

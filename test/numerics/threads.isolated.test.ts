@@ -5,7 +5,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import {
-  applyGradients,
+  applySummedGradient,
   atOnce,
   type Constraint,
   inputRows,
@@ -78,7 +78,7 @@ test('optimizers, clipping, averages and constraints are bit-identical for any t
               1,
             );
             const options = threads === undefined ? { step } : { step, threads };
-            assert.ok(atOnce(applyGradients([...model.values()], recipe, gradient, options)));
+            assert.ok(atOnce(applySummedGradient([...model.values()], gradient, options)));
           }
           return savedModel(model);
         });

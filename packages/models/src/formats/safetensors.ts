@@ -82,14 +82,8 @@ export function checkTensor({ name, path, dtype, shape, bytes }: StoredTensor): 
     );
 }
 
-/**
- * Reads the bytes of a tensor of floats, as they are stored, into a buffer of their own.
- *
- * @public
- * @example
- * const values = float32Of(stored.dtype, await readTensor(stored));
- */
-export function readTensor(stored: StoredTensor): Promise<Buffer> {
+/** Reads the bytes of a tensor of floats, as they are stored, into a buffer of their own. */
+function readTensor(stored: StoredTensor): Promise<Buffer> {
   checkTensor(stored);
   return readRange(stored.path, stored.start, stored.bytes);
 }

@@ -18,7 +18,3 @@ export function withoutStateArguments<Result>(model: LayersModel, serialize: () 
     calls.forEach((call, index) => (call.callArgs = given[index]!));
   }
 }
-
-/** Returns `model.getConfig()`. */
-export const configOf = (model: LayersModel): ReturnType<LayersModel['getConfig']> =>
-  withoutStateArguments(model, () => model.getConfig());

@@ -11,8 +11,7 @@
 const machineCodeOf = ['6.0', '7.0', '8.0', '8.9', '9.0'] as const;
 /** First version of cuDNN that does not support GPUs older than `oldestForNewCudnn`. */
 const newCudnn = '9.11';
-/** @public */
-export const oldestForNewCudnn = '7.5';
+const oldestForNewCudnn = '7.5';
 
 /** Oldest driver that supports CUDA 12. */
 const oldestDriver = '525.60';

@@ -13,7 +13,6 @@ import { oneThread, type Threads } from '../numbers/share.ts';
 import { type Manifest, movedLength } from '../numbers/tensor/manifest.ts';
 import { type Ranges, rangesWithin } from '../numbers/tensor/sparse-flat.ts';
 import { squaredNormOfRanges } from '../numbers/tensor/sparse-norm.ts';
-import type { Recipe } from '../recipe/recipe.ts';
 import { constrain } from './constraints.ts';
 import { clipScale, type Optimizer } from './optimizer.ts';
 import { moveState } from './state.ts';
@@ -132,16 +131,6 @@ export function* applySummedGradient<Network extends TrainedNetwork>(
     });
   }
   return updated;
-}
-
-/** The released form of `applySummedGradient`. The optimizers know their recipe's settings. */
-export function applyGradients<Network extends TrainedNetwork>(
-  networks: readonly Network[],
-  _recipe: Pick<Recipe, 'optimizers'>,
-  gradient: Float32Array,
-  options: HostOptions<Network>,
-): Chunked<UpdatedNetwork[] | undefined> {
-  return applySummedGradient(networks, gradient, options);
 }
 
 /** Multiplies in float64, and rounds once. With `ranges`, it multiplies only their elements. */

@@ -7,7 +7,7 @@ import { readFileSync } from 'node:fs';
 import { describe, test } from 'node:test';
 import { atOnce } from '../numbers/chunked.ts';
 import type { OptimizerSpec, Schedule } from '../recipe/optimizers.ts';
-import { applyGradients } from './apply-gradients.ts';
+import { applySummedGradient } from './apply-gradients.ts';
 import { scheduleFactor } from './schedule.ts';
 import { createOptimizer } from './update-rules.ts';
 
@@ -28,9 +28,8 @@ const { initial, gradients, optimizers, schedules } = JSON.parse(
   readFileSync(file, 'utf8'),
 ) as Fixture;
 
-/** Through `applyGradients`, which clips by norm. */
+/** Through `applySummedGradient`, which clips by norm. */
 function train(spec: OptimizerSpec): Float32Array {
-  const recipe = { optimizers: { only: spec } };
   const { length } = initial;
   const parameters = [
     { name: 'w', shape: [length], offset: 0, initializer: { kind: 'constant', value: 0 } },
@@ -45,7 +44,7 @@ function train(spec: OptimizerSpec): Float32Array {
     state: undefined,
   };
   gradients.forEach((gradient, step) =>
-    assert.ok(atOnce(applyGradients([network], recipe, Float32Array.from(gradient), { step }))),
+    assert.ok(atOnce(applySummedGradient([network], Float32Array.from(gradient), { step }))),
   );
   return network.weights;
 }

@@ -1,5 +1,5 @@
 /**
- * Zero-copy passes, which released names call "in place": shards are computed without tensors. Kernels
+ * Zero-copy passes, which the interfaces call "in place": shards are computed without tensors. Kernels
  * read weights and inputs where they lie, as in the coordinator's shared memory, and write the gradient
  * where it is needed next.
  *

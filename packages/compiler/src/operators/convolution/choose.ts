@@ -115,7 +115,6 @@ export function chooseConvolutions(
   };
 }
 
-/** @public */
 export const fastConvolutions = chooseConvolutions((cheapest, isShifted) =>
   isShifted ? 'direct' : cheapest,
 );

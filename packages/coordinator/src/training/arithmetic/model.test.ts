@@ -6,7 +6,7 @@ import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import {
   answerLength,
-  applyGradients as applyInParts,
+  applySummedGradient as applyInParts,
   atOnce,
   inputRows,
   type Manifest,
@@ -63,7 +63,7 @@ describe('model update', () => {
   for (const bad of [Number.NaN, Infinity, -Infinity]) {
     test(`is skipped for a gradient containing one ${bad}`, () => {
       const network = networkWith(recipeWith({ kind: 'adam', learningRate: 1e-3 }));
-      applyGradients([network], sgd, normals(1), { step });
+      applyGradients([network], normals(1), { step });
       const before = structuredClone({
         weights: network.weights.slice(),
         state: network.optimizer.state(),
@@ -71,7 +71,7 @@ describe('model update', () => {
       for (const at of [0, 7, 8191, 8192, length - 1]) {
         const gradient = normals(2);
         gradient[at] = bad;
-        assert.equal(applyGradients([network], sgd, gradient, { step }), undefined);
+        assert.equal(applyGradients([network], gradient, { step }), undefined);
       }
       assert.deepEqual(
         { weights: network.weights.slice(), state: network.optimizer.state() },
@@ -84,7 +84,6 @@ describe('model update', () => {
     const network = networkWith(sgd);
     const [applied] = applyGradients(
       [network],
-      sgd,
       new Float32Array(length).fill(3.4028234663852886e38),
       { step },
     )!;
@@ -100,7 +99,7 @@ describe('model update', () => {
       const recipe = recipeWith({ kind: 'sgd', learningRate: 0.5, clipNorm });
       const network = networkWith(recipe);
       const before = network.weights.slice();
-      const [applied] = applyGradients([network], recipe, gradient, { step })!;
+      const [applied] = applyGradients([network], gradient, { step })!;
       assert.ok(Math.abs(applied!.gradientNorm / norm - 1) < 1e-12);
       const scale = clipNorm < norm ? Math.fround(clipNorm / applied!.gradientNorm) : 1;
       const expected = before.map(
@@ -134,7 +133,7 @@ describe('model update', () => {
       const bits = bitsOf(first);
       assert.deepEqual(bits, bitsOf(before));
       assert.equal(weightsToSend(network), first);
-      applyGradients([network], sgd, normals(1), {
+      applyGradients([network], normals(1), {
         step,
         beforeChange: () => sent.prepareToChange(network, isBeingSent!, oneThread),
       });
@@ -152,10 +151,10 @@ describe('model update', () => {
     const recipe = recipeWith({ kind: 'adam', learningRate: 1e-3 });
     const straight = createModel(recipe, manifests, 1, undefined);
     for (let round = 1; round <= 3; round += 1)
-      applyGradients([straight.get('only')!], recipe, normals(round), { step });
+      applyGradients([straight.get('only')!], normals(round), { step });
     const resumed = createModel(recipe, manifests, 1, undefined, saved(straight));
     for (const model of [straight, resumed])
-      applyGradients([model.get('only')!], recipe, normals(4), { step });
+      applyGradients([model.get('only')!], normals(4), { step });
     assert.deepEqual(saved(resumed), saved(straight));
   });
 
@@ -177,12 +176,12 @@ describe('model update', () => {
     for (let round = 1; round <= 3; round += 1) {
       const gradients = [normals(round).subarray(0, 5), normals(round + 10)];
       const flat = Float32Array.of(...gradients[0]!, ...gradients[1]!);
-      const stats = applyGradients(together, recipe, flat, { step, isMeasured: true });
+      const stats = applyGradients(together, flat, { step, isMeasured: true });
       assert.deepEqual(
         stats,
         alone.map(
           (network, index) =>
-            applyGradients([network], recipe, gradients[index]!, { step, isMeasured: true })![0],
+            applyGradients([network], gradients[index]!, { step, isMeasured: true })![0],
         ),
       );
       assert.deepEqual(
@@ -190,7 +189,7 @@ describe('model update', () => {
         alone.map(({ weights }) => bitsOf(weights)),
       );
       for (const at of [2, 5 + 8192])
-        assert.equal(applyGradients(together, recipe, flat.with(at, NaN), { step }), undefined);
+        assert.equal(applyGradients(together, flat.with(at, NaN), { step }), undefined);
     }
   });
 
@@ -218,9 +217,7 @@ describe('model update', () => {
       0,
       1,
     );
-    const { turns, value } = turnsOf(
-      applyInParts([network], sgd, gradient, { step, isMeasured: true }),
-    );
+    const { turns, value } = turnsOf(applyInParts([network], gradient, { step, isMeasured: true }));
     // Of the norm, and of the update.
     assert.equal(turns, 4);
     assert.deepEqual(
@@ -268,9 +265,9 @@ describe('model update', () => {
     assert.equal(answer.length, answerLength(Object.values(both)));
     const before = structuredClone(saved(moved));
     for (const at of [10, 12])
-      assert.equal(applyGradients(networks, recipe, answer.with(at, NaN), { step }), undefined);
+      assert.equal(applyGradients(networks, answer.with(at, NaN), { step }), undefined);
     assert.deepEqual(saved(moved), before);
-    const stats = applyGradients(networks, recipe, answer, { step })!;
+    const stats = applyGradients(networks, answer, { step })!;
     assert.deepEqual(
       stats.map(({ gradientNorm }) => gradientNorm ** 2).map(Math.round),
       [14, 77, 194],

@@ -9,7 +9,7 @@ const addressOf = (path: string): string => new URL(path, import.meta.url).href;
 /**
  * Builds a network with the caller's TensorFlow.js, and gives it the exported weights.
  *
- * @public
+ * @public The user's code imports it from an export's folder.
  */
 export async function loadNetwork(tf: Tf, name: string): Promise<LayersModel> {
   const run = (await (await fetch(addressOf('export.json'))).json()) as ExportedRun;

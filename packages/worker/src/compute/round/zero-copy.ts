@@ -1,6 +1,6 @@
 /**
  * The zero-copy passes of a round on `jit`. No tensor is made: kernels read the weights in shared memory
- * or in their message, and write the gradient into the answer. Released names call this "in place".
+ * or in their message, and write the gradient into the answer. The interfaces call this "in place".
  */
 import { childrenOf, free, type ShardOutcome, shardsUnder, type TreeNode } from '@lockstep/shared';
 import type { InPlacePass, InPlacePhase } from '@lockstep/tensorflow';
