@@ -89,7 +89,16 @@ const stop = new Promise<Stop>((resolve) =>
 const { code, reason } = await runWorker({
   endpoint,
   connect: (events) => connect(endpoint, peer, events),
-  identity: { peer, name, host: hostname(), pid: process.pid, backend: 'none', device: 'none' },
+  identity: {
+    peer,
+    name,
+    host: hostname(),
+    machine: 'here',
+    pid: process.pid,
+    startedMs: performance.timeOrigin,
+    backend: 'none',
+    device: 'none',
+  },
   reconnectTimeoutMs: 60_000,
   stopTimeoutMs: 25_000,
   sharing: noSharing,

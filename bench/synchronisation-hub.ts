@@ -178,7 +178,6 @@ function workMessage(peer: PeerId, round: number, shard: number, payload: Work['
     task: 'gradient',
     phase: 0,
     shards: [shard],
-    pictures: 0,
     ...weights,
   };
 }

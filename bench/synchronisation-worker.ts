@@ -15,6 +15,7 @@ import {
   encode,
   inlineCarrier,
   openRegion,
+  version,
 } from '@lockstep/shared';
 import type { Chunked, Pieces, Result, ToWorker, Welcome, Work } from '@lockstep/shared';
 import { toWorker } from '@lockstep/shared';
@@ -38,7 +39,10 @@ function main(
         peer,
         name: peer,
         host: 'here',
+        machine: 'here',
         pid: process.pid,
+        startedMs: 0,
+        version,
         backend: 'none',
         device: 'none',
       };

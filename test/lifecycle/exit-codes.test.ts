@@ -75,7 +75,15 @@ const cases: Readonly<
       const endpoint = await coordinatorOfVersion(t, 99);
       return {
         program: start(t, 'worker', ['--connect', endpoint, '--backend', 'jit']),
-        says: /^worker: The coordinator speaks protocol version 99, this worker \d+: install the same Lockstep version on both\.$/m,
+        says: /^worker: The coordinator has a Lockstep with protocol version 99, and this worker has Lockstep [\d.]+\. Install the same release on both\.$/m,
+      };
+    },
+    'the refusal of a coordinator of another protocol': async (t) => {
+      const refusal = { type: 'refuse', reason: 'Install Lockstep 9.9.9.' };
+      const endpoint = await coordinatorOfVersion(t, 99, refusal);
+      return {
+        program: start(t, 'worker', ['--connect', endpoint, '--backend', 'jit', '--persistent']),
+        says: /^worker: The coordinator refused this worker, which has Lockstep [\d.]+: Install Lockstep 9\.9\.9\.$/m,
       };
     },
   },
@@ -177,13 +185,13 @@ function twinsRecipe(t: TestContext): Promise<string> {
 }
 
 /** Starts a false coordinator that answers every message in another protocol version. */
-async function coordinatorOfVersion(t: TestContext, version: number): Promise<string> {
+async function coordinatorOfVersion(t: TestContext, version: number, answer = {}): Promise<string> {
   const router = new Router({ linger: 0 });
   t.after(() => router.close());
   await router.bind('tcp://127.0.0.1:*');
   void (async () => {
     for await (const [peer] of router)
-      await router.send([peer!, new Packr({ useRecords: false }).pack([version, {}])]);
+      await router.send([peer!, new Packr({ useRecords: false }).pack([version, answer])]);
   })();
   return router.lastEndpoint!;
 }

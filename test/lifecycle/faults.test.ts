@@ -15,6 +15,7 @@ import {
   listen,
   protocolVersion,
   toCoordinator,
+  version,
 } from '@lockstep/shared';
 import { Packr } from 'msgpackr';
 import { Dealer } from 'zeromq';
@@ -257,13 +258,14 @@ describe('faults', { concurrency: 2, skip: needsProc }, () => {
       'the first a',
       async () => (await eventsNamed(run, 'worker-joined')).length === 1,
     );
-    const [ancient] = await asStranger(t, endpoint, [packr.pack([99, { type: 'hello' }])]);
-    assert.match(
-      ancient!,
-      new RegExp(
-        `The worker sent protocol version 99, not ${protocolVersion}: install Lockstep \\S+ \\(protocol ${protocolVersion}\\) on its machine`,
-      ),
-    );
+    // It has the name of the worker that has joined, which must not be displaced.
+    const other = { type: 'hello', name: 'a', host: 'far', version: '9.9.9' };
+    for (const protocol of [protocolVersion, 99]) {
+      const [refusal] = await asStranger(t, endpoint, [packr.pack([protocol, other])]);
+      const sentence = `The worker has Lockstep 9.9.9, and the coordinator has Lockstep ${version}. Install Lockstep ${version} on far.`;
+      assert.ok(refusal!.includes(sentence) && refusal!.includes('version-mismatch'), refusal);
+      await eventually(run, 'the refusal', () => run.output().includes(sentence));
+    }
     const liars = [
       [Buffer.alloc(0)],
       [randomBytes(100)],

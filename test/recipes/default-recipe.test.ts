@@ -92,9 +92,7 @@ describe('default recipe', () => {
 
   test("the documented flags reproduce the weights of 0.9.0's default", async (t) => {
     const flags = '--set depth=0 decay=false classes=false';
-    assert.ok(
-      (await readFile(join(root, 'CHANGELOG.md'), 'utf8')).includes(flags),
-    );
+    assert.ok((await readFile(join(root, 'CHANGELOG.md'), 'utf8')).includes(flags));
     const run = await trainHere(t, {
       args: `${flags} --backend wasm --steps 4 --batch-size 8 --shards 2`.split(' '),
       inherits: true,

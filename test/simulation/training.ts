@@ -10,7 +10,6 @@ import { type Dataset, fileDataset, residentFile } from '@lockstep/data';
 import { loadRecipe } from '@lockstep/models/core';
 import {
   mnistArguments,
-  newestArithmetic,
   type Recipe,
   type RunSettings,
   sequence,
@@ -103,7 +102,6 @@ async function compile({ hasLazyPhases, ...run }: Omit<Run, 'onNonfinite'>): Pro
     ...run,
     recipe: { name: recipe.name, hash },
     execution: 'graph',
-    arithmetic: newestArithmetic,
   } as const;
   return { recipe, settings, compute: await buildCompute(recipe, settings) };
 }

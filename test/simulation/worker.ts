@@ -52,6 +52,7 @@ export async function startWorker(life: Life): Promise<Outcome> {
   const { link, backends = [usualBackend] } = slot;
   const { clock, pid } = process;
   let backend = backends[0]!;
+  const host = isSpread ? slot.name : 'host';
   const hasData = pid % 3 === 1;
   const done: WorkDone = { jobs: [], isConnected: false, hadReplica: false };
   const { registry, ...observer } = createMetrics({
@@ -72,8 +73,8 @@ export async function startWorker(life: Life): Promise<Outcome> {
       peer: process.name,
       name,
       metricsAddress: metricsAddressOf(name),
-      // Without a host of its own, it is a worker of a release that knows no probes.
-      ...(isSpread ? { host: slot.name, version: '0' } : { host: 'host' }),
+      host,
+      machine: host,
       ...(backends.length > 1 && { followsRun: true }),
       pid,
       backend,

@@ -188,6 +188,7 @@ async function work(
       peer,
       name,
       host: hostname(),
+      machine: hostname(),
       pid: process.pid,
       backend: backend.name,
       device: backend.device,

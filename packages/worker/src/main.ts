@@ -20,7 +20,6 @@ import {
   type Stop,
   stopSignals,
   systemClock,
-  version,
 } from '@lockstep/shared';
 import { compileUpdates, createRestart } from '@lockstep/tensorflow';
 import type { Options } from './options/option-table.ts';
@@ -67,7 +66,6 @@ async function main(): Promise<number> {
       host: hostname(),
       machine: await readMachineId(),
       pid: process.pid,
-      version,
       ...identify(),
       ...traits,
       startedMs,

@@ -87,7 +87,6 @@ test('a worker processes long tensors in chunks, yielding and queueing other mes
         task: 'gradient',
         phase: 0,
         shards: [0],
-        pictures: 0,
         versions: { only: 1 },
         sends: ['only'],
         sampleBytes: 0,
@@ -114,7 +113,16 @@ test('a worker processes long tensors in chunks, yielding and queueing other mes
         };
         return { send, close: async () => {} };
       },
-      identity: { peer: 'w', name: 'w', host: 'h', pid: 1, backend: 'b', device: 'd' },
+      identity: {
+        peer: 'w',
+        name: 'w',
+        host: 'h',
+        pid: 1,
+        machine: 'm',
+        startedMs: 0,
+        backend: 'b',
+        device: 'd',
+      },
       reconnectTimeoutMs: 60_000,
       stopTimeoutMs: 5000,
       sharing: noSharing,

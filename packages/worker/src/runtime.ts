@@ -18,6 +18,7 @@ import {
   type Stop,
   type Timer,
   withPauses,
+  version,
 } from '@lockstep/shared';
 import { obtainBases } from '@lockstep/models/core';
 import { createJobs, type JobsOptions } from './compute/jobs.ts';
@@ -38,7 +39,7 @@ import type { MemorySharing } from './wire/sharing.ts';
 export interface RuntimeOptions
   extends Options, Omit<JobsOptions, 'observer' | 'emit' | 'answerMemory' | 'beginTransfer'> {
   readonly connect: (events: ClientEvents) => ClientTransport;
-  readonly identity: Omit<Hello, 'type' | 'region'>;
+  readonly identity: Omit<Hello, 'type' | 'version' | 'region'>;
   readonly sharing: MemorySharing;
   readonly observer?: Observer;
   /**
@@ -99,7 +100,12 @@ export async function runWorker(options: RuntimeOptions): Promise<Outcome> {
 
   function* perform(effect: Effect): Chunked<void> {
     if (effect.do === 'hello')
-      send(encode({ type: 'hello', ...identity, region: sharing.offer }, paddingFor(endpoint)));
+      send(
+        encode(
+          { type: 'hello', version, ...identity, region: sharing.offer },
+          paddingFor(endpoint),
+        ),
+      );
     else if (effect.do === 'ready')
       send(encode({ ...effect.message, ...describeSharing(sharing) }));
     else if (effect.do === 'send') {

@@ -2,7 +2,15 @@
  * Valid messages of every type, for the run of `coordinator/src/training/core/testing.ts`: four
  * shards, two networks of two parameters each.
  */
-import { atOnce, cover, type Fence, inlineCarrier, type Message, ready } from '@lockstep/shared';
+import {
+  atOnce,
+  cover,
+  type Fence,
+  inlineCarrier,
+  type Message,
+  ready,
+  version,
+} from '@lockstep/shared';
 import type { Chance } from './hostile-frames.ts';
 
 export const runId = 'r';
@@ -56,7 +64,18 @@ function tensors(count: number): {
 
 export function helloOf(peer: string, name = peer): Sent {
   return {
-    message: { type: 'hello', peer, name, host: 'h', pid: 1, backend: 'wasm', device: 'cpu' },
+    message: {
+      type: 'hello',
+      peer,
+      name,
+      host: 'h',
+      pid: 1,
+      machine: 'm',
+      startedMs: 0,
+      version,
+      backend: 'wasm',
+      device: 'cpu',
+    },
     frames: [],
   };
 }
@@ -122,6 +141,7 @@ export function slicesOf(fence: Fence, loan: number, segment: number): Sent {
       ...fence,
       loan,
       stage: 'scatter',
+      sentMs: 0,
       segment,
       nodes,
       outcomes: [],
@@ -216,7 +236,6 @@ export function toWorker(fence: Fence, workId: number, by: Chance): Sent {
     task: 'gradient',
     phase: 0,
     shards: [0, 1],
-    pictures: 0,
     versions,
     sends: ['generator'],
     sampleBytes: 8,

@@ -21,6 +21,7 @@ import {
   systemClock,
   toWorker,
   type Work,
+  version,
 } from '@lockstep/shared';
 import type { Plan } from './core/plan.ts';
 import { startOfRun } from './core/cursor.ts';
@@ -139,7 +140,17 @@ async function played(
     clock: systemClock,
     isTraced,
   });
-  send({ type: 'hello', name: 'w', host: 'h', pid: 1, backend: 'b', device: 'd' });
+  send({
+    type: 'hello',
+    name: 'w',
+    host: 'h',
+    pid: 1,
+    machine: 'm',
+    startedMs: 0,
+    version,
+    backend: 'b',
+    device: 'd',
+  });
   const parameters = [{ name: 'only/kernel', shape: [size], offset: 0, initializer }];
   const manifests: Manifests = { only: { parameters, length: size, topology: {} } };
   send({ type: 'ready', manifests, fingerprint: 'c'.repeat(64), carrier: 'inline' });
@@ -177,6 +188,7 @@ describe('coordinator runtime', () => {
     const saved = 'write-checkpoint';
     const expected = [
       'welcome',
+      'notice',
       ...round,
       saved,
       ...round,
@@ -229,6 +241,7 @@ describe('coordinator runtime', () => {
     assert.deepEqual(ending, { outcome: 'failed', code: 'compute-failed', reason: 'No memory.' });
     assert.deepEqual(notes, [
       'welcome',
+      'notice',
       'work',
       'apply-round',
       'work',
@@ -297,8 +310,9 @@ describe('coordinator runtime', () => {
         notes.push(event.do);
     };
     assert.equal((await played(onEvent, (type) => notes.push(type), until)).outcome, 'completed');
-    assert.deepEqual(notes.slice(0, 8), [
+    assert.deepEqual(notes.slice(0, 9), [
       'welcome',
+      'notice',
       'work',
       'waiting',
       'apply-round',
@@ -321,7 +335,7 @@ describe('coordinator runtime', () => {
       () => Promise.reject(error),
     );
     assert.deepEqual(ending, { outcome: 'failed', code: 'data-invalid', reason: error.message });
-    assert.deepEqual(notes, ['welcome', 'work', 'bye', 'closed']);
+    assert.deepEqual(notes, ['welcome', 'notice', 'work', 'bye', 'closed']);
   });
 });
 

@@ -74,8 +74,7 @@ export const errorTable = {
   refused: { exitCode: 15, meaning: 'the coordinator refused this worker' },
   'version-mismatch': {
     exitCode: 16,
-    meaning:
-      'coordinator and worker speak different protocol versions, or the worker does not know a setting of the run',
+    meaning: 'coordinator and worker have different releases or builds of Lockstep',
   },
   'recipe-mismatch': { exitCode: 17, meaning: 'coordinator and worker hold different recipes' },
   'numerics-mismatch': {

@@ -12,6 +12,7 @@ import {
 } from './codec.ts';
 import { cut } from './transport/pieces.ts';
 import { slices } from './mesh-messages.ts';
+import { version } from '../program/version.ts';
 import { type Message, protocolVersion, toCoordinator, toWorker } from './messages.ts';
 
 const fence = { runId: 'r', term: 1, peer: 'i', round: 3 };
@@ -31,7 +32,18 @@ const manifest = {
 };
 
 const examples: { [T in Message['type']]: Extract<Message, { type: T }> } = {
-  hello: { type: 'hello', peer: 'i', name: 'w', host: 'h', pid: 1, backend: 'wasm', device: 'cpu' },
+  hello: {
+    type: 'hello',
+    peer: 'i',
+    name: 'w',
+    host: 'h',
+    pid: 1,
+    machine: 'm',
+    startedMs: 0,
+    version,
+    backend: 'wasm',
+    device: 'cpu',
+  },
   ready: {
     type: 'ready',
     ...fence,
@@ -76,7 +88,6 @@ const examples: { [T in Message['type']]: Extract<Message, { type: T }> } = {
     task: 'gradient',
     phase: 0,
     shards: [0, 1],
-    pictures: 0,
     versions: { g: 1 },
     sends: ['g'],
     sampleBytes: 3,
@@ -88,6 +99,7 @@ const examples: { [T in Message['type']]: Extract<Message, { type: T }> } = {
     ...fence,
     loan: 7,
     stage: 'scatter',
+    sentMs: 0,
     segment: 0,
     nodes: [{ level: 1, index: 0 }],
     outcomes: [],
@@ -246,13 +258,31 @@ describe('codec', () => {
       assert.match((ready(address) as { reason: string }).reason, /contact\.address/, address);
   });
 
-  test('distinguishes a protocol version mismatch from garbage', () => {
-    const other = decode(toWorker, [packr.pack([protocolVersion + 1, { anything: true }])]);
-    assert.deepEqual(
-      { ok: other.ok, version: (other as { version?: number }).version },
-      { ok: false, version: protocolVersion + 1 },
-    );
-    assert.equal((decode(toWorker, [packr.pack('x')]) as { version?: number }).version, undefined);
+  test('tells another release from garbage, whatever its messages look like', () => {
+    const otherOf = (...envelope: unknown[]): unknown =>
+      (decode(toCoordinator, [packr.pack(envelope)]) as { otherRelease?: unknown }).otherRelease;
+    for (const protocol of [protocolVersion - 1, protocolVersion, protocolVersion + 1])
+      assert.deepEqual(otherOf(protocol, { type: 'hello', version: '9.9.9', host: 'far' }), {
+        name: 'Lockstep 9.9.9',
+        host: 'far',
+        refusal: undefined,
+      });
+    const name = 'a Lockstep with protocol version 99';
+    for (const message of [
+      null,
+      3,
+      { type: 'hello', version },
+      { type: 'hello', version: 'x'.repeat(129) },
+    ])
+      assert.deepEqual(otherOf(99, message), { name, host: undefined, refusal: undefined });
+    assert.deepEqual(otherOf(99, { type: 'refuse', reason: 'No.' }), {
+      name,
+      host: undefined,
+      refusal: 'No.',
+    });
+    assert.equal(otherOf(protocolVersion, examples.hello), undefined);
+    assert.equal(otherOf(protocolVersion, { type: 'hello', version: 1 }), undefined);
+    assert.equal(otherOf('x'), undefined);
   });
 
   test('refuses no frames, an oversized header and a header that is not msgpack', () => {

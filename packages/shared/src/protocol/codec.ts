@@ -6,7 +6,8 @@
 import { Packr, Unpackr } from 'msgpackr';
 import { z } from 'zod';
 import type { Manifests } from '../numbers/tensor/manifest.ts';
-import type { Draft } from './message-fields.ts';
+import { version } from '../program/version.ts';
+import { type Draft, name, sentence } from './message-fields.ts';
 import { type Message, protocolVersion } from './messages.ts';
 import { framesOf, join } from './transport/pieces.ts';
 import type { Frames, Pieces } from './transport/transport.ts';
@@ -80,10 +81,33 @@ export function manifestsBytes(manifests: Manifests): number {
 export type Decoded<M> =
   /** A valid message. `frames`: its tensors, each frame in pieces. */
   | { readonly ok: true; readonly message: M; readonly frames: readonly Pieces[] }
-  /**
-   * A message that cannot be used. `version`: the sender's, if it speaks another protocol version.
-   */
-  | { readonly ok: false; readonly reason: string; readonly version?: number };
+  /** A message that cannot be used. `otherRelease` is present if that is the cause. */
+  | { readonly ok: false; readonly reason: string; readonly otherRelease?: OtherRelease };
+
+/** What can be read in a message of any release, so that both sides can say what to install. */
+interface OtherRelease {
+  /** What the sender has: 'Lockstep 1.2.3' by its HELLO, else the version of its protocol. */
+  readonly name: string;
+  /** The host that a worker's HELLO names. */
+  readonly host: string | undefined;
+  /** The sentence of a coordinator's REFUSE, which names its release. */
+  readonly refusal: string | undefined;
+}
+
+/** Undefined if nothing shows that the sender is of another release. */
+function findOtherRelease(protocol: number, message: unknown): OtherRelease | undefined {
+  const fields = Object(message) as Readonly<Record<string, unknown>>;
+  const read = (type: string, field: string, schema: z.ZodString): string | undefined =>
+    fields['type'] === type ? schema.safeParse(fields[field]).data : undefined;
+  const release = read('hello', 'version', name);
+  const isOther = release !== undefined && release !== version;
+  if (!isOther && protocol === protocolVersion) return undefined;
+  return {
+    name: isOther ? `Lockstep ${release}` : `a Lockstep with protocol version ${protocol}`,
+    host: read('hello', 'host', name),
+    refusal: read('refuse', 'reason', sentence),
+  };
+}
 
 /**
  * Decodes and checks a received message. Never throws: what a peer sends is not an error of this
@@ -100,9 +124,10 @@ export function decode<M>(schema: z.ZodType<M>, pieces: Pieces): Decoded<M> {
   if (envelope === undefined) return { ok: false, reason: 'a header that is not msgpack' };
   if (!Array.isArray(envelope) || envelope.length !== 2 || typeof envelope[0] !== 'number')
     return { ok: false, reason: 'a header that is not [version, message]' };
-  const [version, message] = envelope as [number, unknown];
-  if (version !== protocolVersion)
-    return { ok: false, reason: `protocol version ${version}, not ${protocolVersion}`, version };
+  const [protocol, message] = envelope as [number, unknown];
+  const otherRelease = findOtherRelease(protocol, message);
+  if (otherRelease !== undefined)
+    return { ok: false, reason: `a message of ${otherRelease.name}`, otherRelease };
   const whole = withLongField(message, frames[1]);
   if (typeof whole === 'string') return { ok: false, reason: whole };
   const parsed = checked(compiledOnceBusy(schema), whole.message);

@@ -15,20 +15,20 @@ const options = {
   writing: { prompt: [7], length: 9, temperature: 0 },
 } as const;
 
-/** Requests, and the fields in which released programs send and expect them. */
+/** Requests, and their fields in WORK. */
 const cases: readonly (readonly [GenerateRequest, object])[] = [
-  [{ count: 1 }, { pictures: 1 }],
+  [{ count: 1 }, { count: 1 }],
   [
     { count: 2, sampleSeed: 5, ...options },
-    { pictures: 2, pictureSet: 5, ...options },
+    { count: 2, sampleSeed: 5, ...options },
   ],
   [
     { count: 1, input: { call: 'describe', samples } },
-    { pictures: 1, call: 'describe' },
+    { count: 1, call: 'describe' },
   ],
   [
     { count: 3, pictureClass: 0, input: { call: 'edit', samples, strength: 0 } },
-    { pictures: 3, pictureClass: 0, call: 'edit', strength: 0 },
+    { count: 3, pictureClass: 0, call: 'edit', strength: 0 },
   ],
 ];
 
@@ -36,7 +36,7 @@ const defined = (fields: object): object =>
   Object.fromEntries(Object.entries(fields).filter(([, value]) => value !== undefined));
 
 describe('generate request', () => {
-  test('round-trips through the released fields of WORK, without its callback', () => {
+  test('round-trips through the fields of WORK, without its callback', () => {
     for (const [request, fields] of cases) {
       assert.deepEqual(defined(toGenerateFields({ ...request, onToken: () => {} })), fields);
       assert.deepEqual(defined(fromGenerateFields(generateFields.parse(fields), samples)), request);

@@ -47,6 +47,8 @@ const writing = z
 
 /** The options of a request. One that is added here reaches the worker with no other change. */
 const options = z.object({
+  /** The seed of the random inputs. 0, the default, gives the samples of the run's previews. */
+  sampleSeed: count.exactOptional(),
   /**
    * The class of all samples, or the words of their caption. By default each row of a grid has its
    * own.
@@ -67,8 +69,6 @@ type Options = Draft<z.infer<typeof options>>;
 export interface GenerateRequest extends Options {
   /** How many images, rows or texts to generate, or how many samples to describe. */
   readonly count: number;
-  /** The seed of the random inputs. 0, the default, gives the samples of the run's previews. */
-  readonly sampleSeed?: number | undefined;
   readonly input?: ImagesInput | EditInput | undefined;
   /** Callback for each token of the first text as soon as it is chosen, with `writing.streams`. */
   readonly onToken?: ((token: number, index: number) => void) | undefined;
@@ -90,13 +90,10 @@ interface EditInput {
   readonly strength: number;
 }
 
-/**
- * A request as fields of WORK, whose payload holds the samples of its `input`. Released workers
- * know `count` as `pictures`, which is 0 in other tasks, and `sampleSeed` as `pictureSet`.
- */
+/** A request as fields of WORK, whose payload holds the samples of its `input`. */
 export const generateFields = z.object({
-  pictures: count.max(maximumImages),
-  pictureSet: count.exactOptional(),
+  /** Absent in other tasks, which generate nothing. */
+  count: count.max(maximumImages).exactOptional(),
   ...options.shape,
   call: z.enum(['describe', 'edit', 'predict']).exactOptional(),
   strength: z.number().min(0).max(1).exactOptional(),
@@ -107,8 +104,7 @@ export type GenerateFields = Draft<z.infer<typeof generateFields>>;
 export function toGenerateFields(request: GenerateRequest): GenerateFields {
   const { input } = request;
   return {
-    pictures: request.count,
-    pictureSet: request.sampleSeed,
+    count: request.count,
     ...pickOptions(request),
     call: input?.call,
     strength: input?.call === 'edit' ? input.strength : undefined,
@@ -117,8 +113,8 @@ export function toGenerateFields(request: GenerateRequest): GenerateFields {
 
 /** Reads the request in a WORK. `samples`: those of its payload. */
 export function fromGenerateFields(fields: GenerateFields, samples: Uint8Array): GenerateRequest {
-  const { pictures, pictureSet, call, strength } = fields;
-  const request = { count: pictures, sampleSeed: pictureSet, ...pickOptions(fields) };
+  const { call, strength } = fields;
+  const request = { count: fields.count ?? 0, ...pickOptions(fields) };
   if (call === 'describe' || call === 'predict') return { ...request, input: { call, samples } };
   if (call === 'edit' && strength !== undefined)
     return { ...request, input: { call, samples, strength } };

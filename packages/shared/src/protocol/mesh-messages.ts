@@ -64,7 +64,7 @@ export const slices = z.object({
   region: region.exactOptional(),
   isAccepted: flag,
   /** When the message was sent, by the sender's clock. */
-  sentMs: z.number().exactOptional(),
+  sentMs: z.number(),
   /**
    * The least difference that the sender has seen between the `sentMs` of the receiver's messages
    * and their arrival (`worker/src/mesh/peer-clocks.ts`).

@@ -4,11 +4,11 @@ import { LockstepError } from '@lockstep/shared';
 import { followRun } from './follow-run.ts';
 
 /** A worker that starts on jit. The fingerprint of its computations is the name of their backend. */
-async function follow(backends: string[] | undefined, installed: string[], failing?: string) {
+async function follow(backends: string[], installed: string[], failing?: string) {
   let current = 'jit';
   const warnings: string[] = [];
   const compute = await followRun(
-    { ...(backends && { backends }) },
+    { backends },
     {
       current: () => current,
       hasTensorFlow: () => installed.includes('tensorflow'),
@@ -34,12 +34,7 @@ describe('a worker with --backend auto', () => {
     assert.deepEqual(await follow(usual, usual), ['jit']);
     assert.deepEqual(await follow(['tensorflow', 'jit'], usual), ['tensorflow']);
     assert.deepEqual(await follow(['tensorflow', 'jit'], ['jit', 'wasm']), ['jit']);
-    assert.deepEqual(await follow(['of a later release', 'cuda', 'wasm'], usual), ['wasm']);
-  });
-
-  test('does not take jit for a coordinator of an earlier release', async () => {
-    assert.deepEqual(await follow(undefined, usual), ['tensorflow']);
-    assert.deepEqual(await follow(undefined, ['jit', 'wasm']), ['wasm']);
+    assert.deepEqual(await follow(['unknown', 'cuda', 'wasm'], usual), ['wasm']);
   });
 
   test('gives a model with which jit fails to TensorFlow, and says so', async () => {

@@ -13,9 +13,6 @@ import {
 import type { Compute } from '../compute/compute-interface.ts';
 import type { Run } from '../core/events.ts';
 
-/** The backends of a run whose coordinator names none: it is of a release before `jit`. */
-const formerBackends = ['tensorflow', 'wasm'];
-
 export interface Switchable {
   /** The backend that is loaded now. */
   readonly current: () => string;
@@ -30,7 +27,7 @@ export interface Switchable {
  * that fails with them, its `fallback` gets its turn.
  */
 export async function followRun(
-  { backends = formerBackends, generatesOnly }: Pick<Run, 'backends' | 'generatesOnly'>,
+  { backends = [], generatesOnly }: Pick<Run, 'backends' | 'generatesOnly'>,
   { current, load, createCompute, hasTensorFlow }: Switchable,
   log: Pick<Logger, 'debug' | 'warn'>,
 ): Promise<Compute> {

@@ -23,7 +23,6 @@ const order: Order = {
   task: 'gradient',
   phase: 0,
   shards: [0],
-  pictures: 0,
   versions: { g: 0, d: 0 },
   sends: ['g', 'd'],
   sampleBytes: 0,

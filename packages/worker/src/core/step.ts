@@ -117,7 +117,7 @@ function takeStart(state: State, start: StartOrder): Effect[] {
     return [
       { do: 'send', message: { type: 'need', ...splitFence(start).fence, workId, networks } },
     ];
-  const asWork = { type: 'work', task: 'gradient', pictures: 0, isStarted: true } as const;
+  const asWork = { type: 'work', task: 'gradient', isStarted: true } as const;
   return takeWork(state, { ...start, ...next, ...asWork });
 }
 

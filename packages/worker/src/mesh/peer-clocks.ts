@@ -21,8 +21,6 @@ export function createPeerClocks() {
       { sentMs, leastLagMs }: Pick<Slices, 'sentMs' | 'leastLagMs'>,
       nowMs: number,
     ): number {
-      // Workers of earlier releases send no timestamp.
-      if (sentMs === undefined) return nowMs;
       const lagMs = Math.min(nowMs - sentMs, inward.get(member) ?? Infinity);
       inward.set(member, lagMs);
       if (leastLagMs !== undefined) outward.set(member, leastLagMs);

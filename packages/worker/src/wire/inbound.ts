@@ -8,12 +8,12 @@ import {
   type Chunked,
   type PeerId,
   type Pieces,
-  protocolVersion,
   type RoundMessage,
   splitFence,
   type StartMessage,
   toWorker,
   type Work,
+  version,
 } from '@lockstep/shared';
 import type { Event, WorkTensors } from '../core/events.ts';
 import type { BasePieces } from './base-pieces.ts';
@@ -32,8 +32,12 @@ export interface Receiver {
 export function* receive(pieces: Pieces, receiver: Receiver): Chunked<Event | undefined> {
   const { peer, sharing, sendSegment, basePieces, ignore } = receiver;
   const decoded = decode(toWorker, pieces);
-  if (!decoded.ok && decoded.version !== undefined) {
-    const reason = `The coordinator speaks protocol version ${decoded.version}, this worker ${protocolVersion}: install the same Lockstep version on both.`;
+  if (!decoded.ok && decoded.otherRelease !== undefined) {
+    const { name, refusal } = decoded.otherRelease;
+    const reason =
+      refusal === undefined
+        ? `The coordinator has ${name}, and this worker has Lockstep ${version}. Install the same release on both.`
+        : `The coordinator refused this worker, which has Lockstep ${version}: ${refusal}`;
     return { type: 'failed', code: 'version-mismatch', reason };
   }
   if (!decoded.ok || decoded.message.peer !== peer) {

@@ -11,7 +11,7 @@ const backends = ['jit', 'tensorflow', 'wasm'];
 type Machines = Record<string, { backend: string; followsRun?: true; processes?: number }>;
 
 const greet = (state: State, peer: string, machine: Machines[string]): Effect[] =>
-  step(state, { ...hello(peer), version: '1', ...machine } as Event, 0);
+  step(state, { ...hello(peer), ...machine } as Event, 0);
 /** Each backend has a fingerprint of its own. */
 const build = (state: State, peer: string, backend: string): Effect[] =>
   step(state, ready(state, peer, { backend, fingerprint: backend }), 0);
@@ -142,7 +142,6 @@ describe('refusal of a worker with other bits', () => {
       cpu,
       /does not work on the worker's machine/,
     ],
-    ['release', { backend: 'wasm' }, cpu, /Upgrade the worker's machine/],
     ['kind of device', cpu, gpu, /needs such a GPU/],
     ['card', { ...gpu, device: '2 x H100 (GPU 1)' }, gpu, /on H100, .* on A100, .*one model/],
     [
@@ -163,7 +162,6 @@ describe('refusal of a worker with other bits', () => {
       { backend: 'jit', device: 'CPU (AVX-512)', version: '1' },
       /jit has the same bits on every processor, so the code differs/,
     ],
-    ['version', { ...gpu, device: 'A100 (GPU 3)', version: '2' }, gpu, /Install Lockstep 1 on/],
   ] as const)
     test(`has a remedy for another ${field}`, () =>
       assert.match(printed(describeMismatch(worker, run)), expected));

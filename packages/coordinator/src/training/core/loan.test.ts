@@ -462,6 +462,8 @@ describe('training on replicas (a loan)', () => {
 
 test('the default topology uses replicas on GPUs, across hosts and for one fast worker', () => {
   const onGpu = { isNormInBlocks: true, hasDeviceReplica: true };
+  /** Stands for the READY of workers that each listen at an address of their own. */
+  const listening = {};
   const choiceOf = (
     peers: string[],
     backend: string,
@@ -478,7 +480,12 @@ test('the default topology uses replicas on GPUs, across hosts and for one fast 
       ...changes,
     });
     for (const event of earlier) emit(state, event);
-    join(state, peers, backend, ofReady);
+    const listens = ofReady === listening;
+    for (const peer of peers)
+      join(state, [peer], backend, listens ? { contact: { address: `tcp://${peer}:1` } } : ofReady);
+    if (listens)
+      for (const peer of peers)
+        emit(state, { type: 'probed', from: peer, ...fence(state, peer), reached: peers });
     while (state.choice === undefined)
       emit(state, { ...result(state, 'a', [0, 1, 2, 3]), computeSeconds } as Event);
     assert.equal(state.loan !== undefined, state.choice.way === 'replicas');
@@ -491,7 +498,6 @@ test('the default topology uses replicas on GPUs, across hosts and for one fast 
   assert.match(choiceOf(['a'], 'cuda', { replicaFault: 'It differs.' }), /^star: worker a cannot/);
   assert.match(choiceOf(['a'], 'cuda', {}), /^star: these GPUs cannot/);
   assert.match(choiceOf(['a', 'b'], 'wasm', {}), /^star: on CPUs/);
-  const listening = { contact: { address: 'tcp://h:1' } };
   assert.match(choiceOf(['a1', 'a2'], 'wasm', listening), /^replicas: between hosts/);
   assert.match(choiceOf(['a1', 'a2'], 'wasm', listening, ofGan), /^star: the recipe asks/);
   assert.match(choiceOf(['a'], 'wasm', {}), /^replicas: with one worker/);
@@ -509,7 +515,7 @@ test('the default topology uses replicas on GPUs, across hosts and for one fast 
 describe('probes between hosts', () => {
   const addressOf = (peer: string) => ({ contact: { address: `tcp://${peer}:5600` } });
   const come = (state: State, peer: string, contact = addressOf(peer)): Effect[] => [
-    ...emit(state, { ...hello(peer), host: peer, version: '1' } as Event),
+    ...emit(state, { ...hello(peer), host: peer } as Event),
     ...emit(state, ready(state, peer, contact)),
   ];
   const probed = (state: State, peer: string, reached: string[], changes = {}): Effect[] =>

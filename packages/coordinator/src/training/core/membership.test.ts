@@ -30,17 +30,15 @@ describe('worker admission', () => {
   });
 
   test('counts only the workers that may share the machine of a new one', () => {
-    const welcomed = (state: State, peer: string, machine?: string) =>
-      step(state, { ...hello(peer), backend: 'jit', ...(machine && { machine }) } as Event, 0)
+    const welcomed = (state: State, peer: string, machine: string) =>
+      step(state, { ...hello(peer), backend: 'jit', machine } as Event, 0)
         .flatMap((effect) => (effect.do === 'welcome' ? [effect.message.workers] : []))
         .at(0);
     const state = create({ workersWanted: 2 });
     assert.deepEqual(welcomed(state, 'a', 'first'), { count: 2, awaited: 1 });
     assert.deepEqual(welcomed(state, 'b', 'first'), { count: 2 });
     assert.deepEqual(welcomed(state, 'c', 'second'), { count: 1 });
-    // A worker of an earlier release does not say where it is.
-    assert.deepEqual(welcomed(state, 'd'), { count: 4 });
-    assert.deepEqual(welcomed(state, 'e', 'second'), { count: 3 });
+    assert.deepEqual(welcomed(state, 'd', 'second'), { count: 2 });
   });
 
   test('a newer worker of the same name replaces the older one', () => {
@@ -60,9 +58,8 @@ describe('worker admission', () => {
     };
     assert.deepEqual(refusedOf({ startedMs: 1 }, { startedMs: 2 }), ['first']);
     assert.deepEqual(refusedOf({ startedMs: 2 }, { startedMs: 1 }), ['second']);
-    // Two hosts' clocks cannot be compared; an older worker does not say.
+    // Two hosts' clocks cannot be compared.
     assert.deepEqual(refusedOf({ startedMs: 2 }, { startedMs: 1, host: 'other' }), ['first']);
-    assert.deepEqual(refusedOf({ startedMs: 2 }, {}), ['first']);
   });
 
   test('records the options named in warnings and refusals as structured data', () => {

@@ -155,13 +155,11 @@ function welcome(state: State, worker: Worker): void {
 }
 
 /**
- * Counts the workers that may share a worker's machine, itself included: all but those that are known
- * to be elsewhere. Workers that the run still awaits may be anywhere, unless it spawns them.
+ * Counts the workers that may share a worker's machine, itself included: those that are there, and
+ * those that the run still awaits, which may be anywhere unless it spawns them.
  */
 function countSharingMachine({ plan, workers }: State, { machine }: Worker) {
-  const present = [...workers.values()].filter(
-    (other) => other.machine === machine || other.machine === undefined || machine === undefined,
-  );
+  const present = [...workers.values()].filter((other) => other.machine === machine);
   const awaited =
     plan.hasLocalWorkers === true ? 0 : Math.max(0, plan.workersWanted - workers.size);
   return { count: present.length + awaited, ...(awaited > 0 && { awaited }) };
@@ -195,12 +193,7 @@ function readyTimeoutMs({ workerTimeoutMs, joinTimeoutMs }: Plan, readsData = fa
  * then the later HELLO is newer.
  */
 function isOlder({ host, startedMs }: Pick<Hello, 'host' | 'startedMs'>, other: Worker): boolean {
-  return (
-    host === other.host &&
-    startedMs !== undefined &&
-    other.startedMs !== undefined &&
-    startedMs < other.startedMs
-  );
+  return host === other.host && startedMs < other.startedMs;
 }
 
 function lowestFreeSeat({ workers }: State): number {

@@ -7,8 +7,7 @@ export function fenceOf({ plan: { runId, term }, cursor: { round } }: State, pee
 }
 
 /** Tells a worker, for its log, whether it is admitted, and perhaps what its owner should know. */
-export function notify(state: State, { peer, version }: Worker, warning?: string): void {
-  if (version === undefined) return;
+export function notify(state: State, { peer }: Worker, warning?: string): void {
   const message = {
     type: 'notice',
     ...fenceOf(state, peer),

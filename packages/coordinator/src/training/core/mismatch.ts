@@ -44,9 +44,6 @@ function findRemedy(worker: Candidate, run: Hardware): string {
     own !== undefined && other !== undefined && own !== other;
   const isOnGpus = deviceKindOf(run.backend) === 'gpu';
   const anew = 'a new run with --backend jit on all workers has the same bits on every processor.';
-  // Such a worker may not have the run's backend at all.
-  if (worker.version === undefined && run.version !== undefined)
-    return `Upgrade the worker's machine to the Lockstep of the run.`;
   if (worker.backend !== run.backend) {
     if (isOnGpus)
       return `The worker needs such a GPU, and 'lockstep-native --cuda': 'coordinator doctor' on its machine says what is missing.`;
@@ -60,8 +57,6 @@ function findRemedy(worker: Candidate, run: Hardware): string {
     return run.instructionSet === 'AVX2' && worker.instructionSet !== 'AVX'
       ? `TensorFlow rounds differently with each instruction set: on x64, start the worker with ONEDNN_MAX_CPU_ISA=AVX2 in its environment.`
       : `TensorFlow rounds differently with each instruction set, but ${anew}`;
-  if (differs(worker.version, run.version))
-    return `Install Lockstep ${run.version} on the worker's machine.`;
   if (backendNames.some((name) => name === run.backend && backendTable[name].hasPortableBits))
     return `The backend ${run.backend} has the same bits on every processor, so the code differs. Install the same build of Lockstep, and the same versions of the packages that the recipe imports. Check that the recipe's results depend neither on its environment nor on Math.exp and its like.`;
   return isOnGpus

@@ -19,12 +19,11 @@ import { readyWorkers, type State, type Worker } from './state.ts';
 /** How long the first round waits for a probe, so that a run need not begin as a star. */
 const firstProbeMs = 1000;
 
-/** A worker of an earlier release cannot probe. If it is unreachable, its loan fails. */
 function needsProbe(a: Worker, b: Worker): boolean {
   const hostOf = ({ contact }: Worker) => splitEndpoint(contact!.address)?.host;
   return (
     a !== b &&
-    [a, b].every(({ version, contact }) => version !== undefined && contact !== undefined) &&
+    [a, b].every(({ contact }) => contact !== undefined) &&
     (a.host !== b.host || hostOf(a) !== hostOf(b))
   );
 }

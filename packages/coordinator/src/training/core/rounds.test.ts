@@ -183,7 +183,7 @@ describe('training loop', () => {
         'measure',
         'accept',
       ]);
-      assert.deepEqual(kinds(join(state, 'b')), ['welcome', 'settle', 'worker-joined']);
+      assert.deepEqual(kinds(join(state, 'b')), ['welcome', 'settle', 'worker-joined', 'notice']);
       assert.equal(nextDeadlineMs(state), 300_007);
       return state;
     };

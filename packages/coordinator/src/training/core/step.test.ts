@@ -181,7 +181,7 @@ describe('coordinator state machine', () => {
     const state = create();
     join(state, 'a');
     const effects = step(state, { type: 'tick' }, 1000);
-    assert.deepEqual(kinds(effects), ['choose-numerics', 'training', 'begin', 'assign']);
+    assert.deepEqual(kinds(effects), ['choose-numerics', 'notice', 'training', 'begin', 'assign']);
   });
 
   test('waits up to ten times --join-timeout for a worker that hashes its --data', () => {
@@ -203,7 +203,7 @@ describe('coordinator state machine', () => {
   });
 
   test('on a resume, starts ten seconds after enough workers have joined', () => {
-    const resumed = { manifestKey: 'm', fingerprint: 'f' };
+    const resumed = { manifestKey: 'm', fingerprint: 'f', hardware: { backend: 'wasm' } };
     const state = create({ workersWanted: 3, minWorkers: 2, joinTimeoutMs: 600_000 }, resumed);
     join(state, 'a');
     assert.deepEqual(
@@ -211,7 +211,11 @@ describe('coordinator state machine', () => {
       [600_000, []],
     );
     step(state, hello('b'), 70_000);
-    assert.deepEqual(kinds(step(state, ready(state, 'b'), 70_000)), ['settle', 'worker-joined']);
+    assert.deepEqual(kinds(step(state, ready(state, 'b'), 70_000)), [
+      'settle',
+      'worker-joined',
+      'notice',
+    ]);
     assert.equal(nextDeadlineMs(state), 80_000);
     // Too few again: nothing but --join-timeout limits the wait.
     step(state, { type: 'down', peer: 'b' }, 75_000);

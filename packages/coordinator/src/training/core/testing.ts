@@ -50,7 +50,10 @@ export const hello = (peer: string, name = peer): Event => ({
   peer,
   name,
   host: 'h',
+  machine: 'm',
   pid: 1,
+  startedMs: 0,
+  version: '1',
   backend: 'wasm',
   device: 'cpu',
 });

@@ -203,7 +203,7 @@ export function workMessage(
       count: evaluation.count,
       ...(evaluation.isOnce && { isOnce: evaluation.isOnce }),
     },
-    ...(task === 'generate' ? toGenerateFields(request) : { pictures: 0 }),
+    ...(task === 'generate' && toGenerateFields(request)),
     samplePosition: positionFor(plan, cursor, hasData),
     ahead: aheadFor(plan, effect.ahead, hasData),
     timed: timed || undefined,

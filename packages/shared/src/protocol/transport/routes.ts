@@ -43,8 +43,8 @@ export function createRoutes() {
       const route = textOf(routeBytes);
       const name = nameIn(pieces);
       const known = peers.get(route);
-      // A client that sends no name, such as Lockstep before protocol 7, is known by its routing
-      // id, so that it can be told why it is refused.
+      // A client that sends no name is known by its routing id, so that it can be told why it is
+      // refused.
       const peer = known ?? name?.peer ?? route;
       const isNamed = name?.peer === peer;
       const connection = isNamed ? name.connection : 0;
