@@ -11,7 +11,7 @@ import { cp, readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { describe, test, type TestContext } from 'node:test';
 import { launch, root, temporaryDirectory } from '../support/harness.ts';
-import { trainHere } from '../support/here.ts';
+import { assertEqualWithinRounding } from './rounding.ts';
 
 const stored = join(root, 'test/fixtures/stored-runs/fit');
 
@@ -28,19 +28,13 @@ describe('a stored run of fit, with a layer and a loss of its own', () => {
     test(`of ${name} resumes to its losses and weights`, async (t) => {
       const output = await resume(t, name);
       assert.match(output, /Resuming after step 4/);
-      assert.ok(output.includes(await readFile(join(stored, 'expected.json'), 'utf8')), output);
+      assertEqualWithinRounding(
+        JSON.parse(/^\{"losses".*/m.exec(output)?.[0] ?? assert.fail(output)),
+        JSON.parse(await readFile(join(stored, 'expected.json'), 'utf8')),
+      );
       assert.equal(output.includes('An earlier release has written'), name !== 'form-3');
     });
 
   test('refuses a script whose layer has another setting', async (t) =>
     assert.match(await resume(t, 'form-3', '2'), /a script with another model/));
-
-  test("the recipe that 457bedde wrote trains to that release's weights", async (t) => {
-    const recipe = join(await temporaryDirectory(t), 'recipe.cjs');
-    await cp(join(stored, 'recipe-0.17.0.cjs.txt'), recipe);
-    const inputs = ['--recipe', recipe, '--data', join(stored, 'data.mjs'), '--backend', 'jit'];
-    const flags = ['--steps', '3', '--batch-size', '8', '--shards', '4', '--arithmetic', '13'];
-    const run = await trainHere(t, { args: [...inputs, ...flags] });
-    assert.match(run.output(), /Weights \(SHA-256\): model 79b9b18e/);
-  });
 });

@@ -1,9 +1,9 @@
 /**
- * A released arithmetic gives TensorFlow the same graphs for ever. Unlike their results, these do not
- * depend on the processor, so their hashes are stored.
+ * The graphs that TensorFlow gets do not change by accident. Unlike their results, they do not depend
+ * on the processor, so their hashes are stored.
  *
- * If this fails, stored runs may no longer resume: put the change behind a new switch in
- * packages/shared/src/protocol/arithmetic.ts. UPDATE_GOLDEN=1 only adds the hashes that are missing.
+ * If this fails, the bits of `tensorflow` and `cuda` may have changed. That needs a correction or a
+ * measured gain, and a line in the changelog. UPDATE_GOLDEN=1 then rewrites the hashes.
  */
 import assert from 'node:assert/strict';
 import { readFileSync, writeFileSync } from 'node:fs';
@@ -21,10 +21,9 @@ import { wholeRound } from '../numerics/two-workers.ts';
 import { root } from '../support/harness.ts';
 import { smallGpt } from '../support/small-gpt.ts';
 import { requireBuild } from '../support/tensorflow.ts';
-import { lastRelease } from './releases.ts';
 
 const file = join(root, 'test/fixtures/recorded-graphs.json');
-const stored = JSON.parse(readFileSync(file, 'utf8')) as Record<string, object>;
+const stored = JSON.parse(readFileSync(file, 'utf8')) as Record<string, string>;
 
 const recurrentLayers = [
   ...['lstm', 'gru', 'simpleRNN'].map((kind) => ({ kind, units: 4, returnSequences: true })),
@@ -41,8 +40,8 @@ const recipes: Readonly<Record<string, () => Promise<Recipe>>> = {
 };
 
 /** Hashes the graphs of all phases, with the options of their sessions. None is compiled. */
-async function hashGraphs(backend: Backend, recipe: Recipe, arithmetic: number): Promise<string> {
-  const run = { seed: 1, batchSize: 6, shardCount: 3, arithmetic } as const;
+async function hashGraphs(backend: Backend, recipe: Recipe): Promise<string> {
+  const run = { seed: 1, batchSize: 6, shardCount: 3 } as const;
   const compute = await createCompute({ backend, recipe, run });
   const load = mock.method(bindingOf(backend.tf)!, 'loadSavedModel', () => {
     throw new Error('recorded');
@@ -68,21 +67,18 @@ async function hashGraphs(backend: Backend, recipe: Recipe, arithmetic: number):
   }
 }
 
-describe('graphs of released arithmetics', () => {
+describe('recorded graphs', () => {
   let backend: Backend | undefined;
   for (const [name, getRecipe] of Object.entries(recipes))
     test(`${name} keeps its graphs`, async (t) => {
       if (!requireBuild(t)) return;
       // Without the padded products, which only some processors get, and which change no bits.
       backend ??= tfjsNodeBackend('tensorflow', 'CPU', (await loadTensorflow()).tf);
-      const recipe = await getRecipe();
-      const hashes: Record<number, string> = {};
-      for (let arithmetic = 1; arithmetic <= lastRelease.arithmetic; arithmetic += 1)
-        hashes[arithmetic] = await hashGraphs(backend, recipe, arithmetic);
+      const hash = await hashGraphs(backend, await getRecipe());
       if (process.env['UPDATE_GOLDEN'] === '1') {
-        stored[name] = { ...hashes, ...stored[name] };
+        stored[name] = hash;
         writeFileSync(file, `${JSON.stringify(stored, undefined, 2)}\n`);
       }
-      assert.deepEqual(hashes, stored[name]);
+      assert.equal(hash, stored[name]);
     });
 });

@@ -2,6 +2,9 @@
  * The runs whose weights and losses are recorded in test/fixtures/reference-runs.json still give
  * those bits: all of them on this Node, and one of them on other releases. `npm run setup:nodes`
  * installs those; without it they are skipped by name, or fail where LOCKSTEP_REQUIRE_NODES=1 (CI).
+ *
+ * `resumed` there has the weights of stored runs after two more steps, as the release `sameBitsAs`
+ * gives them. A change of bits updates them, and sets `sameBitsAs` to null until the next release.
  */
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
@@ -17,6 +20,8 @@ import {
   temporaryDirectory,
   within,
 } from '../support/harness.ts';
+import { trainHere } from '../support/here.ts';
+import { prepareResume } from './stored-runs.ts';
 
 interface Figures {
   readonly weightsSha256: Summary['weightsSha256'];
@@ -28,6 +33,7 @@ const reference = JSON.parse(
 ) as {
   readonly arguments: readonly string[];
   readonly runs: Readonly<Record<string, Figures>>;
+  readonly resumed: Readonly<Record<string, Summary['weightsSha256']>>;
 };
 const recipes: Readonly<Record<string, string>> = {
   gan: 'gan',
@@ -83,6 +89,13 @@ describe('stored reference hashes', { concurrency: false }, () => {
       assert.deepEqual(await figuresOf(t, process.execPath, recipe), reference.runs[name]);
     });
   }
+
+  for (const [name, weightsSha256] of Object.entries(reference.resumed))
+    test(`the stored run ${name} resumes to its stored hashes`, async (t) => {
+      const { directory, args } = await prepareResume(t, name);
+      const run = await trainHere(t, { directory, args });
+      assert.deepEqual((await run.completed()).weightsSha256, weightsSha256);
+    });
 
   for (const release of [22, 24, 26]) {
     if (process.version.startsWith(`v${release}.`)) continue;

@@ -1,64 +1,75 @@
 /**
- * Today's code resumes the runs of releases to their weights. Bits on `wasm` are the same everywhere,
- * so those runs are stored. Native bits depend on the processor, so the releases train here.
+ * Today's code beside the real releases, built from their commits. It resumes their native runs, which
+ * cannot be stored since their bits depend on the processor. It never computes together with them.
  */
 import assert from 'node:assert/strict';
-import { existsSync } from 'node:fs';
-import { cp, readFile, rm } from 'node:fs/promises';
+import { readFileSync } from 'node:fs';
+import { cp, readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { describe, test, type TestContext } from 'node:test';
-import { unzipSync } from 'fflate';
-import { writeFiles } from '../../packages/data/src/testing.ts';
 import { standIn, withoutCuda } from '../gpu/stand-in/stand-in.ts';
 import { writeTinyRun } from '../histories/tiny-run.ts';
 import { fewDigits } from '../support/few-digits.ts';
 import { isLong, longOnly } from '../support/form.ts';
 import {
+  bins,
   filesOf,
   launch,
+  type Line,
   root,
   type RunArguments,
   startRun,
-  startWorker,
   temporaryDirectory,
   tinyRecipe,
   within,
 } from '../support/harness.ts';
-import { cacheIn, trainHere } from '../support/here.ts';
+import { trainHere } from '../support/here.ts';
 import { tinyTranslation, writeImagePairs } from '../support/image-pairs.ts';
+import { usualBackend } from '../support/numerics.ts';
 import { startObjectStore } from '../support/object-store.ts';
-import { eventsNamed, quick, steps } from '../support/scenarios.ts';
+import { eventsNamed, quick } from '../support/scenarios.ts';
 import { nativeStore, requireBuild } from '../support/tensorflow.ts';
 import { tinyStylegan } from '../support/tiny-stylegan.ts';
-import { buildRelease, lastRelease, previousRelease, releases } from './releases.ts';
-import { replacePaths } from './replace-paths.ts';
+import { buildRelease, previousRelease, type Release, releases } from './releases.ts';
+import { assertEqualWithinRounding } from './rounding.ts';
+import { copyOf, filesIn } from './stored-runs.ts';
 
-const stored = join(root, 'test/fixtures/stored-runs');
 const timeoutMs = 600_000;
 const words = (line: string): string[] => line.split(' ');
 const threeSteps = words(
   '--spawn --workers 1 --steps 3 --checkpoint-every 2 --grid-every 0 --worker-timeout 600',
 );
 
+/** The release whose bits today's code still has, if there is one (reference-runs.test.ts). */
+const { sameBitsAs } = JSON.parse(
+  readFileSync(join(root, 'test/fixtures/reference-runs.json'), 'utf8'),
+) as { sameBitsAs: string | null };
+
 /** Has today's code compute the last step of a finished run again, and compares the results. */
 async function assertResumes(
   t: TestContext,
-  train: typeof trainHere,
-  options: RunArguments & { readonly directory: string },
+  release: Release,
+  options: Omit<RunArguments, 'args'> & { readonly directory: string },
 ): Promise<void> {
   const files = filesOf(options.directory);
   const { weightsSha256 } = await files.summary();
   const losses = await files.losses();
-  const run = await train(t, { ...options, args: ['--resume', '--step', '2', ...options.args] });
-  assert.deepEqual((await run.completed()).weightsSha256, weightsSha256);
-  assert.deepEqual(await run.losses(), losses);
+  const run = await startRun(t, { ...options, args: ['--resume', '--step', '2'] });
+  const summary = await run.completed();
   assert.equal((await eventsNamed(run, 'went-back')).length, 1);
+  // The later phases follow an update, whose gradient may have been corrected.
+  const firstLossesOf = (lines: Line[]) =>
+    lines.map(({ loss }) => Object.values(loss as object)[0]);
+  assertEqualWithinRounding(firstLossesOf(await run.losses()), firstLossesOf(losses));
+  if (release.version !== sameBitsAs) return;
+  assert.deepEqual(summary.weightsSha256, weightsSha256);
+  assert.deepEqual(await run.losses(), losses);
 }
 
 interface NativeRun {
   readonly recipe: string;
   readonly flags: (t: TestContext) => Promise<string[]>;
-  /** The backends of the short form. The long one has both. */
+  /** The backends of the short form. The long one has all. */
   readonly backends: readonly string[];
 }
 
@@ -66,7 +77,7 @@ const nativeRuns: readonly NativeRun[] = [
   {
     recipe: 'conv-gan',
     flags: async () => [...fewDigits, ...words('--batch-size 6 --shards 3')],
-    backends: ['tensorflow', 'cuda'],
+    backends: ['jit', 'tensorflow', 'cuda'],
   },
   {
     recipe: 'pix2pix',
@@ -97,125 +108,125 @@ async function assertKeepsRollback(t: TestContext, bin: string): Promise<void> {
   const back = [...tiny, ...words('--resume --step 2 --learning-rate 0.001')];
   await train('run', [...tiny, ...threeSteps, '--backend', 'wasm', mirror], { bin });
   await train('run', [...back, '--steps=4'], { bin });
-  await cp(join(folder, 'run'), join(folder, 'copy'), { recursive: true });
+  for (const name of ['copy', 'untouched'])
+    await cp(join(folder, 'run'), join(folder, name), { recursive: true });
   assert.match((await train('copy', back)).output(), /is a copy of/);
   assert.match((await train('run', back)).output(), /goes on from step 4[^]*The run is in s3/);
   const restored = await train('restored', [...back, '--steps=6', mirror]);
   assert.match(restored.output(), /goes on from step 4/);
   assert.ok(objects.has('run/checkpoints/step-000006/checkpoint.json'));
-  const expected = await train('copy', [...tiny, '--resume', '--steps=6'], { bin });
-  assert.deepEqual(
-    (await restored.summary()).weightsSha256,
-    (await expected.summary()).weightsSha256,
-  );
+  const expected = await train('untouched', [...tiny, '--resume', '--steps=6'], { bin });
+  assertEqualWithinRounding(await restored.losses(), await expected.losses());
 }
 
-/** Starts a worker of the release whose coordinator is `bin`. */
-async function startWorkerOf(t: TestContext, bin: string, run: { endpoint(): Promise<string> }) {
+/** The oldest native runs say nothing of how they compute. 0.13.0 can still write their checkpoints. */
+async function assertResumesOldestNativeRun(t: TestContext, bin: string): Promise<void> {
+  const environment = { LOCKSTEP_NATIVE_DIR: nativeStore };
+  const args = [...threeSteps, ...words('--backend tensorflow --arithmetic 1')];
+  const run = await startRun(t, { bin, args, environment, timeoutMs });
+  await run.completed();
+  const path = join(run.directory, 'config.json');
+  const config = JSON.parse(await readFile(path, 'utf8')) as object;
+  await writeFile(path, JSON.stringify({ ...config, arithmetic: undefined }));
+  await assertResumes(t, releases[0], { directory: run.directory, environment, timeoutMs });
+}
+
+/** Starts a run with one coordinator, and the worker of the release of the other. */
+async function assertWorkerIsRefused(t: TestContext, bin: string, other: string): Promise<void> {
+  const run = await startRun(t, { bin, args: quick, timeoutMs });
   const flags = ['--connect', await run.endpoint(), '--backend', 'wasm', '--recipe', tinyRecipe];
-  return launch(t, [process.execPath, join(bin, '../../../worker/bin/worker.js'), ...flags]);
+  const program = join(other, '../../../worker/bin/worker.js');
+  const worker = launch(t, [process.execPath, program, ...flags]);
+  assert.equal((await within(worker, 'its end', worker.exited)).code, 16, worker.output());
+  assert.match(worker.output(), /protocol|release|version/);
+  assert.deepEqual(await eventsNamed(run, 'worker-joined'), []);
+  assert.equal(run.child.exitCode, null);
 }
 
-/** A worker of the release shares a mesh with one of today's, under today's coordinator. */
-async function assertWorkerJoins(t: TestContext, bin: string, arithmetic: number): Promise<void> {
-  // A worker knows no later arithmetic than that of its release.
-  const training = [...quick, ...words(`--arithmetic ${arithmetic} --steps ${steps}`)];
-  const args = [...training, ...words('--workers 2 --topology mesh')];
-  const run = await startRun(t, { args, timeoutMs });
-  const old = await startWorkerOf(t, bin, run);
-  await startWorker(t, run, ['--backend', 'wasm']);
-  const { weightsSha256 } = await run.completed();
-  const alone = await trainHere(t, { args: [...training, '--backend', 'wasm'] });
-  assert.deepEqual(weightsSha256, (await alone.completed()).weightsSha256);
-  assert.equal((await within(old, 'its end', old.exited)).code, 0);
-  assert.doesNotMatch(old.output(), /Ignored/);
-}
-
-/** A worker with an older protocol would misread short rounds that travel together. */
-async function assertWorkerIsRefused(
+/**
+ * 0.18.0 would take a run without `arithmetic` for one of its oldest, and train it on with every fault
+ * of that time. So it must stop at the run, which must then go on with today's code.
+ */
+async function assertRefusesRun(
   t: TestContext,
   bin: string,
-  arithmetic: number,
+  directory: string,
+  inputs: readonly string[],
 ): Promise<void> {
-  // The worker knows this arithmetic, so that only its protocol stands in the way.
-  const run = await startRun(t, {
-    args: [...quick, '--arithmetic', String(arithmetic)],
-    timeoutMs,
-  });
-  const old = await startWorkerOf(t, bin, run);
-  assert.equal((await within(old, 'its end', old.exited)).code, 16);
-  assert.match(old.output(), /protocol/);
-  assert.deepEqual(await eventsNamed(run, 'worker-joined'), []);
+  const contentOf = async () =>
+    [...(await filesIn(directory))].filter(([path]) => path !== 'coordinator.log');
+  const before = await contentOf();
+  const args = ['--resume', '--steps=6', ...inputs];
+  const old = await startRun(t, { bin, directory, args: [...args, '--spawn'] });
+  assert.notEqual((await within(old, 'its end', old.exited)).code, 0, old.output());
+  assert.match(old.output(), /version of Lockstep|newer/);
+  assert.deepEqual(await contentOf(), before);
+  assert.equal((await (await trainHere(t, { directory, args })).completed()).steps, 6);
 }
 
-describe('runs of releases', () => {
-  for (const release of releases)
-    test(`the stored run of ${release.version} resumes to its weights`, async (t) => {
-      const scratch = await temporaryDirectory(t);
-      cacheIn(t, scratch);
-      await writeFiles(scratch, unzipSync(await readFile(join(stored, 'sample-files/data.zip'))));
-      const recipe = join(stored, 'sample-files/images.mjs');
-      const args = ['--recipe', recipe, '--data', join(scratch, 'images')];
-      const fixture = join(stored, 'releases', release.version);
-      if (process.env['UPDATE_GOLDEN'] === '1' && !existsSync(fixture)) {
-        const bin = await buildRelease(t, release);
-        if (bin === undefined) return;
-        const run = await startRun(t, { bin, args: [...args, ...threeSteps, '--backend', 'wasm'] });
+async function testRefusedRuns(suite: TestContext, bin: string): Promise<void> {
+  await suite.test("it refuses a run of today's code, and leaves it whole", async (t) => {
+    const tiny = await writeTinyRun(await temporaryDirectory(t));
+    const run = await trainHere(t, { args: [...tiny, ...threeSteps, '--backend', 'wasm'] });
+    await assertRefusesRun(t, bin, run.directory, tiny);
+  });
+  // Checkpoints that it can read are still there, and it must not go back to them.
+  await suite.test("it refuses its own run after today's code has resumed it", async (t) => {
+    const { directory, recipe, data } = await copyOf(t, 'releases/0.18.0');
+    await trainHere(t, { directory, args: ['--resume', '--steps=4', ...recipe, ...data] });
+    await assertRefusesRun(t, bin, directory, [...recipe, ...data]);
+  });
+}
+
+async function testNativeRuns(suite: TestContext, release: Release, bin: string): Promise<void> {
+  for (const { recipe, flags, backends } of nativeRuns)
+    for (const backend of ['jit', 'tensorflow', 'cuda']) {
+      // The stored runs have `jit` within rounding. Here it is for its bits.
+      if (backend === 'jit' && (release.version !== sameBitsAs || usualBackend() !== 'jit'))
+        continue;
+      const isOnGpu = backend === 'cuda';
+      const isShort = backends.includes(backend) && release === previousRelease;
+      const skip = (!isShort && longOnly) || (isOnGpu && withoutCuda);
+      await suite.test(`its run of ${recipe} on ${backend} resumes`, { skip }, async (t) => {
+        if (backend !== 'jit' && !requireBuild(t)) return;
+        const environment = {
+          LOCKSTEP_NATIVE_DIR: nativeStore,
+          ...(isOnGpu && (await standIn(await temporaryDirectory(t), { computes: true }))),
+        };
+        const args = [...(await flags(t)), ...threeSteps, '--recipe', recipe, '--backend', backend];
+        const run = await startRun(t, { bin, args, environment, timeoutMs });
         await run.completed();
-        await rm(join(run.directory, 'coordinator.log'));
-        await cp(run.directory, fixture, { recursive: true });
-        await replacePaths(fixture, {
-          [run.directory]: '/lockstep/run',
-          [scratch]: '/lockstep/data',
-          [root]: '/lockstep',
+        await assertResumes(t, release, { directory: run.directory, environment, timeoutMs });
+      });
+    }
+}
+
+describe('releases', () => {
+  // The first release recorded rollbacks in another way.
+  const lastWithSwitches = releases.find(({ version }) => version === '0.18.0')!;
+  for (const release of isLong
+    ? releases
+    : new Set([releases[0], lastWithSwitches, previousRelease]))
+    test(release.version, async (suite) => {
+      const bin = await buildRelease(suite, release);
+      if (bin === undefined) return;
+      if (release === releases[0]) {
+        await suite.test('its mirrored run that has gone back resumes', (t) =>
+          assertKeepsRollback(t, bin),
+        );
+        await suite.test('a native run in the oldest form resumes', async (t) => {
+          if (requireBuild(t)) await assertResumesOldestNativeRun(t, bin);
         });
       }
-      const directory = join(scratch, 'run');
-      await cp(fixture, directory, { recursive: true });
-      await assertResumes(t, trainHere, { directory, args });
-    });
-
-  // The oldest release with the newest arithmetic stands for the later ones, whose code is nearer to
-  // today's. The first release recorded rollbacks in another way. In the short form, it leaves `cuda` out.
-  const recent = releases.find(({ arithmetic }) => arithmetic === lastRelease.arithmetic)!;
-  const lastWithOlderProtocol = releases.find(({ version }) => version === '0.17.0');
-  for (const release of isLong ? releases : new Set([releases[0], previousRelease, recent]))
-    test(`native runs of ${release.version} resume to its weights`, async (suite) => {
-      const bin = requireBuild(suite) ? await buildRelease(suite, release) : undefined;
-      if (bin === undefined) return;
-      if (release === releases[0])
-        await suite.test('a mirrored run that has gone back', (t) => assertKeepsRollback(t, bin));
-      if (release === recent)
-        await suite.test("its worker joins today's run", (t) =>
-          assertWorkerJoins(t, bin, release.arithmetic),
+      if (release === lastWithSwitches) await testRefusedRuns(suite, bin);
+      if (release === previousRelease) {
+        await suite.test("today's coordinator refuses its worker", (t) =>
+          assertWorkerIsRefused(t, bins.coordinator, bin),
         );
-      if (release === lastWithOlderProtocol)
-        await suite.test("its worker is refused by today's run", (t) =>
-          assertWorkerIsRefused(t, bin, release.arithmetic),
+        await suite.test("its coordinator refuses today's worker", (t) =>
+          assertWorkerIsRefused(t, bin, bins.coordinator),
         );
-      for (const { recipe, flags, backends } of nativeRuns)
-        for (const backend of ['tensorflow', 'cuda']) {
-          const isOnGpu = backend === 'cuda';
-          const isShort = backends.includes(backend) && (!isOnGpu || release !== releases[0]);
-          const skip = (!isShort && longOnly) || (isOnGpu && withoutCuda);
-          await suite.test(`${recipe} on ${backend}`, { skip }, async (t) => {
-            const environment = {
-              LOCKSTEP_NATIVE_DIR: nativeStore,
-              ...(isOnGpu && (await standIn(await temporaryDirectory(t), { computes: true }))),
-            };
-            const args = [
-              ...(await flags(t)),
-              ...threeSteps,
-              '--recipe',
-              recipe,
-              '--backend',
-              backend,
-            ];
-            const run = await startRun(t, { bin, args, environment, timeoutMs });
-            await run.completed();
-            const { directory } = run;
-            await assertResumes(t, startRun, { directory, args: [], environment, timeoutMs });
-          });
-        }
+      }
+      await testNativeRuns(suite, release, bin);
     });
 });

@@ -4,25 +4,26 @@ import { join } from 'node:path';
 import type { TestContext } from 'node:test';
 import { promisify } from 'node:util';
 import { extract } from 'tar';
+import { version as todaysVersion } from '@lockstep/shared';
 import { linkPackages, replaceCompiler } from '../support/clean-copy.ts';
 import { root, temporaryDirectory } from '../support/harness.ts';
 
 /** Oldest first. Each has a run in test/fixtures/stored-runs/releases. */
 export const releases = [
-  { version: '0.13.0', commit: '5303ff929bb0293fad54ece0c4fe96483b86ba84', arithmetic: 10 },
-  { version: '0.14.0', commit: 'ab362b29c16a44e820b58708861ba4367ff2fb28', arithmetic: 11 },
-  { version: '0.15.0', commit: '49e1b91ec6a2cbc8dd4b449ac654ca026c7a8361', arithmetic: 11 },
-  { version: '0.16.0', commit: '84d03c83f859e2ab33012c5091008e811fb003ea', arithmetic: 12 },
-  { version: '0.17.0', commit: '457bedde206130a919d2fc76571b2fcb8b8404f1', arithmetic: 13 },
-  { version: '0.18.0', commit: '642c32216133a4a19e84776765cbaa563078998b', arithmetic: 14 },
+  { version: '0.13.0', commit: '5303ff929bb0293fad54ece0c4fe96483b86ba84' },
+  { version: '0.14.0', commit: 'ab362b29c16a44e820b58708861ba4367ff2fb28' },
+  { version: '0.15.0', commit: '49e1b91ec6a2cbc8dd4b449ac654ca026c7a8361' },
+  { version: '0.16.0', commit: '84d03c83f859e2ab33012c5091008e811fb003ea' },
+  { version: '0.17.0', commit: '457bedde206130a919d2fc76571b2fcb8b8404f1' },
+  { version: '0.18.0', commit: '09ab4fb7db190735a287018683acf340b97c6e42' },
 ] as const;
 
 export type Release = (typeof releases)[number];
 
 export const lastRelease = releases.at(-1)!;
 
-/** When a release is made, `lastRelease` is today's code itself, and users upgrade from this one. */
-export const previousRelease = releases.at(-2)!;
+/** The release that users upgrade from. When one is made, `lastRelease` is today's code itself. */
+export const previousRelease = releases.findLast((release) => release.version !== todaysVersion)!;
 
 const execute = (program: string, ...args: string[]): Promise<unknown> =>
   promisify(execFile)(program, args, { cwd: root, timeout: 600_000 });

@@ -7,6 +7,7 @@ import { appendFile, readdir, readFile, rm, symlink, writeFile } from 'node:fs/p
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { buildRelease, previousRelease } from '../compatibility/releases.ts';
+import { assertEqualWithinRounding } from '../compatibility/rounding.ts';
 import { copyProject, linkPackages, replaceCompiler } from '../support/clean-copy.ts';
 import {
   endless,
@@ -36,7 +37,8 @@ test('an upgrade by the steps of the manual', async (t) => {
   const workers = ['--spawn', '--workers', '1'];
   const args = [...workers, '--steps', '3', '--checkpoint-every', '2', '--grid-every', '0'];
   const old = await startRun(t, { bin, args });
-  const { weightsSha256 } = await old.completed();
+  await old.completed();
+  const losses = await old.losses();
 
   const manual = await readFile(join(root, 'docs/reference/upgrading.md'), 'utf8');
   const steps = manual.match(/(?<=`)(git|npm) [^`]+/g);
@@ -75,10 +77,12 @@ test('an upgrade by the steps of the manual', async (t) => {
     assert.deepEqual(await importLibrary(), { code: 0, output: '' });
   });
 
-  await t.test('a run of the old release resumes to its weights', async (inner) => {
+  await t.test('a run of the old release resumes to its losses', async (inner) => {
     const args = ['--resume', '--step', '2', ...workers];
     const resumed = await startRun(inner, { bin, directory: old.directory, args });
-    assert.deepEqual((await resumed.completed()).weightsSha256, weightsSha256);
+    await resumed.completed();
+    assert.equal((await eventsNamed(resumed, 'went-back')).length, 1);
+    assertEqualWithinRounding(await resumed.losses(), losses);
     assert.doesNotMatch(resumed.output(), /Building Lockstep/);
   });
 
