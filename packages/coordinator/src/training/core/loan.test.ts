@@ -498,7 +498,8 @@ test('the default topology uses replicas on GPUs, across hosts and for one fast 
   assert.match(choiceOf(['a'], 'cuda', { replicaFault: 'It differs.' }), /^star: worker a cannot/);
   assert.match(choiceOf(['a'], 'cuda', {}), /^star: these GPUs cannot/);
   assert.match(choiceOf(['a', 'b'], 'wasm', {}), /^star: on CPUs/);
-  assert.match(choiceOf(['a1', 'a2'], 'wasm', listening), /^replicas: between hosts/);
+  const open = { lending: { ...lending, topology: 'auto', isOpen: true } } as const;
+  assert.match(choiceOf(['a1', 'a2'], 'wasm', listening, open), /^replicas: between hosts/);
   assert.match(choiceOf(['a1', 'a2'], 'wasm', listening, ofGan), /^star: the recipe asks/);
   assert.match(choiceOf(['a'], 'wasm', {}), /^replicas: with one worker/);
   assert.match(choiceOf(['a'], 'wasm', {}, {}, 5), /^star: computing takes/);
