@@ -5,14 +5,7 @@
 import { readFileSync } from 'node:fs';
 import { builtInRecipe } from '@lockstep/models';
 import type { Precision, RecipeArguments, RunSettings } from '@lockstep/shared';
-import {
-  dataInputsOf,
-  initialFlat,
-  newestArithmetic,
-  sampleBlocks,
-  sampleBytes,
-  streams,
-} from '@lockstep/shared';
+import { dataInputsOf, initialFlat, sampleBlocks, sampleBytes, streams } from '@lockstep/shared';
 import { type Backend, backendFor, loadBackend } from '@lockstep/tensorflow';
 import { mixedPrecisionOf } from '../packages/tensorflow/src/native/graph/backend.ts';
 import { nodeBackendOf } from '../packages/tensorflow/src/native/graph/tfjs-node.ts';
@@ -36,7 +29,6 @@ const run = {
   seed: 1,
   batchSize: config.batchSize,
   shardCount: config.shards,
-  arithmetic: newestArithmetic,
   ...(bases && { bases }),
 };
 let kernels: readonly Kernel[] = [];

@@ -6,7 +6,6 @@ import {
   dataInputsOf,
   initialFlat,
   LockstepError,
-  newestArithmetic,
   type Recipe,
   type Tensor,
   type Tf,
@@ -91,7 +90,7 @@ async function timeStep(
   repeats: number,
 ): Promise<number | undefined> {
   const { batchSize } = recipe;
-  const run = { seed: 1, batchSize, shardCount: 1, arithmetic: newestArithmetic };
+  const run = { seed: 1, batchSize, shardCount: 1 };
   const samples = unitSamples(dataInputsOf(recipe, recipe.phases[0]!)[0]!, batchSize);
   let compute: Awaited<ReturnType<typeof createCompute>> | undefined;
   try {

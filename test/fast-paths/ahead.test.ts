@@ -4,7 +4,7 @@
  */
 import assert from 'node:assert/strict';
 import { describe, test, type TestContext } from 'node:test';
-import { locateRound, newestArithmetic, type Recipe, type Tensor } from '@lockstep/shared';
+import { locateRound, type Recipe, type Tensor } from '@lockstep/shared';
 import type { Backend } from '@lockstep/tensorflow';
 import { createCompute } from '../../packages/worker/src/compute/compute.ts';
 import type { GradientJob } from '../../packages/worker/src/compute/gradient-job.ts';
@@ -72,7 +72,6 @@ async function openWorker(t: TestContext, backend: Backend, recipe: Recipe, wire
     seed: 5,
     batchSize: 16,
     shardCount: 4,
-    arithmetic: newestArithmetic,
     ...(wire && { wire }),
   };
   const compute = await createCompute({ backend, recipe, run, warn: assert.fail });

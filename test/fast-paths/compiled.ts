@@ -1,13 +1,7 @@
-/** Computes a function of tensors on `jit`, by a fast path and by the plain one. */
+/** Computes a function of tensors on `jit`, compiled and operation by operation. */
 import assert from 'node:assert/strict';
-import {
-  type ArithmeticSwitch,
-  newestArithmetic,
-  sequence,
-  type Tensor,
-  type Tf,
-} from '@lockstep/shared';
-import { type Backend, useArithmetic } from '@lockstep/tensorflow';
+import { sequence, type Tensor, type Tf } from '@lockstep/shared';
+import { type Backend, useRepairs } from '@lockstep/tensorflow';
 import { loadJit } from '../../packages/tensorflow/src/jit/backend.ts';
 import { seed } from '../support/seed.ts';
 
@@ -28,13 +22,13 @@ export type Random = ReturnType<typeof createRandom>;
 let nests: string[] = [];
 let profiled: Promise<Backend> | undefined;
 
-/** `jit`, with the newest arithmetic. */
+/** `jit`, with its repairs. */
 export async function openJit(): Promise<Backend> {
   const backend = await (profiled ??= loadJit(
     undefined,
     ({ summary }) => void nests.push(summary?.name ?? 'wasm'),
   ));
-  useArithmetic(backend.tf, newestArithmetic);
+  useRepairs(backend.tf);
   return backend;
 }
 
@@ -42,21 +36,19 @@ export type Compute = (...inputs: Tensor[]) => Tensor[];
 
 export interface Outcome {
   readonly values: readonly Float32Array[];
-  /** The loop nests that have run. Two ways to compute differ in these. */
+  /** The loop nests that have run. */
   readonly plan: string;
 }
 
 const read = (tensors: readonly Tensor[]): Float32Array[] =>
   tensors.map((each) => Float32Array.from(each.dataSync()));
 
-/** Compiles a function, with these switches off. */
+/** Compiles a function, and runs it. */
 export function compiled(
   { tf, replay }: Backend,
   compute: Compute,
   inputs: readonly Tensor[],
-  ...without: ArithmeticSwitch[]
 ): Outcome {
-  const before = useArithmetic(tf, { version: newestArithmetic, without });
   const { run, close } = replay!(({ weights }) => compute(...weights['all']!));
   let values: Float32Array[] = [];
   nests = [];
@@ -64,7 +56,6 @@ export function compiled(
     tf.tidy(() => void (values = read(run({ weights: { all: inputs }, inputs: {} }))));
   } finally {
     close();
-    useArithmetic(tf, before);
   }
   return { values, plan: nests.join('\n') };
 }

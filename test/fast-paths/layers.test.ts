@@ -2,14 +2,7 @@
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import { causalAttention, type Layer } from '@lockstep/models/core';
-import {
-  type LayersModel,
-  newestArithmetic,
-  type Recipe,
-  type Tensor,
-  type Tf,
-} from '@lockstep/shared';
-import { missedCorrections } from '@lockstep/tensorflow';
+import type { LayersModel, Recipe, Tensor, Tf } from '@lockstep/shared';
 import { buildNetworks } from '../../packages/worker/src/networks/networks.ts';
 import { type ForwardPass, plainPass } from '../../packages/worker/src/networks/pass.ts';
 import { compareWithTfjs, randomRecurrentModel } from '../numerics/random-recurrent.ts';
@@ -32,14 +25,9 @@ const modelOf = (tf: Tf, make: MakeLayer, shape = inputShape): LayersModel =>
     layers: [tf.layers.dense({ name: 'first', inputShape: shape, units: shape.at(-1)! }), make(tf)],
   });
 
-async function networkOf(
-  tf: Tf,
-  make: MakeLayer,
-  arithmetic = newestArithmetic,
-  shape = inputShape,
-) {
+async function networkOf(tf: Tf, make: MakeLayer, shape = inputShape, isTrained = true) {
   const recipe = { name: 'layers', networks: { net: () => modelOf(tf, make, shape) } };
-  return (await buildNetworks(tf, recipe as unknown as Recipe, arithmetic))['net']!;
+  return (await buildNetworks(tf, recipe as unknown as Recipe, { isTrained }))['net']!;
 }
 
 /** Noise that drops every element, so that a layer which takes it cannot go unnoticed. */
@@ -59,10 +47,7 @@ async function compareWithStock(
 ): Promise<boolean> {
   const backend = await openJit();
   const { tf } = backend;
-  const [network, stock] = [
-    await networkOf(tf, make, newestArithmetic, shape),
-    modelOf(tf, make, shape),
-  ];
+  const [network, stock] = [await networkOf(tf, make, shape), modelOf(tf, make, shape)];
   const variables = stock.trainableWeights as unknown as { val: Tensor; shape: number[] }[];
   const shapes = [[3, ...shape], ...variables.map((each) => each.shape)];
   const inputs = shapes.map((each, index) => tf.randomUniform(each, -1, 1, 'float32', index + 1));
@@ -215,10 +200,7 @@ describe("a user's own code", () => {
     },
   };
   for (const [name, make] of Object.entries(layers))
-    test(`runs in ${name}`, async () => {
-      await compareWithStock(make, name);
-      assert.deepEqual([...missedCorrections], []);
-    });
+    test(`runs in ${name}`, async () => void (await compareWithStock(make, name)));
 
   test('is not in a subclass that overrides nothing, which is composed', async () =>
     assert.ok(await compareWithStock(derived('conv2d', convolution, false), 'a subclass')));
@@ -238,7 +220,7 @@ describe("a user's own code", () => {
     ['kernelInitializer', (tf: Tf) => tf.initializers.ones()],
     ['kernelConstraint', (tf: Tf) => tf.constraints.nonNeg()],
   ] as const)
-    test(`is refused in a ${setting}, which only runs of earlier arithmetics take for its base class`, async () => {
+    test(`is refused in a ${setting}, unless the network only computes with stored weights`, async () => {
       const { tf } = await openJit();
       class Own extends (example(tf).constructor as new () => object) {
         apply(): Tensor {
@@ -248,7 +230,6 @@ describe("a user's own code", () => {
       const make: MakeLayer = () =>
         tf.layers.dense({ name: 'last', units: 2, [setting]: new Own() });
       await assert.rejects(networkOf(tf, make), /Lockstep does not (implement|support)/);
-      (await networkOf(tf, make, 12)).dispose();
-      assert.deepEqual([...missedCorrections], ['runsOwnClasses']);
+      (await networkOf(tf, make, inputShape, false)).dispose();
     });
 });

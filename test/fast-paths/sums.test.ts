@@ -5,14 +5,7 @@
  */
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
-import {
-  foldSums,
-  newestArithmetic,
-  type Recipe,
-  shardsUnder,
-  type Tensor,
-  unpackGradient,
-} from '@lockstep/shared';
+import { foldSums, type Recipe, shardsUnder, type Tensor, unpackGradient } from '@lockstep/shared';
 import { type Backend, backendFor } from '@lockstep/tensorflow';
 import { createCompute } from '../../packages/worker/src/compute/compute.ts';
 import type {
@@ -100,7 +93,6 @@ describe("a worker's sum of its shards on jit", () => {
         seed: index,
         batchSize: 3 * shardCount - 1,
         shardCount,
-        arithmetic: newestArithmetic,
       };
       const open = async (own: Backend) => {
         const compute = await createCompute({ backend: own, recipe, run, warn: assert.fail });
@@ -187,7 +179,7 @@ describe("a worker's sum of its shards on jit", () => {
     const backend = await jit();
     const width = 32;
     const length = 40;
-    const run = { seed: 1, batchSize: 8, shardCount: 4, arithmetic: newestArithmetic };
+    const run = { seed: 1, batchSize: 8, shardCount: 4 };
     // A shard looks up 80 rows, so a table of 16 times as many is the smallest that is returned as rows.
     const heights = [1279, 1280];
     const random = createRandom(0);

@@ -201,12 +201,8 @@ describe('worker pool of fit', () => {
       const config = await readFile(join(runDir, 'workers-1/run/config.json'), 'utf8');
       return (log.includes('has ended') && config.includes('"fingerprint"')) || undefined;
     });
-    // The new ones keep the directory's arithmetic, as after an upgrade.
-    await writeFile(join(runDir, 'workers-1/run/config.json'), '{ "arithmetic": 7 }');
     await train(model, 8);
     assert.equal(starts(), 2);
-    const config = await readFile(join(runDir, 'workers-2/run/config.json'), 'utf8');
-    assert.equal(JSON.parse(config).arithmetic, 7);
   });
 
   test('a script exits even while its live page is open', { skip: needsProc }, async (t) => {

@@ -11,7 +11,6 @@ import {
   type BackendName,
   dataInputsOf,
   initialFlat,
-  newestArithmetic,
   type Recipe,
   sampleBlocks,
   sampleBytes,
@@ -38,7 +37,7 @@ async function gradientsOf(recipe: Recipe, backend: Backend, times: number): Pro
   const compute = await createCompute({
     backend,
     recipe,
-    run: { seed, batchSize, shardCount: 1, arithmetic: newestArithmetic },
+    run: { seed, batchSize, shardCount: 1 },
   });
   for (const [index, [network, manifest]] of Object.entries(compute.manifests).entries()) {
     const state = manifest.state && initialFlat(manifest.state, seed, streams.initialState);

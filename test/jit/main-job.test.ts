@@ -101,8 +101,8 @@ test(
 );
 
 // A convolution's algorithm follows from its shapes, so the hashes of narrow networks do not cover these.
-test('the default GAN keeps its weights at its full size, in arithmetic 12', async (t) => {
-  const args = [...recipe, '--arithmetic', '12', '--workers', '2', '--spawn', '--steps', '3'];
+test('the default GAN keeps its weights at its full size', async (t) => {
+  const args = [...recipe, '--workers', '2', '--spawn', '--steps', '3'];
   const run = await startRun(t, { args, timeoutMs });
   assert.deepEqual((await run.completed()).weightsSha256, {
     generator: '206f993e2aa4c1ec63dd12f28362ffb377629cd424bf9f87b9934133683ac0c8',

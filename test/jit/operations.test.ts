@@ -4,8 +4,8 @@
  */
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import { newestArithmetic, sequence, type Tensor, uniform } from '@lockstep/shared';
-import { useArithmetic } from '../../packages/tensorflow/src/index.ts';
+import { sequence, type Tensor, uniform } from '@lockstep/shared';
+import { useRepairs } from '../../packages/tensorflow/src/index.ts';
 import { loadJit } from '../../packages/tensorflow/src/jit/backend.ts';
 import { listRules } from '../../packages/tensorflow/src/jit/kernels/index.ts';
 import {
@@ -28,7 +28,7 @@ const backend = await loadJit(
   (launch) => void ('id' in launch && leftToWasm.push(launch.origin!)),
 );
 const { tf } = backend;
-useArithmetic(tf, newestArithmetic);
+useRepairs(tf);
 
 const callCount = Number(process.env['LOCKSTEP_OPERATION_CALLS'] ?? (isLong ? 200 : 1));
 const words = sequence(seed, 0, 0, 0);
@@ -156,7 +156,7 @@ function problemsOf(name: string, args: readonly unknown[]): string[] {
 
 describe('operations on jit', () => {
   it('each kernel of wasm has a rule, or is listed with the reason why it has none', () => {
-    const ruled = listRules(tf).flatMap(([rules]) => Object.keys(rules));
+    const ruled = listRules(tf).flatMap((rules) => Object.keys(rules));
     const kernels = tf.getKernelsForBackend('wasm').map(({ kernelName }) => kernelName);
     assert.deepEqual(
       kernels.filter((name) => !ruled.includes(name)).toSorted(),

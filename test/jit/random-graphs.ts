@@ -1,6 +1,7 @@
 /** Random graphs of the compiler's operators, on numbers of every kind, and their comparison with the interpreter. */
 import * as c from '@lockstep/compiler';
 import { elementCount, sequence } from '@lockstep/shared';
+import { directConvolutions } from '../../packages/compiler/src/operators/convolution/direct.ts';
 import { formulas } from '../../packages/compiler/src/operators/elementwise.ts';
 import { loadPlan } from '../../packages/tensorflow/src/jit/runtime/executable.ts';
 import type { Processor } from '../../packages/tensorflow/src/jit/runtime/processor.ts';
@@ -43,7 +44,8 @@ function createRandom(seed: number, index: number) {
   };
 }
 
-const winograd = c.chooseConvolutions((_, isShifted) => (isShifted ? 'direct' : 'winograd'));
+const winograd = c.chooseConvolutions(() => 'winograd');
+const direct = directConvolutions((product) => product);
 
 /** The most elements that a node may work on, since the interpreter is slow. */
 const mostWork = 60_000;
@@ -137,9 +139,9 @@ export function randomCase(seed: number, index: number): Case {
     // At these sizes, Winograd's algorithm would never be chosen.
     const suitsWinograd = groups === 1 && slides.every(({ dilation }) => dilation === 1);
     const { convolve, filterGradient, inputGradient } = pick([
-      c,
-      c.fastConvolutions,
-      suitsWinograd ? winograd : c,
+      direct,
+      c.chooseConvolutions(),
+      suitsWinograd ? winograd : direct,
     ]);
     return pick([
       () => convolve(x, filter(), slides),

@@ -8,21 +8,13 @@ import { readFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { describe, it } from 'node:test';
 import { compileFunction } from 'node:vm';
-import {
-  elementCount,
-  foldSums,
-  newestArithmetic,
-  sequence,
-  type Tensor,
-  type Tf,
-  uniform,
-} from '@lockstep/shared';
+import { elementCount, foldSums, sequence, type Tensor, type Tf, uniform } from '@lockstep/shared';
 import {
   loadBackend,
+  type InPlaceSum,
   type PhaseFunction,
   type PhaseInputs,
-  type ShardSum,
-  useArithmetic,
+  useRepairs,
 } from '../../packages/tensorflow/src/index.ts';
 import { isLong } from '../support/form.ts';
 import { seed } from '../support/seed.ts';
@@ -49,7 +41,7 @@ async function loadUntouched(): Promise<Tf> {
 
 const { backend } = await loadBackend('jit', undefined);
 const { tf } = backend;
-useArithmetic(tf, newestArithmetic);
+useRepairs(tf);
 const cpu = await loadUntouched();
 
 type Values = readonly (readonly [Variable, number[]])[];
@@ -160,13 +152,13 @@ const addShards = (flats: readonly Float32Array[]): Float32Array =>
   );
 
 /** Writes the gradients of the embeddings, which come as rows, into the sum. */
-function withTables({ flat, tables }: ShardSum): Float32Array {
-  for (const { start, addends } of tables) {
-    const ofShards = addends.map(({ size, values, rows }) => {
-      const table = new Float32Array(size);
-      const [ids, width] = [rows!.dataSync(), values.size / rows!.size];
-      read(values).forEach(
-        (each, at) => (table[ids[Math.floor(at / width)]! * width + (at % width)]! += each),
+function withTables({ flat, tables }: InPlaceSum): Float32Array {
+  for (const { start, end, addends } of tables) {
+    const ofShards = addends.map(({ values, rows }) => {
+      const table = new Float32Array(end - start);
+      const width = values.length / rows.length;
+      values.forEach(
+        (each, at) => (table[rows[Math.floor(at / width)]! * width + (at % width)]! += each),
       );
       return table;
     });
@@ -187,9 +179,16 @@ function assertFormsAgree(
     const all = tensorsOf(tf, weights, shards);
     const singles = all.map((inputs) => read(phase(inputs).gradient));
     assertSameBits(singles[0]!, wanted, 'with threads, and without the results');
+    const joinedPass = phase.inPlace!(all[0]!)!.compile(all.length)(
+      all.map(({ inputs }) => inputs),
+    );
     // Generated code cannot use an array that V8 may move, as it does short ones.
-    const joined = phase.sumShards!(all, (length) => new Float32Array(new ArrayBuffer(4 * length)));
+    const joined = joinedPass.finish(
+      all[0]!.weights,
+      (length) => new Float32Array(new ArrayBuffer(4 * length)),
+    );
     assertSameBits(withTables(joined), addShards(singles), 'with joined shards');
+    joinedPass.close();
     const stages = phase.inStages!(all[0]!, { cut: 'buckets' });
     const pass = stages.begin(all[0]!);
     const inBuckets = new Float32Array(wanted.length).fill(NaN);

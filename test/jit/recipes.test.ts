@@ -2,22 +2,15 @@
  * Whole phases on `jit`: compiled, they have the gradients of `wasm` within rounding, and the same bits
  * in every instruction set, with threads, with shards in one pass, and in buckets.
  *
- * The hashes of the built-in recipes are stored. UPDATE_GOLDEN=1 writes those of the newest arithmetic, until it is released.
+ * The hashes of the built-in recipes are stored. UPDATE_GOLDEN=1 writes them anew.
  */
 import assert from 'node:assert/strict';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, test, type TestContext } from 'node:test';
 import { builtInRecipe, recipeNames } from '@lockstep/models';
-import {
-  memoryBytes,
-  newestArithmetic,
-  type Recipe,
-  sha256,
-  systemClock,
-  type Tensor,
-} from '@lockstep/shared';
-import { type Backend, backendFor, useArithmetic } from '@lockstep/tensorflow';
+import { memoryBytes, type Recipe, sha256, systemClock, type Tensor } from '@lockstep/shared';
+import { type Backend, backendFor, useRepairs } from '@lockstep/tensorflow';
 import fc from 'fast-check';
 import { recipeOf as tutorialRecipeOf } from '../../bench/tutorial-models.ts';
 import { loadJit } from '../../packages/tensorflow/src/jit/backend.ts';
@@ -64,34 +57,21 @@ const hashOf = (phases: readonly { gradient: Float32Array }[]) =>
 
 const planOf = (recipe: Recipe, batchSize: number, shardCount: number) => ({
   recipe,
-  plan: { run: { seed: 3, batchSize, shardCount, arithmetic: newestArithmetic } },
+  plan: { run: { seed: 3, batchSize, shardCount } },
 });
 
 describe('phases on jit', () => {
   const file = join(root, 'test/fixtures/jit-hashes.json');
-  const stored: Record<number, Record<string, string>> = JSON.parse(readFileSync(file, 'utf8'));
-  /** An arithmetic lists only the hashes that it has changed. */
-  const hashIn = (arithmetic: number, name: string): string | undefined =>
-    stored[arithmetic] && (stored[arithmetic][name] ?? hashIn(arithmetic - 1, name));
+  const stored: Record<string, string> = JSON.parse(readFileSync(file, 'utf8'));
   for (const name of recipeNames.filter((each) => !gpt2s.includes(each)))
-    test(`${name} has its stored hash in each arithmetic`, async (t) => {
+    test(`${name} has its stored hash`, async (t) => {
       const { recipe, plan } = await planBuiltIn(t, name, 2);
       const hash = await checkStep(t, { recipe, plan });
       if (process.env['UPDATE_GOLDEN'] === '1') {
-        delete stored[newestArithmetic]![name];
-        if (hash !== hashIn(newestArithmetic, name)) stored[newestArithmetic]![name] = hash;
+        stored[name] = hash;
         writeFileSync(file, `${JSON.stringify(stored, null, 2)}\n`);
       }
-      assert.equal(hash, hashIn(newestArithmetic, name));
-      for (const arithmetic of Object.keys(stored).map(Number)) {
-        if (hashIn(arithmetic, name) === hash) continue;
-        const step = await openStep(
-          t,
-          { recipe, plan: { run: { ...plan.run, arithmetic } } },
-          widest,
-        );
-        assert.equal(hashOf(await step()), hashIn(arithmetic, name), `arithmetic ${arithmetic}`);
-      }
+      assert.equal(hash, stored[name]);
     });
 
   for (const [name, layer] of Object.entries(layerCases))
@@ -142,7 +122,7 @@ describe('phases on jit', () => {
 
   for (const [name, recipe, way] of cases.slice(0, isLong ? 4 : 2))
     test(`buckets have the bits of the whole gradient, with ${name}`, async () => {
-      const run = { ...bucketRun, arithmetic: newestArithmetic, ...way };
+      const run = { ...bucketRun, ...way };
       const backend = widest.withThreads!(2);
       const compute = await createCompute({ backend, recipe, run, warn: assert.fail });
       const replica = await replicaOf(compute, recipe, (lent) =>
@@ -203,7 +183,7 @@ describe('a recipe of its own on jit', () => {
   } as const;
   for (const [name, [compute, x, wanted]] of Object.entries(gradients))
     test(`has a finite gradient of ${name} whose divisor is 1e-20`, (t) => {
-      useArithmetic(tf, newestArithmetic);
+      useRepairs(tf);
       const { run, close } = widest.replay!(({ inputs }) => [tf.grad(compute)(inputs['x']!)]);
       t.after(close);
       const found = tf.tidy(

@@ -1,15 +1,15 @@
 /** Tracing on `jit` computes and allocates nothing that is as large as an activation. */
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
-import { newestArithmetic, type Recipe, type Tensor } from '@lockstep/shared';
-import { loadBackend, useArithmetic } from '@lockstep/tensorflow';
+import type { Recipe, Tensor } from '@lockstep/shared';
+import { loadBackend, useRepairs } from '@lockstep/tensorflow';
 import { recipeOf } from '../../bench/tutorial-models.ts';
 import { loadJit } from '../../packages/tensorflow/src/jit/backend.ts';
 import { createCompute } from '../../packages/worker/src/compute/compute.ts';
 
 const { backend } = await loadBackend('jit', undefined);
 const { tf } = backend;
-useArithmetic(tf, newestArithmetic);
+useRepairs(tf);
 
 /** The memory of `wasm`, which never shrinks. */
 const heapBytes = (): number =>
@@ -135,7 +135,7 @@ describe('tracing on jit', () => {
       ...recipeOf({ batchSize: 2, shape: [1, 1, 1], layers }),
       isFromScript: true,
     };
-    const run = { seed: 1, batchSize: 2, shardCount: 1, arithmetic: newestArithmetic };
+    const run = { seed: 1, batchSize: 2, shardCount: 1 };
     const before = heapBytes();
     const compute = await createCompute({ backend, recipe, run });
     await compute.fingerprint();

@@ -11,7 +11,6 @@ import {
   defineRecipe,
   elementCount,
   initialFlat,
-  newestArithmetic,
   sampleBlocks,
   sampleBytes,
   streams,
@@ -33,7 +32,7 @@ import type { Recipe, RunSettings, Tensor } from '@lockstep/shared';
 import type { Backend, Terms } from '../../packages/tensorflow/src/backend/backend.ts';
 import type { LocalCompute } from '../../packages/worker/src/compute/compute-interface.ts';
 
-const run = { seed: 5, batchSize: 8, shardCount: 4, arithmetic: newestArithmetic };
+const run = { seed: 5, batchSize: 8, shardCount: 4 };
 const all = [0, 1, 2, 3];
 
 /** The CPU with the kernels of `cuda`: as a backend without memory of its own, and with it. */
@@ -208,6 +207,25 @@ describe('accelerator', () => {
     });
   });
 
+  test('without sumsShardsOnGpu, the host adds the gradients', async (t) => {
+    const loaded = await load(t);
+    if (loaded === undefined) return;
+    const recipe = builtInRecipe('vae');
+    const job = { phase: 0, round: 0, shards: all, samples: samplesFor(recipe, recipe.phases[0]!) };
+    const sum = t.mock.method(loaded.accelerator, 'sum');
+    async function computeWith(settings: Partial<RunSettings>) {
+      sum.mock.resetCalls();
+      const compute = await ready(loaded!.device, recipe, settings);
+      const { flats } = await compute.gradient(job);
+      compute.dispose();
+      return { gradient: flats[0]!, isOnGpu: sum.mock.callCount() > 0 };
+    }
+    const usual = await computeWith({});
+    const without = await computeWith({ arithmeticWithout: 'sumsShardsOnGpu' });
+    assert.deepEqual([usual.isOnGpu, without.isOnGpu], [true, false]);
+    assert.ok(relativeDistance(without.gradient, usual.gradient) < 1e-5);
+  });
+
   for (const name of ['conditional-gan', 'gpt', 'classifier', ...(isLong ? ['pictures'] : [])])
     test(`${name}: evaluations and samples as graphs match eager execution`, async (t) => {
       const loaded = await load(t);
@@ -284,13 +302,7 @@ describe('accelerator', () => {
         samples: new Uint8Array(Float32Array.of(1, 1, 0, 0, 1, 0, 1, 1).buffer),
       };
       const host: LocalCompute = await ready(loaded.host, recipe);
-      // In arithmetic 5 the device makes the normals, which differ from the host's in their last
-      // bits.
-      const device: LocalCompute = await ready(
-        loaded.device,
-        recipe,
-        hasWeight ? { arithmetic: 5 } : {},
-      );
+      const device: LocalCompute = await ready(loaded.device, recipe);
       const { flats, outcomes } = await device.gradient(job);
       assert.ok(relativeDistance(flats[0]!, (await host.gradient(job)).flats[0]!) < 1e-5);
       assert.deepEqual(outcomes[1], { shard: 1, loss: 0, metrics: {}, weight: 0 });

@@ -1,6 +1,5 @@
 import { describe, test } from 'node:test';
-import { newestArithmetic } from '@lockstep/shared';
-import { useArithmetic } from '../../packages/tensorflow/src/index.ts';
+import { useRepairs } from '../../packages/tensorflow/src/index.ts';
 import { tfjsNodeBackend } from '../../packages/tensorflow/src/native/graph/backend.ts';
 import { addedGradientTests } from '../numerics/added-gradients.ts';
 import { drawnGradientTests } from '../numerics/drawn-gradients.ts';
@@ -11,7 +10,7 @@ describe('added gradients on tensorflow', () => {
     test(title, async (t) => {
       const tf = await loadNative(t);
       if (tf === undefined) return;
-      useArithmetic(tf, newestArithmetic);
+      useRepairs(tf);
       run(tfjsNodeBackend('tensorflow', 'CPU', tf));
     });
 });

@@ -1,13 +1,7 @@
 /** A backward pass that is cut into buckets, on TensorFlow's CPU, has the bits of the whole. */
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
-import {
-  bucketsOf,
-  newestArithmetic,
-  type Recipe,
-  systemClock,
-  type Tensor,
-} from '@lockstep/shared';
+import { bucketsOf, type Recipe, systemClock, type Tensor } from '@lockstep/shared';
 import type { Backend, PhaseInputs, StageOptions } from '@lockstep/tensorflow';
 import { backendFor } from '../../packages/tensorflow/src/backend/execution.ts';
 import { loadTensorflow } from '../../packages/tensorflow/src/native/tensorflow.ts';
@@ -29,7 +23,7 @@ async function open(
   change = (backend: Backend) => backend,
   warn: (sentence: string) => void = assert.fail,
 ) {
-  const settings = { ...run, arithmetic: newestArithmetic, execution: 'graph' as const, ...way };
+  const settings = { ...run, execution: 'graph' as const, ...way };
   const backend = change(backendFor({ ...settings, threads: 2 }, await loadTensorflow()));
   const compute = await createCompute({ backend, recipe, run: settings, warn });
   const replica = await replicaOf(compute, recipe, (lent) =>

@@ -1,25 +1,18 @@
-/**
- * The rewrites of a phase's graph on a CPU (`rewritesCpuGraphs`), against the plain graph of the
- * arithmetic before them.
- */
+/** The rewrites of a phase's graph on a CPU, against the plain graph of the same operations. */
 import assert from 'node:assert/strict';
 import { execFile } from 'node:child_process';
 import { describe, test, type TestContext } from 'node:test';
 import { promisify } from 'node:util';
 import { composeLayerNormalization, composeSwish } from '@lockstep/models';
-import {
-  elementCount,
-  initialFlat,
-  inputRows,
-  lastArithmeticWithout,
-  newestArithmetic,
-  type Tensor,
-  type Tf,
-} from '@lockstep/shared';
-import { type Backend, backendFor, useArithmetic } from '@lockstep/tensorflow';
+import { elementCount, initialFlat, inputRows, type Tensor, type Tf } from '@lockstep/shared';
+import { type Backend, backendFor, type PhaseFunction, useRepairs } from '@lockstep/tensorflow';
 import fc from 'fast-check';
 import { compilePhase } from '../../packages/tensorflow/src/native/graph/backend.ts';
 import { decodeRunGraph } from '../../packages/tensorflow/src/native/graph/graph-def.ts';
+import { openSession } from '../../packages/tensorflow/src/native/graph/session.ts';
+import { nodeBackendOf } from '../../packages/tensorflow/src/native/graph/tfjs-node.ts';
+import { graphOf, recordableOps } from '../../packages/tensorflow/src/native/graph/trace.ts';
+import { compileRecorded } from '../../packages/tensorflow/src/recording/compile.ts';
 import { bindingOf } from '../../packages/tensorflow/src/native/binding/binding.ts';
 import { loadTensorflow } from '../../packages/tensorflow/src/native/tensorflow.ts';
 import { createCompute } from '../../packages/worker/src/compute/compute.ts';
@@ -43,11 +36,23 @@ interface Computed {
   readonly ops: readonly string[];
 }
 
-const plainArithmetic = lastArithmeticWithout('rewritesCpuGraphs');
+/** Compiles a phase as it is recorded, without the rewrites. */
+function compilePlainly(tf: Tf, eager: PhaseFunction): PhaseFunction {
+  const backend = nodeBackendOf(tf);
+  return compileRecorded(tf, eager, {
+    ...recordableOps(backend),
+    open: (recording) => openSession(backend, graphOf(recording), true),
+  });
+}
 
-function compute(tf: Tf, arithmetic: number, network: Network, hasPenalty: boolean): Computed {
+function compute(
+  tf: Tf,
+  compile: typeof compilePlainly,
+  network: Network,
+  hasPenalty: boolean,
+): Computed {
   const { shapes, apply } = network;
-  useArithmetic(tf, arithmetic);
+  useRepairs(tf);
   // Each output counts differently, so a pixel in the wrong place changes the gradient.
   const scoreOf = (y: Tensor): Tensor =>
     tf.sum(tf.sin(tf.add(tf.mul(tf.reshape(y, [-1]), 0.25), tf.range(0, y.size))));
@@ -55,7 +60,7 @@ function compute(tf: Tf, arithmetic: number, network: Network, hasPenalty: boole
     const score = (input: Tensor): Tensor => scoreOf(apply(...([input, ...others] as Image[])));
     return hasPenalty ? tf.add(score(x!), tf.sum(tf.square(tf.grad(score)(x!)))) : score(x!);
   };
-  const phase = compilePhase(tf, ({ weights }) => {
+  const phase = compile(tf, ({ weights }) => {
     const inputs = weights['all'] as Image[];
     const { value, grads } = tf.valueAndGrads(lossOf)(inputs);
     // Behind a dead ReLU, all else is zero.
@@ -91,9 +96,9 @@ function compute(tf: Tf, arithmetic: number, network: Network, hasPenalty: boole
 }
 
 function assertAsPlain(tf: Tf, network: Network, hasPenalty: boolean): void {
-  const plain = compute(tf, plainArithmetic, network, hasPenalty);
+  const plain = compute(tf, compilePlainly, network, hasPenalty);
   const tensorCount = tf.memory().numTensors;
-  const rewritten = compute(tf, newestArithmetic, network, hasPenalty);
+  const rewritten = compute(tf, compilePhase, network, hasPenalty);
   assert.equal(tf.memory().numTensors, tensorCount);
   rewritten.results.forEach((result, index) => {
     assert.equal(result.length, plain.results[index]!.length);
@@ -118,9 +123,8 @@ async function checkProperty<Case>(
 
 /** Counts the ops that match in the plain graph, and in the rewritten one. */
 function countOps(tf: Tf, network: Network, pattern: RegExp): number[] {
-  return [plainArithmetic, newestArithmetic].map(
-    (arithmetic) =>
-      compute(tf, arithmetic, network, false).ops.filter((op) => pattern.test(op)).length,
+  return [compilePlainly, compilePhase].map(
+    (compile) => compute(tf, compile, network, false).ops.filter((op) => pattern.test(op)).length,
   );
 }
 
@@ -273,10 +277,10 @@ describe('biases, products and activations', { skip: longOnly }, () => {
   test('Grappler prints no error for a leaky ReLU beside a skip connection', async (t) => {
     if (!requireBuild(t)) return;
     const script = `
-      import { loadBackend, useArithmetic } from '@lockstep/tensorflow';
+      import { loadBackend, useRepairs } from '@lockstep/tensorflow';
       const { backend } = await loadBackend('tensorflow', undefined);
       const { tf } = backend;
-      useArithmetic(tf, ${newestArithmetic});
+      useRepairs(tf);
       const phase = backend.compile(({ inputs: { x, w, bias } }) => {
         const y = tf.add(tf.conv2d(x, w, 1, 'same'), bias);
         return { gradient: tf.concat([tf.leakyRelu(y), y]), loss: tf.sum(x), metrics: {} };
@@ -346,7 +350,6 @@ async function gradientsOf(
     seed: 3,
     batchSize: model.batchSize,
     shardCount: 1,
-    arithmetic: newestArithmetic,
     ...way,
   };
   const worker = await createCompute({
@@ -380,10 +383,7 @@ describe('random models', () => {
     if (!requireBuild(t)) return;
     const backend = await loadTensorflow();
     const property = fc.asyncProperty(randomModels, async (model) => {
-      const plain = await gradientsOf(model, backend, {
-        execution: 'eager',
-        arithmeticWithout: 'rewritesCpuGraphs',
-      });
+      const plain = await gradientsOf(model, backend, { execution: 'eager' });
       const graph = await gradientsOf(model, backend, { execution: 'graph' });
       // A gradient near zero, such as that of a bias before a normalization, is all rounding.
       const leastNorm = 0.01 * Math.max(...plain.map(normOf));

@@ -9,7 +9,6 @@ import { builtInRecipe, describeBase } from '@lockstep/models';
 import {
   dataInputsOf,
   mnistArguments,
-  newestArithmetic,
   type Recipe,
   sampleBlocks,
   sampleBytes,
@@ -67,7 +66,7 @@ async function gradients(t: TestContext, settings: object, factor = 1) {
       samples[start / 4 + at] = valuesAt(at)[input.name] ?? 1;
   const backend = await loadTensorflow();
   return async (options: CompileOptions): Promise<Float32Array> => {
-    const run = { seed: 1, batchSize: rows, shardCount: 1, arithmetic: newestArithmetic, bases };
+    const run = { seed: 1, batchSize: rows, shardCount: 1, bases };
     const compute = await createCompute({
       backend: { ...backend, compile: (eager) => compilePhase(backend.tf, eager, options) },
       recipe,

@@ -1,7 +1,7 @@
 /** Recurrent layers, relu6 and embeddings on TensorFlow. */
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
-import { initialFlat, newestArithmetic, type Recipe, sha256 } from '@lockstep/shared';
+import { initialFlat, type Recipe, sha256 } from '@lockstep/shared';
 import { recipeOf } from '../../bench/tutorial-models.ts';
 import type { Backend } from '../../packages/tensorflow/src/backend/backend.ts';
 import { loadTensorflow } from '../../packages/tensorflow/src/native/tensorflow.ts';
@@ -72,7 +72,7 @@ async function hashRound(
   shardCount: number,
   inBuckets = false,
 ): Promise<string> {
-  const run = { seed: 1, batchSize, shardCount, arithmetic: newestArithmetic };
+  const run = { seed: 1, batchSize, shardCount };
   const compute = await createCompute({ backend, recipe, run, warn: assert.fail });
   try {
     compute.setWeights('model', 0, initialFlat(compute.manifests['model']!, 1, 0));

@@ -7,8 +7,8 @@ import assert from 'node:assert/strict';
 import { readdirSync } from 'node:fs';
 import { describe, test, type TestContext } from 'node:test';
 import { recipeNames } from '@lockstep/models';
-import { inputRows, newestArithmetic, system, type Tensor, type Tf } from '@lockstep/shared';
-import { backendFor, useArithmetic } from '@lockstep/tensorflow';
+import { inputRows, system, type Tensor, type Tf } from '@lockstep/shared';
+import { backendFor, useRepairs } from '@lockstep/tensorflow';
 import { decodeRunGraph } from '../../packages/tensorflow/src/native/graph/graph-def.ts';
 import { openSession } from '../../packages/tensorflow/src/native/graph/session.ts';
 import { nodeBackendOf } from '../../packages/tensorflow/src/native/graph/tfjs-node.ts';
@@ -71,7 +71,7 @@ describe('TensorFlow threads', () => {
     if (!requireBuild(t)) return;
     const backend = await loadTensorflow();
     const { tf } = backend;
-    useArithmetic(tf, newestArithmetic);
+    useRepairs(tf);
     const [filter, bias, matrix] = [[3, 3, 9, 9], [9], [9, 9]].map((shape) => noise(tf, shape, 1));
     const rowsOf = (x: Tensor): Tensor => tf.reshape(x, [-1, 9]);
     const layers: readonly ((x: never) => Tensor)[] = [
@@ -104,26 +104,25 @@ describe('TensorFlow threads', () => {
   });
 
   test(
-    'graphs share one thread pool, except under older arithmetic versions',
+    'graphs share one thread pool',
     { skip: !system.isLinux && 'counts threads in /proc' },
     async (t) => {
       if (!requireBuild(t)) return;
       const loaded = withPaddedProducts(await loadTensorflow());
       const { tf } = loaded;
-      const newThreads = (arithmetic: number, threads: number): number => {
+      const newThreads = (threads: number): number => {
         const before = readdirSync('/proc/self/task');
-        useArithmetic(tf, arithmetic);
-        const phase = backendFor({ execution: 'graph', arithmetic, threads }, loaded).compile(
+        const phase = backendFor({ execution: 'graph', threads }, loaded).compile(
           ({ inputs: { x } }) => ({ gradient: tf.neg(x!), loss: tf.sum(x!), metrics: {} }),
         );
         tf.tidy(() => void phase({ weights: {}, inputs: { x: tf.ones([2]) } }));
         phase.close!();
         return readdirSync('/proc/self/task').filter((id) => !before.includes(id)).length;
       };
-      newThreads(newestArithmetic, 1);
+      newThreads(1);
       // TensorFlow has a few short-lived threads of its own.
-      const hasNewPool = [8, 9, 9].map((arithmetic) => newThreads(arithmetic, 24) >= 24);
-      assert.deepEqual(hasNewPool, [false, true, false]);
+      const hasNewPool = [24, 24].map((threads) => newThreads(threads) >= threads);
+      assert.deepEqual(hasNewPool, [true, false]);
     },
   );
 

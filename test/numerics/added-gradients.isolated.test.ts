@@ -1,14 +1,14 @@
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
-import { newestArithmetic, type Tensor } from '@lockstep/shared';
-import { loadBackend, useArithmetic } from '../../packages/tensorflow/src/index.ts';
+import type { Tensor } from '@lockstep/shared';
+import { loadBackend, useRepairs } from '../../packages/tensorflow/src/index.ts';
 import { addedGradientTests, highRankTests } from './added-gradients.ts';
 import { drawnGradientTests } from './drawn-gradients.ts';
 
 const { backend: jit } = await loadBackend('jit', undefined);
 const { backend: wasm } = await loadBackend('wasm', undefined);
 const { tf } = jit;
-useArithmetic(tf, newestArithmetic);
+useRepairs(tf);
 
 for (const backend of [jit, wasm])
   describe(`added gradients on ${backend.name}`, () => {

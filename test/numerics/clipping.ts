@@ -15,7 +15,7 @@ export async function computeOf(
   recipe: Recipe,
   run: ComputeOptions['run'],
 ): Promise<LocalCompute> {
-  const compute = await createCompute({ backend, recipe, run: { arithmetic: 5, ...run } });
+  const compute = await createCompute({ backend, recipe, run });
   Object.entries(compute.manifests).forEach(([network, manifest], index) =>
     compute.setWeights(
       network,

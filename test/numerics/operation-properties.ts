@@ -5,15 +5,9 @@
  */
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import {
-  type BackendName,
-  LockstepError,
-  newestArithmetic,
-  type Tensor,
-  type Tf,
-} from '@lockstep/shared';
+import { type BackendName, LockstepError, type Tensor, type Tf } from '@lockstep/shared';
 import { referenceTf } from '../../packages/tensorflow/src/backend/testing/evaluate.ts';
-import { setCorrections } from '../../packages/tensorflow/src/repairs/corrections.ts';
+import { addCorrections } from '../../packages/tensorflow/src/repairs/corrections.ts';
 import { loadTensorFlow } from '../../packages/tensorflow/src/index.ts';
 import { isLong } from '../support/form.ts';
 import {
@@ -231,7 +225,7 @@ export async function operationProperties(
   const tf = await referenceTf();
   // Where the `cpu` backend is wrong and TensorFlow is right, only the former is corrected: so
   // TensorFlow checks these corrections.
-  setCorrections(tf, newestArithmetic);
+  const removeCorrections = addCorrections(tf);
   const operations = operationsWith(next);
   const references = Object.entries(operations).map(
     ([operation, argsOf]) =>
@@ -245,7 +239,7 @@ export async function operationProperties(
       [kind, calls.map(([each, ...args]) => referenceOf(tf, each, args)!)] as const,
   );
   // What is tested has all its repairs from `loadTensorFlow`.
-  setCorrections(tf, 1);
+  removeCorrections();
   const failure = await loadTensorFlow({ backend: name }).then(
     () => undefined,
     (error: unknown) =>

@@ -5,14 +5,13 @@ import { lambdaLayer } from '@lockstep/models';
 import {
   type BackendName,
   LockstepError,
-  newestArithmetic,
   type Tensor,
   type Tensor4D,
   type Tf,
 } from '@lockstep/shared';
 import { loadBackend } from '../../packages/tensorflow/src/load/load-backend.ts';
 import { normal } from '../../packages/tensorflow/src/backend/testing/evaluate.ts';
-import { useArithmetic } from '../../packages/tensorflow/src/load/use-arithmetic.ts';
+import { useRepairs } from '../../packages/tensorflow/src/load/use-repairs.ts';
 import type { LayerCase, Symbolic } from './layers/cases.ts';
 import { penaltyTolerance, tryPenalty } from './layers/penalty.ts';
 
@@ -73,7 +72,7 @@ export async function testPenalties(name: BackendName): Promise<void> {
 
       test('the gradients of pixel shuffle and logSigmoid agree with finite differences', () => {
         const { tf } = backend!;
-        useArithmetic(tf, newestArithmetic);
+        useRepairs(tf);
         const byThree: Operation = (_, x) => tf.depthToSpace(tf.tile(x, [1, 1, 1, 9]), 3);
         for (const operation of [operations['pixel shuffle']!, byThree, operations['logSigmoid']!])
           tf.tidy(() => {

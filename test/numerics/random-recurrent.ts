@@ -1,14 +1,7 @@
 /** Compares layers that Lockstep computes in its own way with TF.js's, in outputs and gradients. */
 import assert from 'node:assert/strict';
-import {
-  type ArithmeticSwitch,
-  defineRecipe,
-  type LayersModel,
-  newestArithmetic,
-  type Tensor,
-  type Tf,
-} from '@lockstep/shared';
-import { useArithmetic } from '../../packages/tensorflow/src/load/use-arithmetic.ts';
+import { defineRecipe, type LayersModel, type Tensor, type Tf } from '@lockstep/shared';
+import { useRepairs } from '../../packages/tensorflow/src/load/use-repairs.ts';
 import { buildNetworks } from '../../packages/worker/src/networks/networks.ts';
 import { type ForwardPass, plainPass } from '../../packages/worker/src/networks/pass.ts';
 
@@ -66,7 +59,7 @@ export function randomRecurrentModel(tf: Tf, seed: number): LayersModel {
 }
 
 /**
- * Asserts that a model gives the same results with and without the switches, and leaks nothing.
+ * Asserts that a model gives the same results with Lockstep's layers and with TF.js's, and leaks nothing.
  * Returns how many operations the tape has recorded in either way.
  */
 export async function compareWithTfjs(
@@ -75,7 +68,7 @@ export async function compareWithTfjs(
   build: (tf: Tf) => LayersModel,
   hasPenalty = false,
 ): Promise<{ stock: number; own: number }> {
-  useArithmetic(tf, newestArithmetic);
+  useRepairs(tf);
   const recipe = defineRecipe({
     name: 'compared',
     batchSize: 3,
@@ -85,8 +78,9 @@ export async function compareWithTfjs(
     phases: [{ name: 'unused', updates: 'net', inputs: ['real'], loss: () => assert.fail() }],
     optimizers: { net: { kind: 'adam', learningRate: 1 } },
   });
-  async function compute(without: ArithmeticSwitch[]) {
-    const net = (await buildNetworks(tf, recipe, { version: newestArithmetic, without }))['net']!;
+  // A private run keeps TF.js's recurrent layers and relu6.
+  async function compute(isPrivate: boolean) {
+    const net = (await buildNetworks(tf, recipe, { isPrivate }))['net']!;
     const random = createRandom(1);
     const draw = (shape: readonly number[], low: number, high: number): Tensor =>
       tf.rand([...shape], () => low + (high - low) * random());
@@ -120,8 +114,8 @@ export async function compareWithTfjs(
     net.dispose();
     return { results, operations, leaked };
   }
-  const stock = await compute(['batchesTimeSteps', 'fusesRelu6']);
-  const own = await compute([]);
+  const stock = await compute(true);
+  const own = await compute(false);
   assert.equal(own.leaked, 0, label);
   assert.deepEqual(
     own.results.map(({ length }) => length),

@@ -5,14 +5,7 @@
 import assert from 'node:assert/strict';
 import { describe, test, type TestContext } from 'node:test';
 import { builtInRecipe, describeBase, modulatedConv2d } from '@lockstep/models';
-import {
-  framesPerLeg,
-  initialFlat,
-  newestArithmetic,
-  silentLogger,
-  splitRows,
-  streams,
-} from '@lockstep/shared';
+import { framesPerLeg, initialFlat, silentLogger, splitRows, streams } from '@lockstep/shared';
 import { writeTinyResNet } from '../../packages/models/src/families/resnet/testing.ts';
 import { reverseGradient } from '../../packages/models/src/families/stylegan/discriminator.ts';
 import { stylegan } from '../../packages/models/src/families/stylegan/stylegan.ts';
@@ -37,7 +30,7 @@ async function computeFor(t: TestContext, shape: number[], classes = 1, settings
   const bases = {
     resnet: await describeBase(await writeTinyResNet(await temporaryDirectory(t)), silentLogger),
   };
-  const run = { seed, batchSize, shardCount: 1, arithmetic: newestArithmetic, bases };
+  const run = { seed, batchSize, shardCount: 1, bases };
   const compute = await createCompute({
     backend: await wasm(),
     recipe: recipeFor(shape, classes, settings),

@@ -9,13 +9,12 @@ import { test } from 'node:test';
 import {
   elementCount,
   LockstepError,
-  newestArithmetic,
   sequence,
   type Tensor,
   type Tf,
   uniform,
 } from '@lockstep/shared';
-import { toOnnx, tracedSizes, useArithmetic } from '@lockstep/tensorflow';
+import { toOnnx, tracedSizes, useRepairs } from '@lockstep/tensorflow';
 import { translations } from '../../packages/tensorflow/src/onnx/translations/index.ts';
 import { temporaryDirectory } from '../support/harness.ts';
 import { isLong } from '../support/form.ts';
@@ -132,7 +131,7 @@ test(
   { skip: noRuntime },
   async (t) => {
     const { tf } = await wasm();
-    useArithmetic(tf, newestArithmetic);
+    useRepairs(tf);
     const directory = await temporaryDirectory(t);
     const exported: { readonly call: string; readonly folder: string; readonly isFree: boolean }[] =
       [];

@@ -4,7 +4,6 @@ import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { describe, test, type TestContext } from 'node:test';
 import { loadRecipe } from '@lockstep/models/core';
-import { newestArithmetic } from '@lockstep/shared';
 import { createCompute } from '../../packages/worker/src/compute/compute.ts';
 import { temporaryDirectory } from '../support/harness.ts';
 import { jit } from '../support/numerics.ts';
@@ -18,7 +17,7 @@ interface Parts {
 }
 
 /** Starts a worker's computations for a file that builds its models at the top. */
-async function start(t: TestContext, parts: Parts, arithmetic = newestArithmetic) {
+async function start(t: TestContext, parts: Parts) {
   const { top = '', loss = 'networks.critic(y)', critic = 'stack(dense())' } = parts;
   const file = join(await temporaryDirectory(t), 'recipe.mjs');
   await writeFile(
@@ -51,7 +50,7 @@ export default {
   const compute = await createCompute({
     backend,
     recipe,
-    run: { seed: 1, batchSize: 4, shardCount: 1, arithmetic },
+    run: { seed: 1, batchSize: 4, shardCount: 1 },
   });
   let warnings = '';
   const fingerprint = await compute
@@ -91,10 +90,9 @@ describe('a recipe whose file builds its models', () => {
       matrix,
     ],
   ])
-    test(`computes with ${what} as with a tensor, and a stored run is told nothing`, async (t) => {
+    test(`computes with ${what} as with a tensor`, async (t) => {
       const wanted = await start(t, { loss: `y.matMul(${plain})` });
       assert.deepEqual(await start(t, { top: top!, loss: use! }), wanted);
-      assert.equal((await start(t, { top: top!, loss: use! }, 13)).warnings, '');
     });
 
   test('draws the same random constants whenever it is loaded, in losses and in layers', async (t) => {
@@ -164,17 +162,9 @@ describe('a recipe whose file builds its models', () => {
       /'actor' and 'critic' share the weight/,
     ],
   ] as const)
-    test(`is refused if it ${what}, and a stored run is told`, async (t) => {
-      await assert.rejects(start(t, parts), { code: 'recipe-invalid', message });
-      assert.match((await start(t, parts, 13)).warnings, /a variable that belongs to no network/);
-    });
+    test(`is refused if it ${what}`, (t) =>
+      assert.rejects(start(t, parts), { code: 'recipe-invalid', message }));
 
-  test('tells a stored run of an inner layer that it does not train', async (t) => {
-    const parts = { critic: 'stack(dense(), new Holder({}))' };
-    assert.match(
-      (await start(t, parts, 12)).warnings,
-      /the layers within a layer .* are not trained/,
-    );
-    assert.equal((await start(t, parts)).warnings, '');
-  });
+  test("trains a layer within a layer of one's own", async (t) =>
+    assert.equal((await start(t, { critic: 'stack(dense(), new Holder({}))' })).warnings, ''));
 });

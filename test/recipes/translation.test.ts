@@ -260,27 +260,16 @@ const fixedRecipe = (augment: object): string => `
 describe("a user's recipe with two image fields", () => {
   const moves = { flip: true, shift: 0.3 };
   const cases = [
-    ['flips and shifts input and target alike', fixedRecipe(moves), [], true],
-    [
-      'augments apart with isIndependent',
-      fixedRecipe({ ...moves, isIndependent: true }),
-      [],
-      false,
-    ],
-    [
-      'augments apart in stored runs of arithmetic 9',
-      fixedRecipe(moves),
-      ['--arithmetic', '9'],
-      false,
-    ],
+    ['flips and shifts input and target alike', fixedRecipe(moves), true],
+    ['augments apart with isIndependent', fixedRecipe({ ...moves, isIndependent: true }), false],
   ] as const;
-  for (const [title, recipe, flags, isAligned] of cases)
+  for (const [title, recipe, isAligned] of cases)
     test(title, async (t) => {
       const folder = await writeImagePairs(t);
       await writeFile(join(folder, 'mine.mjs'), recipe);
       const args = ['--recipe', join(folder, 'mine.mjs'), '--data', join(folder, 'halves')];
       const { directory } = await trainBare(t, {
-        args: [...args, '--steps', '3', '--shards', '1', ...flags],
+        args: [...args, '--steps', '3', '--shards', '1'],
       });
       const lines = (await readFile(join(directory, 'losses.jsonl'), 'utf8')).trim().split('\n');
       const apart = Math.max(...lines.map((line) => JSON.parse(line).metrics.apart));

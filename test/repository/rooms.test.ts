@@ -256,17 +256,6 @@ describe('import layering', () => {
     assert.deepEqual(guessesReached(wrong), wrong);
   });
 
-  test("no source asks a run's version of arithmetic, which lacks its single switches", () => {
-    const asksVersion =
-      /(arithmeticHas\(|useArithmetic\([\w.]+, )[\w.]*(run|settings)\.arithmetic\b/;
-    for (const name of Object.keys(rooms))
-      for (const file of sourcesOf(name))
-        assert.ok(
-          !asksVersion.test(readFileSync(join(packages, name, 'src', file), 'utf8')),
-          `${name}/${file}: pass resolveArithmetic(run) instead of run.arithmetic`,
-        );
-  });
-
   test('the checker reports an import from a higher layer', () => {
     const imports = [
       { from: 'a/x.ts', to: 'b/x.ts' },

@@ -62,7 +62,12 @@ describe('the test runner', () => {
     const folder = await temporaryDirectory(t);
     const [home, temporary] = ['home', 'tmp'].map((name) => join(folder, name)) as [string, string];
     for (const each of [home, temporary]) await mkdir(each);
-    const own = { AWS_ENDPOINT_URL_S3: 'x', LOCKSTEP_ARITHMETIC: '1', HTTPS_PROXY: 'x', ANY: 'x' };
+    const own = {
+      AWS_ENDPOINT_URL_S3: 'x',
+      LOCKSTEP_ARITHMETIC_WITHOUT: 'x',
+      HTTPS_PROXY: 'x',
+      ANY: 'x',
+    };
     const folders = { HOME: home, USERPROFILE: home, TMPDIR: temporary, TEMP: temporary };
     const { code, output } = await runTests(t, [fileOf('sees-machine')], {
       ...own,

@@ -22,12 +22,10 @@ const trials: Readonly<Record<SettingName, Trial>> = {
   execution: { value: 'eager', hasNoEffect: 'wasm runs the same kernels either way' },
   onNonfinite: { value: 'skip', hasNoEffect: 'all gradients are finite' },
   wire: { value: 'bf16-both' },
-  // Version 9 would hide the effect of arithmeticWithout, where both are given.
-  arithmetic: { value: 10, hasNoEffect: 'the model has no layer that later versions change' },
   precision: { value: 'float32', hasNoEffect: 'only GPUs have TF32' },
   scheduleSteps: { value: 5 },
   evaluateEvery: { value: 1 },
-  arithmeticWithout: { value: 'augmentsPairsAlike' },
+  arithmeticWithout: { value: 'sumsShardsOnGpu', hasNoEffect: 'it is for GPUs' },
 };
 
 const usual = {
@@ -79,7 +77,7 @@ function trialOf(name: SettingName): [string, Trial['value']] {
 const withTrials = (names: readonly SettingName[]) => Object.fromEntries(names.map(trialOf));
 const hasEffect = (name: SettingName): boolean => trials[name]?.hasNoEffect === undefined;
 
-/** Of the run with all second values. A new trial changes this, and a new arithmetic must not. */
+/** Of the run with all second values. A new trial changes this. */
 const storedNumbers = '315a75926a6510dfca6f2dc5f0a01915235272d4596c34e12be355d8dd0fa080';
 
 describe('run settings', { concurrency: false }, () => {
@@ -113,13 +111,6 @@ describe('run settings', { concurrency: false }, () => {
     const resumed = await train(t, { resume: true, steps: usual.steps }, directory);
     await assertLent(resumed);
     assert.equal(await numbersOf(resumed), storedNumbers, 'Resumed replicas differ from a star.');
-
-    // Only a new run is warned of the faults of its arithmetic.
-    assert.match(
-      star.output(),
-      /WARN With --arithmetic\S* \w+, image and real are augmented differently/,
-    );
-    assert.doesNotMatch(resumed.output(), /With --arithmetic.* augmented/);
 
     // The checkpoint knows each value too, and refuses a config.json that has another.
     reference ??= await trainUsually(t);
@@ -161,7 +152,7 @@ describe('run settings', { concurrency: false }, () => {
     const { run } = await readJson(directory, 'checkpoints/step-000003/checkpoint.json');
     assert.equal(
       Object.keys(run!).join(' '),
-      'recipe batchSize shardCount seed execution onNonfinite wire arithmetic precision scheduleSteps evaluateEvery',
+      'recipe batchSize shardCount seed execution onNonfinite wire precision scheduleSteps evaluateEvery',
     );
   });
 });

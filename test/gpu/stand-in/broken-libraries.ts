@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import { builtInRecipe } from '@lockstep/models';
-import { initialFlat, mnistArguments, newestArithmetic } from '@lockstep/shared';
+import { initialFlat, mnistArguments } from '@lockstep/shared';
 import { loadBackend } from '@lockstep/tensorflow';
 import { gpuRefusal } from '../../../packages/tensorflow/src/cuda/gpu-failure.ts';
 import { storeDirectory } from '../../../packages/tensorflow/src/native/store/store-directory.ts';
@@ -13,7 +13,7 @@ import { breakGpu, oneA100, takeMemory } from './stand-in.ts';
 const directory = process.env['STAND_IN_DIRECTORY']!;
 const { backend } = await loadBackend('cuda', undefined);
 const recipe = builtInRecipe('conv-gan', mnistArguments({ width: 2, depth: 0 }));
-const run = { seed: 1, batchSize: 8, shardCount: 2, arithmetic: newestArithmetic };
+const run = { seed: 1, batchSize: 8, shardCount: 2 };
 const compute = await createCompute({ backend, recipe, run });
 for (const [network, manifest] of Object.entries(compute.manifests))
   compute.setWeights(network, 0, initialFlat(manifest, 1, 0));

@@ -20,7 +20,6 @@ import {
   mnistArguments,
   gridPictures,
   initialFlat,
-  newestArithmetic,
   pictureGenerator,
   sampleBlocks,
   sampleBytes,
@@ -50,7 +49,7 @@ export interface Exercised {
   readonly samples: Counts | undefined;
 }
 
-const run = { seed: 1, batchSize: 16, shardCount: 4, arithmetic: newestArithmetic };
+const run = { seed: 1, batchSize: 16, shardCount: 4 };
 const shards = [0, 1, 2, 3];
 const { backend } = await loadBackend('cuda', undefined);
 

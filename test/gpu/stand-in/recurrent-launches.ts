@@ -1,13 +1,12 @@
 /** Started on the stand-in by recurrent.test.ts. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { newestArithmetic } from '@lockstep/shared';
 import { backendFor, loadBackend } from '@lockstep/tensorflow';
 import { recipeOf, tutorialModels } from '../../../bench/tutorial-models.ts';
 import { createCompute } from '../../../packages/worker/src/compute/compute.ts';
 import { countsBetween, countsOf } from './stand-in.ts';
 
-const run = { seed: 1, batchSize: 32, shardCount: 4, arithmetic: newestArithmetic };
+const run = { seed: 1, batchSize: 32, shardCount: 4 };
 const { backend } = await loadBackend('cuda', undefined);
 const compute = await createCompute({
   backend: backendFor({ ...run, execution: 'graph', precision: 'tf32' }, backend),

@@ -9,7 +9,6 @@ import {
   coordinatesOf,
   dataInputsOf,
   inputRows,
-  newestArithmetic,
   sampleBlocks,
   sampleBytes,
 } from '@lockstep/shared';
@@ -219,7 +218,7 @@ describe('GPU replicas', () => {
 
   test('leak neither pinned memory nor tensors between runs', async () => {
     const recipe = builtInRecipe('gan');
-    const run = { seed: 5, batchSize: 2, shardCount: 1, arithmetic: newestArithmetic };
+    const run = { seed: 5, batchSize: 2, shardCount: 1 };
     const backend = backendFor({ ...run, execution: 'graph' }, await gpuBackend());
     const samples = new Uint8Array(2 * 784);
     const held = new Set<string>();
@@ -243,7 +242,6 @@ describe('GPU replicas', () => {
         seed: 5,
         batchSize: 3,
         shardCount: 3,
-        arithmetic: newestArithmetic,
         execution: 'graph' as const,
         ...way,
       };
@@ -283,7 +281,6 @@ describe('GPU replicas', () => {
     test(`gradient buckets are bit-identical to the whole gradient, with ${name}`, async () => {
       const run = {
         ...buckets.run,
-        arithmetic: newestArithmetic,
         execution: 'graph' as const,
         ...way,
       };

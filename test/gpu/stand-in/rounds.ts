@@ -59,17 +59,11 @@ const star: Way[] = ['a star that works ahead'];
 const staged: Way[] = isLong ? [...star, 'replicas with buckets'] : star;
 
 const runs: [name: string, recipe: string, flags: string, ways: Way[]][] = [
-  ['every update', everyUpdate, '--arithmetic 7', Object.keys(ways) as Way[]],
-  ['rounded gradients', everyUpdate, '--arithmetic 7 --wire fp8-int8', staged],
-  ['shards in which no sample counts', mostlyEmpty, '--arithmetic 7', staged],
-  [
-    'convolutions',
-    'conv-gan',
-    '--arithmetic 7 --set width=2 classes=false --quality-images 16',
-    staged,
-  ],
-  ['normal noise of arithmetic 5', everyUpdate, '--arithmetic 5', star],
-  ['sums on the host', everyUpdate, '--arithmetic 4', star],
+  ['every update', everyUpdate, '', Object.keys(ways) as Way[]],
+  ['rounded gradients', everyUpdate, '--wire fp8-int8', staged],
+  ['shards in which no sample counts', mostlyEmpty, '', staged],
+  ['convolutions', 'conv-gan', '--set width=2 classes=false --quality-images 16', staged],
+  ['sums on the host', everyUpdate, '--arithmetic-without sumsShardsOnGpu', star],
 ];
 const ballot = { votes: () => [0, 1], note() {} };
 
@@ -80,7 +74,7 @@ describe('training rounds on a GPU', () => {
         const common = (await everyUpdateRun(t, 3)).map((each) =>
           each === everyUpdate ? recipe : each,
         );
-        const args = [...common, ...`${flags} ${ways[way]}`.split(' ')];
+        const args = [...common, ...`${flags} ${ways[way]}`.trim().split(' ')];
         const run = await trainHere(t, { args, backendOf, ballot, warn: assert.fail });
         const { weightsSha256, losses } = await resultOf(run);
         assertStored(name, { weightsSha256, losses });
@@ -89,7 +83,7 @@ describe('training rounds on a GPU', () => {
   // A whole private run draws a secret key, and so has no hash.
   test('clipped gradients of differential privacy match their stored hash', async () => {
     const privacy = { maxGradNorm: 1 } as never;
-    const run = { seed: 5, batchSize: 6, shardCount: 3, arithmetic: 7, privacy };
+    const run = { seed: 5, batchSize: 6, shardCount: 3, privacy };
     const compute = await createCompute({
       backend: await backendOf(),
       recipe: builtInRecipe('vae'),
@@ -112,7 +106,7 @@ describe('training rounds on a GPU', () => {
 
   test('reassigned shards reuse the compiled graphs in both topologies', async (t) => {
     const recipe = builtInRecipe('gan');
-    const run = { seed: 5, batchSize: 8, shardCount: 8, arithmetic: 7 };
+    const run = { seed: 5, batchSize: 8, shardCount: 8 };
     const compute = await createCompute({
       backend: await backendOf(),
       recipe,

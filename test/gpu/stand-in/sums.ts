@@ -5,19 +5,19 @@
  */
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
-import { inputRows, newestArithmetic, sha256, type Tensor } from '@lockstep/shared';
+import { inputRows, sha256, type Tensor } from '@lockstep/shared';
 import { backendFor, loadBackend } from '@lockstep/tensorflow';
 import type {
   PhaseFunction,
   PhaseInputs,
 } from '../../../packages/tensorflow/src/backend/backend.ts';
-import { useArithmetic } from '../../../packages/tensorflow/src/load/use-arithmetic.ts';
+import { useRepairs } from '../../../packages/tensorflow/src/load/use-repairs.ts';
 import { createRandom } from '../../simulation/random.ts';
 import { seed } from '../../support/seed.ts';
 
 const { backend: loaded } = await loadBackend('cuda', undefined);
 const { tf } = loaded;
-useArithmetic(tf, newestArithmetic);
+useRepairs(tf);
 
 const backend = backendFor({ execution: 'graph', precision: 'float32' }, loaded);
 
@@ -118,18 +118,13 @@ describe('ordered sums on a GPU', () => {
     assert.deepEqual(counts, oneEach);
   });
 
-  test("older runs keep TensorFlow's own summation order", (t) => {
-    t.after(() => useArithmetic(tf, newestArithmetic));
-    const sumIn = (arithmetic: number): number => {
-      useArithmetic(tf, arithmetic);
-      // Only the last term is free, so TensorFlow begins with it.
-      const phase = backend.compile(({ inputs: { x, y, z } }) => {
-        const gradient = tf.addN([x!, y!, tf.abs(z!)]);
-        return { gradient, loss: tf.sum(gradient), metrics: {} };
-      });
-      const [x, y, z] = [1, -(2 ** 30), 2 ** 30].map((value) => tf.tensor([value, value]));
-      return phase({ weights: {}, inputs: { x: x!, y: y!, z: z! } }).gradient.dataSync()[0]!;
-    };
-    assert.deepEqual([sumIn(newestArithmetic), sumIn(9)], [0, 1]);
+  test('a sum begins with its first term, whichever is free', () => {
+    // Only the last term is free, so TensorFlow would begin with it, and give 1.
+    const phase = backend.compile(({ inputs: { x, y, z } }) => {
+      const gradient = tf.addN([x!, y!, tf.abs(z!)]);
+      return { gradient, loss: tf.sum(gradient), metrics: {} };
+    });
+    const [x, y, z] = [1, -(2 ** 30), 2 ** 30].map((value) => tf.tensor([value, value]));
+    assert.equal(phase({ weights: {}, inputs: { x: x!, y: y!, z: z! } }).gradient.dataSync()[0], 0);
   });
 });

@@ -9,7 +9,6 @@ import { builtInRecipe, recipeNames } from '@lockstep/models';
 import {
   defineRecipe,
   initialFlat,
-  newestArithmetic,
   type Precision,
   type Recipe,
   type RunSettings,
@@ -64,7 +63,7 @@ const masked = recipeWith((errors, mask) => tf.div(tf.sum(tf.mul(errors, mask)),
 const job = { phase: 0, round: 0, shards: [0], samples: new Uint8Array(4 * 16) };
 
 async function open(recipe: Recipe, precision: Precision, settings: Partial<RunSettings> = {}) {
-  const run = { seed: 1, batchSize: 32, shardCount: 2, arithmetic: newestArithmetic, ...settings };
+  const run = { seed: 1, batchSize: 32, shardCount: 2, ...settings };
   const compute = await createCompute({ backend: inPrecision(precision), recipe, run });
   compute.setWeights('net', 0, initialFlat(compute.manifests['net']!, 1, 0));
   return compute;

@@ -3,7 +3,6 @@ import {
   elementCount,
   initialFlat,
   LockstepError,
-  newestArithmetic,
   type Recipe,
   type Tensor,
 } from '@lockstep/shared';
@@ -49,7 +48,7 @@ export async function tryPenalty(backend: Backend, layer: LayerCase): Promise<Pe
   const compute = await createCompute({
     backend,
     recipe: penaltyRecipe(layer),
-    run: { seed: 3, batchSize: 2, shardCount: 1, arithmetic: newestArithmetic },
+    run: { seed: 3, batchSize: 2, shardCount: 1 },
   });
   const { state, ...layout } = compute.manifests['net']!;
   let version = 0;

@@ -4,13 +4,7 @@
  * backend repairs is repaired for all in it. `cuda` computes on the CPU what that backend would ask
  * of a GPU. `jit` tries only the layers with a limitation: `test/jit/recipes.test.ts` has the others.
  */
-import {
-  initialFlat,
-  LockstepError,
-  newestArithmetic,
-  noGpuEnvironment,
-  type Tf,
-} from '@lockstep/shared';
+import { initialFlat, LockstepError, noGpuEnvironment, type Tf } from '@lockstep/shared';
 import { loadBackend } from '../../../packages/tensorflow/src/load/load-backend.ts';
 import type { Backend } from '../../../packages/tensorflow/src/backend/backend.ts';
 import { tfjsNodeBackend } from '../../../packages/tensorflow/src/native/graph/backend.ts';
@@ -44,7 +38,7 @@ async function tryLayer(backend: Backend, layer: LayerCase): Promise<Tried> {
     const compute = await createCompute({
       backend,
       recipe: recipeOf(layer),
-      run: { seed: 3, batchSize: 4, shardCount: 1, arithmetic: newestArithmetic },
+      run: { seed: 3, batchSize: 4, shardCount: 1 },
     });
     try {
       // The reference only has to give its numbers.

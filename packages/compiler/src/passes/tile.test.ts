@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { input, type Node } from '../graph/node.ts';
-import { convolve, filterGradient } from '../operators/convolution/direct.ts';
+import { directConvolutions } from '../operators/convolution/direct.ts';
 import { apply } from '../operators/elementwise.ts';
 import { matMul } from '../operators/mat-mul.ts';
 import { transpose } from '../operators/movement.ts';
@@ -11,6 +11,8 @@ const tilingOf = (output: Node, target = avx2) =>
   linesAfter('tile', output, { target }).findLast((line) => line.startsWith('tiled'))!;
 const product = (rows: number, depth: number, columns: number) =>
   matMul(input(0, [rows, depth]), input(1, [depth, columns]));
+
+const { convolve, filterGradient } = directConvolutions((product) => product);
 
 describe('tile', () => {
   it("fills each target's registers with the results of a product", () => {
@@ -42,6 +44,8 @@ describe('tile', () => {
     assert.match(tilingOf(product(140, 1024, 32), avx512), /i by 7, j by 32; /);
   });
 });
+
+const { convolve, filterGradient } = directConvolutions((product) => product);
 
 describe('blocks', () => {
   it('goes row by row through a product that fits into the cache', () => {

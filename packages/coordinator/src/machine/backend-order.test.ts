@@ -1,6 +1,5 @@
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
-import { arithmeticHas, arithmeticSwitches } from '@lockstep/shared';
 import { hasLargeBase, keepingBackend, orderBackends } from './backend-order.ts';
 
 describe('--backend auto on CPUs', () => {
@@ -15,22 +14,13 @@ describe('--backend auto on CPUs', () => {
     assert.deepEqual([isLarge(135e6), isLarge(360e6)], [false, true]);
   });
 
-  test('leaves out jit for settings that it lacks, and for the numbers of an earlier release', () => {
+  test('leaves out jit for settings that it lacks', () => {
     for (const flags of [
       { execution: 'eager' },
       { execution: 'xla' },
       { precision: 'bf16' },
-      { arithmetic: 10 },
-      { arithmeticWithout: 'rewritesCpuGraphs' },
-      { arithmeticWithout: 'fusesRelu6' },
     ] as const)
       assert.deepEqual(orderBackends(flags).backends, ['tensorflow', 'wasm']);
-  });
-
-  test('takes jit for the numbers of 0.15.0, and without any later switch', () => {
-    const later = arithmeticSwitches.filter((name) => !arithmeticHas(11, name));
-    for (const flags of [{ arithmetic: 11 }, ...later.map((name) => ({ arithmeticWithout: name }))])
-      assert.equal(orderBackends(flags).backends[0], 'jit');
   });
 
   test('keeps the backend with which a run began, if that is one for CPUs', () => {

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
-import { newestArithmetic, type RunSettings } from '@lockstep/shared';
+import type { RunSettings } from '@lockstep/shared';
 import type { Options } from '../options/option-table.ts';
 import { placeWorkers } from './place-workers.ts';
 
@@ -12,7 +12,7 @@ async function firstBackend(checkpoint?: string, config?: string): Promise<strin
     { backend: 'auto', spawn: false } as Options,
     {
       recipeFile: undefined,
-      run: { arithmetic: newestArithmetic } as RunSettings,
+      run: {} as RunSettings,
       weights: [],
       backends: { checkpoint, config },
     },

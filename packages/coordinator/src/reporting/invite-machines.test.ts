@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { resolve, sep } from 'node:path';
 import { describe, test } from 'node:test';
-import { createLogger, newestArithmetic } from '@lockstep/shared';
+import { createLogger } from '@lockstep/shared';
 import { type Invitation, inviteMachines } from './invite-machines.ts';
 
 function invite(changes: Partial<Invitation>): string {
@@ -10,7 +10,7 @@ function invite(changes: Partial<Invitation>): string {
   const invitation: Invitation = {
     options: { spawn: true, keys: 'no-keys' },
     devices: { workers: 1, backend: 'jit' },
-    run: { shardCount: 8, batchSize: 128, execution: 'graph', arithmetic: newestArithmetic },
+    run: { shardCount: 8, batchSize: 128, execution: 'graph' },
     recipeFile: undefined,
     ...changes,
   };

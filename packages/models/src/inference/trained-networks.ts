@@ -27,7 +27,7 @@ export async function buildTrained(
     correctRepeatedInputs(tf);
     const buildEmpty = async (): Promise<LayersModel> => {
       const built = await withoutInitializers(tf, () => build(withSeededRandom(tf)));
-      // Runs before the switch `tracksInnerLayers` have only the weights that layers list.
+      // A stored model may have only the weights that its layers list.
       return built.weights.length < Object.keys(weights).length
         ? withoutInitializers(tf, () => trackHeldWeights(tf, built))
         : built;

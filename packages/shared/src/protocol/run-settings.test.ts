@@ -1,6 +1,5 @@
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
-import { newestArithmetic } from './arithmetic.ts';
 import { readRunSettings } from './run-settings.ts';
 
 const given = {
@@ -15,7 +14,6 @@ const run = {
   batchSize: 8,
   shardCount: 4,
   execution: 'graph',
-  arithmetic: newestArithmetic,
 };
 
 describe('run settings', () => {
@@ -26,7 +24,7 @@ describe('run settings', () => {
   test('an unknown setting or value is named, at any depth', () => {
     const image = { ...given.data.image, gamma: 2 };
     for (const [change, unknown] of [
-      [{ arithmetic: newestArithmetic + 1 }, `arithmetic = ${newestArithmetic + 1}`],
+      [{ arithmeticWithout: 'other' }, 'arithmeticWithout = "other"'],
       [{ wire: 'int2' }, 'wire = "int2"'],
       [{ seed: undefined }, 'seed = nothing'],
       [{ delay: { rounds: 1 } }, 'delay = {"rounds":1}'],

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import { loadTensorFlow } from './load-tensorflow.ts';
-import { useArithmetic } from './use-arithmetic.ts';
+import { useRepairs } from './use-repairs.ts';
 
 describe('loadTensorflow', () => {
   test('returns a tf whose model.fit trains convolutions', async () => {
@@ -32,7 +32,7 @@ describe('loadTensorflow', () => {
     assert.ok(losses.at(-1)! < 0.7 * losses[0]!, losses.join());
   });
 
-  test('keeps the fixed gradients after computing for an older run', async () => {
+  test('keeps the fixed gradients after a predictor has borrowed it', async () => {
     const tf = await loadTensorFlow({ backend: 'wasm' });
     const image = tf.tensor3d([1, 2], [1, 2, 1]);
     const weights = tf.tensor3d([1, 10, 100, 1000], [1, 4, 1]);
@@ -48,9 +48,9 @@ describe('loadTensorflow', () => {
     // The four pixels have 1, 3/4, 1/4 and 0 of the first one.
     const right = [1 + 7.5 + 25, 2.5 + 75 + 1000];
     assert.deepEqual(gradient(), right);
-    const before = useArithmetic(tf, 4);
-    assert.notDeepEqual(gradient(), right);
-    useArithmetic(tf, before);
+    const restore = useRepairs(tf);
+    assert.deepEqual(gradient(), right);
+    restore();
     assert.deepEqual(gradient(), right);
   });
 });

@@ -3,7 +3,7 @@
  * zeros are appended to each row. oneDNN's products for AVX2 read the matrix down its columns if the
  * other factor has few rows, and numbers that lie a multiple of 2 KB apart compete for a few lines of
  * the processor's cache. XLA, bfloat16 and AVX-512 have other products. A product keeps its bits,
- * but a layer with a bias does not (`rewritesCpuGraphs`), so stored runs depend on the padding.
+ * but a layer with a bias does not, since the two are fused. So weights depend on the padding.
  */
 import type { Tensor, Tf } from '@lockstep/shared';
 import type { BatchMatMulAttrs } from '@tensorflow/tfjs';

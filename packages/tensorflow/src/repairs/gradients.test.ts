@@ -1,14 +1,10 @@
 import assert from 'node:assert/strict';
-import { describe, mock, test } from 'node:test';
-import {
-  elementCount,
-  lastArithmeticWithout,
-  newestArithmetic,
-  type Tensor,
-} from '@lockstep/shared';
+import { describe, mock, test, type TestContext } from 'node:test';
+import { elementCount, type Tensor } from '@lockstep/shared';
 import fc from 'fast-check';
 import { referenceTf } from '../backend/testing/evaluate.ts';
-import { setGradients } from './gradients.ts';
+import { repairGradients } from './gradients.ts';
+import { repairTape } from './tape.ts';
 
 const tf = await referenceTf();
 const size = fc.integer({ min: 1, max: 3 });
@@ -22,16 +18,25 @@ function gradient(
   shape: readonly number[],
   compute: (x: Tensor) => Tensor,
 ): Float32Array {
-  setGradients(tf, areOurs ? newestArithmetic : 1);
+  const restore = areOurs ? repairGradients(tf) : undefined;
   const weighted = (x: Tensor): Tensor => {
     const result = compute(x);
     return tf.sum(tf.mul(result, tf.reshape(tf.range(0, result.size), result.shape)));
   };
-  return tf.tidy(() => {
-    const found = tf.grad(weighted)(tf.ones([...shape]));
-    assert.deepEqual(found.shape, shape);
-    return found.dataSync<'float32'>();
-  });
+  try {
+    return tf.tidy(() => {
+      const found = tf.grad(weighted)(tf.ones([...shape]));
+      assert.deepEqual(found.shape, shape);
+      return found.dataSync<'float32'>();
+    });
+  } finally {
+    restore?.();
+  }
+}
+
+function repairFor(t: TestContext): void {
+  t.after(repairGradients(tf));
+  t.after(repairTape(tf));
 }
 
 /** Sums the squares of the gradient of `compute`, as a penalty on a slope does. */
@@ -57,8 +62,7 @@ describe('gradient overrides', () => {
   });
 
   /** The gradient, and the elements of the largest tensor that it takes. */
-  function measure(arithmetic: number, shape: readonly number[], compute: (x: Tensor) => Tensor) {
-    setGradients(tf, arithmetic);
+  function measure(shape: readonly number[], compute: (x: Tensor) => Tensor) {
     const backend = tf.backend();
     const write = mock.method(backend, 'write');
     const weighted = (x: Tensor): Tensor => {
@@ -97,10 +101,14 @@ describe('gradient overrides', () => {
     'enlarging to the nearest pixel': resizing('resizeNearestNeighbor', 780, false),
   };
   for (const [name, compute] of Object.entries(longOperations))
-    test(`the gradient of ${name} takes no matrix of a long axis, and equals the one that does`, () => {
+    test(`the gradient of ${name} takes no matrix of a long axis, and equals the one that does`, (t) => {
+      repairFor(t);
       const shape = [1, 1, 520, 2];
-      const { found, largest } = measure(newestArithmetic, shape, compute);
-      const wanted = measure(lastArithmeticWithout('bandsGradients'), shape, compute).found;
+      const { found, largest } = measure(shape, compute);
+      // The operation is linear, so what it makes of the identity is its matrix.
+      const matrix = tf.squeeze(compute(tf.reshape(tf.eye(520), [1, 1, 520, 520])));
+      const byMatrix = (x: Tensor): Tensor => tf.matMul(matrix, tf.reshape(x, [520, 2]));
+      const wanted = measure(shape, byMatrix).found;
       assert.ok(largest <= 16 * elementCount(shape), `it makes a tensor of ${largest} elements`);
       assert.ok(found.every((value, index) => Math.abs(value - wanted[index]!) < 1e-3));
     });
@@ -122,8 +130,8 @@ describe('gradient overrides', () => {
   });
 
   for (const name of ['tanh', 'sigmoid', 'exp', 'softmax', 'logSoftmax', 'softplus'] as const)
-    test(`a gradient penalty through ${name} matches finite differences`, () => {
-      setGradients(tf, newestArithmetic);
+    test(`a gradient penalty through ${name} matches finite differences`, (t) => {
+      repairFor(t);
       const penalty = penaltyOn((x) => tf[name](x));
       const at = [0.3, -0.7, 1.1];
       const gradient = tf.grad(penalty)(tf.tensor1d(at)).dataSync();
@@ -140,8 +148,8 @@ describe('gradient overrides', () => {
       }
     });
 
-  test('rejects a TF.js loss whose second derivative would be wrong', () => {
-    setGradients(tf, newestArithmetic);
+  test('rejects a TF.js loss whose second derivative would be wrong', (t) => {
+    repairFor(t);
     const loss = (x: Tensor): Tensor =>
       tf.losses.softmaxCrossEntropy(tf.tensor2d([[0, 1]]), tf.reshape(x, [1, 2]));
     assert.equal(
@@ -156,8 +164,8 @@ describe('gradient overrides', () => {
     );
   });
 
-  test('dilated convolution gradients match those of a zero-filled filter', () => {
-    setGradients(tf, newestArithmetic);
+  test('dilated convolution gradients match those of a zero-filled filter', (t) => {
+    repairFor(t);
     type Images = ReturnType<typeof tf.tensor4d>;
     const counting = (shape: number[]): Tensor =>
       tf.reshape(

@@ -1,11 +1,10 @@
 /**
  * Gradients that TF.js lacks. Most are those of its gradient kernels, which a gradient penalty
- * differentiates in a double backward pass. They change no result, so every arithmetic has them.
+ * differentiates in a double backward pass.
  */
 import type { Tensor, Tensor4D, Tf } from '@lockstep/shared';
 import { pickingGradients } from './picking-gradients.ts';
 import { along, paddingBefore, type Pooling } from './pooling.ts';
-import { replaceGradient } from './replace-kernel.ts';
 
 type Gradient = ReturnType<Tf['getGradient']>;
 type Attributes = Parameters<Gradient['gradFunc']>[2];
@@ -13,9 +12,8 @@ type Attributes = Parameters<Gradient['gradFunc']>[2];
 const run = (tf: Tf, kernel: string, inputs: Record<string, Tensor>, attributes?: object): Tensor =>
   tf.engine().runKernel(kernel, inputs, attributes as Attributes);
 
-/** Registers the gradients. A kernel that has one keeps it. */
-export function addMissingGradients(tf: Tf): void {
-  const missing = [
+export function listMissingGradients(tf: Tf): Gradient[] {
+  return [
     ...pickingGradients(tf),
     depthToSpaceGradient(tf),
     eluSecondDerivative(tf),
@@ -34,9 +32,6 @@ export function addMissingGradients(tf: Tf): void {
       ofFilter: 'Conv3DBackpropFilterV2',
     }),
   ];
-  for (const gradient of missing)
-    if ((tf.getGradient(gradient.kernelName) as Gradient | undefined) === undefined)
-      replaceGradient(tf, gradient);
 }
 
 /** The gradient of pixel shuffle moves each block of pixels back into the channels. */

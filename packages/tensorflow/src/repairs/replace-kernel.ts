@@ -66,3 +66,23 @@ export function replaceGradient(tf: Tf, gradient: ReturnType<Tf['getGradient']>)
   Reflect.set(gradient.gradFunc, Symbol.for('lockstep.repair'), true);
   tf.registerGradient(gradient);
 }
+
+/**
+ * Replaces a method of TF.js's engine by what `replace` makes of the stock one, also if it has been
+ * replaced already. Returns a function that undoes it.
+ */
+export function replaceEngineMethod<Method extends (...parameters: never[]) => unknown>(
+  tf: Tf,
+  name: 'runKernel' | 'addTapeNode',
+  replace: (stock: Method) => Method,
+): () => void {
+  const engine = tf.engine();
+  // An own property hides the class's method; deleting it restores the method.
+  const before = Object.getOwnPropertyDescriptor(engine, name);
+  Reflect.deleteProperty(engine, name);
+  Reflect.set(engine, name, replace((Reflect.get(engine, name) as Method).bind(engine) as Method));
+  return () =>
+    void (before
+      ? Object.defineProperty(engine, name, before)
+      : Reflect.deleteProperty(engine, name));
+}

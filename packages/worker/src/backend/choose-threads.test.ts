@@ -1,13 +1,12 @@
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
-import { newestArithmetic } from '@lockstep/shared';
 import { chooseThreads, type ThreadedWorker } from './choose-threads.ts';
 
 function choose(worker: Partial<ThreadedWorker>, run: object, environment = {}) {
   const warnings: unknown[] = [];
   const threads = chooseThreads(
     { backend: 'tensorflow', threads: undefined, processes: 1, hasThreads: true, ...worker },
-    { execution: 'graph', arithmetic: newestArithmetic, ...run },
+    { execution: 'graph', ...run },
     { debug() {}, info() {}, warn: (sentence) => warnings.push(sentence) },
     { cores: 16, memoryBytes: 2 ** 34 },
     environment,
@@ -48,8 +47,7 @@ describe('worker thread count', () => {
   });
 
   test('--threads warns with the reason if threads are unavailable', () => {
-    assert.deepEqual(choose({}, { arithmetic: 8 }), [1]);
-    assert.match(choose({ threads: 2 }, { arithmetic: 8 }).join(), /^1,.*no effect.*arithmetic 8/);
+    assert.deepEqual(choose({}, { execution: 'xla' }), [1]);
     assert.match(choose({ threads: 2 }, { execution: 'xla' }).join(), /^1,.*no effect.*xla/);
     assert.match(choose({ threads: 2, hasThreads: false }, {}).join(), /^1,.*lockstep-native/);
   });

@@ -106,16 +106,12 @@ describe('worker state machine', () => {
   test('leaves a run with an unknown setting, and names it to the coordinator', () => {
     const state = create();
     step(state, { type: 'up' }, 0);
-    const effects = step(
-      state,
-      { type: 'welcome', ...fence(), run: { ...run, arithmetic: 99 } },
-      0,
-    );
+    const effects = step(state, { type: 'welcome', ...fence(), run: { ...run, wire: 'int2' } }, 0);
     assert.deepEqual(kinds(effects), ['leave', 'exit']);
     for (const effect of effects)
       assert.match(
         JSON.stringify(effect),
-        /\(arithmetic = 99\)\. Install the coordinator's version/,
+        /\(wire = \\"int2\\"\)\. Install the coordinator's version/,
       );
     assert.equal((effects[1] as { code?: string }).code, 'version-mismatch');
   });

@@ -19,7 +19,7 @@ async function tryRecipe(last: (tf: Tf) => Layer, loss = plain): Promise<void> {
     tf.layers.dense({ name: 'first', inputShape: [2, 2, 3], units: 3 });
   const compute = await createCompute({
     backend: cpu,
-    run: { seed: 1, batchSize: 8, shardCount: 2, arithmetic: 9 },
+    run: { seed: 1, batchSize: 8, shardCount: 2 },
     recipe: {
       name: 'one',
       batchSize: 8,

@@ -64,23 +64,19 @@ function sizesOf({ shape }: Node, outputs: number, slides: readonly Slide[]): Si
   return { batch: shape[0]!, groups: shape.at(-2)!, inputs: shape.at(-1)!, outputs, slides };
 }
 
-/**
- * Has the last word on a convolution's algorithm. `isShifted`: any algorithm but the direct one would
- * shift the result, which is wrong. It is then the gradient of an image whose padding is as long as the window.
- */
-export type Decide = (cheapest: Algorithm, isShifted: boolean) => Algorithm;
+/** Has the last word on a convolution's algorithm. */
+export type Decide = (cheapest: Algorithm) => Algorithm;
 
 const indirect = { 'shift-add': convolveByShifting, winograd: convolveByWinograd };
 
 export function chooseConvolutions(
-  decide: Decide,
+  decide: Decide = (cheapest) => cheapest,
   direct = directConvolutions(skipPadding),
 ): Convolutions {
+  // For the gradient of an image whose padding is as long as the window, any algorithm but the direct
+  // one would shift the result.
   const choose = (given: Sizes, sizes = given): Algorithm =>
-    decide(
-      findCheapest(given, sizes),
-      sizes.slides.some(({ before }) => before < 0),
-    );
+    sizes.slides.some(({ before }) => before < 0) ? 'direct' : decide(findCheapest(given, sizes));
   return {
     convolve(x, filter, slides) {
       const algorithm = choose(sizesOf(x, filter.shape.at(-1)!, slides));
@@ -115,10 +111,6 @@ export function chooseConvolutions(
   };
 }
 
-export const fastConvolutions = chooseConvolutions((cheapest, isShifted) =>
-  isShifted ? 'direct' : cheapest,
-);
-
 /**
  * Describes, along one side, the input gradient of a convolution without dilation as a sub-pixel
  * convolution: one of stride 1 over `dy`, whose result is interleaved as by `pixel_shuffle`.
@@ -131,7 +123,7 @@ export const fastConvolutions = chooseConvolutions((cheapest, isShifted) =>
  * is K - 1 - first.
  *
  * Invariant: position 0 reads `dy` up to dy[first]. `before` is negative if the padding has K whole
- * cells or more, and `isShifted` tells of that.
+ * cells or more, and the gradient is then direct.
  *
  * Example: size 8, 4 positions, 3 taps, stride 2, before 1. With _ for padding, the cells are
  * [_ 0] [1 2] [3 4] [5 6] [7 _], and K is 2. The result has size 4, 5 positions, 2 taps and before 1.

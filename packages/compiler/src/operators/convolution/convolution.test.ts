@@ -5,10 +5,13 @@ import { constant, input, type Node } from '../../graph/node.ts';
 import { range, type Shape, sizeOf, sumOf } from '../../graph/shape.ts';
 import { enumerateSlides, forEachTap, numbers, valuesOf } from '../testing.ts';
 import type { Slide } from '../windows.ts';
-import { type Algorithm, chooseConvolutions, fastConvolutions } from './choose.ts';
-import { type Convolutions, convolve, directConvolutions } from './direct.ts';
+import { type Algorithm, chooseConvolutions } from './choose.ts';
+import { type Convolutions, directConvolutions } from './direct.ts';
 import { skipPadding } from './skip-padding.ts';
 import { convolveByWinograd, patchesOf } from './winograd.ts';
+
+const plain = directConvolutions((product) => product);
+const fastConvolutions = chooseConvolutions();
 
 /** Slides with the padding that TensorFlow.js calls `same`. */
 const same = (sides: Shape, taps: number, stride = 1): Slide[] =>
@@ -59,8 +62,7 @@ describe('every small window, stride, dilation and padding', () => {
   const operations = ['convolve', 'filterGradient', 'inputGradient'] as const;
   /** Takes an algorithm wherever it is right, however much it costs. */
   const forcing = (algorithm: Algorithm): Convolutions =>
-    chooseConvolutions((_, isShifted) => (isShifted ? 'direct' : algorithm), plain);
-  const plain = directConvolutions((product) => product);
+    chooseConvolutions(() => algorithm, plain);
   const isDense = (slides: Slide[]) => slides.every(({ dilation }) => dilation === 1);
   const ways: [string, Convolutions, (slides: Slide[], operation: string) => boolean][] = [
     ['a direct convolution', plain, () => true],
@@ -147,7 +149,7 @@ describe('fastConvolutions', () => {
       Node,
       Node,
     ];
-    const [slides, all] = [layer[3], productsOf(convolve(x, filter, layer[3]))];
+    const [slides, all] = [layer[3], productsOf(plain.convolve(x, filter, layer[3]))];
     return [
       fastConvolutions.convolve(x, filter, slides),
       fastConvolutions.filterGradient(x, dy, slides),
@@ -197,7 +199,7 @@ describe('fastConvolutions', () => {
     assert.deepEqual(sharesOf(1, 16, 32, same([7, 7], 3)), [1, 1, 1]);
   });
 
-  // Each algorithm rounds in its own way, so stored runs depend on the choice.
+  // Each algorithm rounds in its own way, so a run's bits depend on the choice.
   it('keep their choice for every size', () => {
     const counts = { direct: 0, 'shift-add': 0, winograd: 0 };
     let checksum = 0;

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
-import { type LockstepError, newestArithmetic, silentLogger } from '@lockstep/shared';
+import { type LockstepError, silentLogger } from '@lockstep/shared';
 import { resolveOptions } from '../../options/resolve-options.ts';
 import { commandLineOf } from '../../session/run-in-program.ts';
 import {
@@ -15,7 +15,7 @@ import {
 const gpus = [0, 1].map((index) => ({ index, uuid: `GPU-${index}`, name: 'L4' }));
 const options: LocalWorkerOptions = {
   backend: 'auto',
-  arithmetic: 1,
+  arithmeticWithout: 'pinsCudnnEngine',
   logLevel: 'info',
   metricsHost: '127.0.0.1',
   metricsToken: undefined,
@@ -30,7 +30,7 @@ describe('local workers', () => {
       planned.map(({ args, environment }) => [args.slice(-4), environment]),
       ['0', '1'].map((index) => [
         ['--gpu', index, '--backend', 'cuda'],
-        { LOCKSTEP_ARITHMETIC: '1' },
+        { LOCKSTEP_ARITHMETIC_WITHOUT: 'pinsCudnnEngine' },
       ]),
     );
   });
@@ -51,7 +51,10 @@ describe('local workers', () => {
       cores: [],
     })) {
       assert.deepEqual(args.slice(-2), ['--backend', 'auto']);
-      assert.deepEqual(environment, { CUDA_VISIBLE_DEVICES: '-1', LOCKSTEP_ARITHMETIC: '1' });
+      assert.deepEqual(environment, {
+        CUDA_VISIBLE_DEVICES: '-1',
+        LOCKSTEP_ARITHMETIC_WITHOUT: 'pinsCudnnEngine',
+      });
     }
   });
 
@@ -111,10 +114,7 @@ describe('local workers', () => {
   });
 
   test('use the spare cores for threads, limited by memory', async () => {
-    const plan = async (
-      { cores = 16, workerBytes = 1e9, arithmetic = newestArithmetic },
-      flags = {},
-    ) => {
+    const plan = async ({ cores = 16, workerBytes = 1e9 }, flags = {}) => {
       const given = {
         backend: 'tensorflow',
         workers: undefined,
@@ -124,7 +124,7 @@ describe('local workers', () => {
         allowMixedNumerics: false,
         ...flags,
       } as const;
-      const run = { shardCount: 4, execution: 'graph', arithmetic } as const;
+      const run = { shardCount: 4, execution: 'graph' } as const;
       const workload = { run, weightBytes: 0, workerBytes, cpuBackend: given.backend };
       const machine = { cores, memoryBytes: 2 ** 34 };
       const devices = await findDevices(given, {}, silentLogger, workload, [], machine);
@@ -140,9 +140,8 @@ describe('local workers', () => {
     assert.deepEqual(await plan({ workerBytes: 12e9 }), [4]);
     assert.deepEqual(await plan({ workerBytes: 16e9 }), [1]);
     assert.deepEqual(await plan({ cores: 2 }, { workerThreads: 3 }), [3, 3]);
-    assert.deepEqual(await plan({ arithmetic: 8 }, { workerThreads: 3 }), [1, 1, 1, 1]);
     assert.deepEqual(await plan({}, { backend: 'wasm' }), [1, 1, 1, 1]);
-    assert.deepEqual(await plan({ arithmetic: 8 }, { backend: 'jit' }), [4, 4, 4, 4]);
+    assert.deepEqual(await plan({}, { backend: 'jit' }), [4, 4, 4, 4]);
   });
 
   test('are one with all cores on jit, with a reserve for an uncompiled model', async () => {
@@ -151,7 +150,7 @@ describe('local workers', () => {
       { cores = 8, cpuBackend = 'jit', execution = 'graph' } = {},
     ) => {
       const given = resolveOptions(commandLineOf({ spawn: true, ...flags }), undefined);
-      const run = { shardCount: 4, execution, arithmetic: newestArithmetic };
+      const run = { shardCount: 4, execution };
       const workload = { run, weightBytes: 0, cpuBackend, isAloneAllowed: mayTrainAlone(given) };
       const machine = { cores, memoryBytes: 2 ** 36 };
       const found = await findDevices(given, {}, silentLogger, workload as never, [], machine);

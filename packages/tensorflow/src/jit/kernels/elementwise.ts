@@ -15,7 +15,14 @@ import { bool, type Call, forDtype, forFloats, type Rule, type Rules, type Typed
 
 const unary = {
   Abs: 'abs',
+  Acos: 'acos',
+  Acosh: 'acosh',
+  Asin: 'asin',
+  Asinh: 'asinh',
+  Atanh: 'atanh',
   Ceil: 'ceil',
+  Cos: 'cos',
+  Cosh: 'cosh',
   Erf: 'erf',
   Exp: 'exp',
   Expm1: 'expm1',
@@ -29,17 +36,21 @@ const unary = {
   Rsqrt: 'rsqrt',
   Sigmoid: 'sigmoid',
   Sign: 'sign',
+  Sin: 'sin',
+  Sinh: 'sinh',
   Softplus: 'softplus',
   Sqrt: 'sqrt',
   Square: 'square',
+  Tan: 'tan',
   Tanh: 'tanh',
 } as const;
 
 const binary = {
   Add: 'add',
+  Atan2: 'atan2',
   Maximum: 'maximum',
   Minimum: 'minimum',
-  RealDiv: 'divide',
+  Mod: 'mod',
   Sub: 'subtract',
 } as const;
 
@@ -112,15 +123,14 @@ function divideTwice(a: Node, b: Node): Node | undefined {
   return isApplied('negate', b) ? divideTwice(apply('negate', a), operand) : undefined;
 }
 
-export const twiceDividingRules: Rules = forFloats({
-  RealDiv: ({ inputs: { a, b } }) => divideTwice(a!, b!),
-});
-
 const ofFloats = forFloats({
   ...rulesFor(unary, ['x']),
   ...rulesFor(binary, ['a', 'b']),
   Multiply: ({ inputs: { a, b } }) => multiply(a!, b!),
-  Pow: ({ inputs: { a, b } }) => power(a!, b!),
+  RealDiv: ({ inputs: { a, b } }) => divideTwice(a!, b!) ?? apply('divide', a!, b!),
+  Pow: ({ inputs: { a, b } }) => anyPower(a!, b!),
+  FloorDiv: ({ inputs: { a, b } }) => apply('floor', apply('divide', a!, b!)),
+  Atan: ({ inputs: { x } }) => apply('atan2', x!, 1),
   SquaredDifference: ({ inputs: { a, b } }) => apply('square', apply('subtract', a!, b!)),
   Reciprocal: ({ inputs: { x } }) => apply('divide', 1, x!),
   AddN: ({ inputs }) => Object.values(inputs).reduce((sum, each) => apply('add', sum, each)),
@@ -203,6 +213,7 @@ export const elementwiseRules: Rules = {
   NotEqual: compare(0, 1),
   LogicalAnd: ({ inputs: { a, b } }) => bool(apply('where', a!, b!, 0)),
   LogicalOr: ({ inputs: { a, b } }) => bool(apply('where', a!, 1, b!)),
+  LogicalXor: ({ inputs: { a, b } }) => bool(apply('notEqual', a!, b!)),
   LogicalNot: ({ inputs: { x } }) => bool(apply('equal', x!, 0)),
   Select: ({ inputs: { condition, t, e }, dtypes }) =>
     dtypes['t'] === dtypes['e'] && condition!.shape.length === t!.shape.length
@@ -214,38 +225,12 @@ export const elementwiseRules: Rules = {
   OneHot: oneHot,
 };
 
-/** The rules of the switch `compilesMoreKernels`. */
-export const moreElementwiseRules: Rules = {
-  ...forFloats({
-    ...rulesFor(
-      {
-        Sin: 'sin',
-        Cos: 'cos',
-        Tan: 'tan',
-        Asin: 'asin',
-        Acos: 'acos',
-        Sinh: 'sinh',
-        Cosh: 'cosh',
-        Asinh: 'asinh',
-        Acosh: 'acosh',
-        Atanh: 'atanh',
-      },
-      ['x'],
-    ),
-    ...rulesFor({ Atan2: 'atan2', Mod: 'mod' }, ['a', 'b']),
-    Atan: ({ inputs: { x } }) => apply('atan2', x!, 1),
-    Pow: ({ inputs: { a, b } }) => anyPower(a!, b!),
-    FloorDiv: ({ inputs: { a, b } }) => apply('floor', apply('divide', a!, b!)),
-  }),
-  LogicalXor: ({ inputs: { a, b } }) => bool(apply('notEqual', a!, b!)),
-};
-
 const integer = (node: Node): Typed => ({ node, dtype: 'int32' });
 const ifLess = (...operands: (Node | number)[]): Node => apply('whereLessInts', ...operands);
 /** Zero has the same bits in every dtype. */
 const negated = (x: Node): Node => apply('subtractInts', 0, x);
 
-/** Of the same switch. Integers wrap around. */
+/** Integers wrap around. */
 export const integerRules: Rules = forDtype('int32', {
   Add: ({ inputs: { a, b } }) => integer(apply('addInts', a!, b!)),
   Sub: ({ inputs: { a, b } }) => integer(apply('subtractInts', a!, b!)),

@@ -121,8 +121,8 @@ function responseGradient({ inputs: { x, y, dy }, attributes }: Call<Normalizati
   return apply('fma', factor, sums, apply('multiply', dy!, scale));
 }
 
-/** The rules of the switch `compilesMoreKernels`. */
-export const moreReductionRules: readonly Rules[] = [
+/** Further reductions, and scans: a table for each dtype. */
+export const reductionRulesByDtype: readonly Rules[] = [
   forFloats({
     Prod: reducing((x, axes) => reduce(reducers.product, x, axes)),
     ArgMax: finding('max'),

@@ -1,6 +1,6 @@
 /**
- * The kernels with which a phase is recorded for a CPU (`rewritesCpuGraphs`). Which of them apply
- * depends on shapes alone, never on the processor.
+ * The kernels with which a phase is recorded for a CPU. Which of them apply depends on
+ * shapes alone, never on the processor.
  */
 import type { Tf } from '@lockstep/shared';
 import { addNormalizationGradient, addSwishGradient } from './closed-gradients.ts';

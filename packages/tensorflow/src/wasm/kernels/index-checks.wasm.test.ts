@@ -1,7 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import type { Tensor, Tf } from '@lockstep/shared';
-import { useArithmetic } from '../../load/use-arithmetic.ts';
 import { loadWasm } from '../wasm.ts';
 
 /** Each call has `index` on an axis of size 3, and its result adds up to 1. */
@@ -17,28 +16,19 @@ const calls: Record<string, (tf: Tf, index: number) => Tensor> = {
     tf.image.cropAndResize(tf.ones([3, 4, 4, 1]) as never, [[0, 0, 1, 1]], [index], [1, 1]),
 };
 
-async function compute(arithmetic: number, call: (tf: Tf) => Tensor): Promise<number> {
+async function compute(call: (tf: Tf) => Tensor): Promise<number> {
   const { tf } = await loadWasm();
-  const before = useArithmetic(tf, arithmetic);
-  try {
-    return tf.tidy(() => tf.sum(call(tf)).dataSync()[0]!);
-  } finally {
-    useArithmetic(tf, before);
-  }
+  return tf.tidy(() => tf.sum(call(tf)).dataSync()[0]!);
 }
 
 describe('indices on wasm', () => {
   for (const [name, call] of Object.entries(calls))
     test(`${name} takes the last index, and refuses those out of range`, async () => {
-      assert.equal(await compute(10, (tf) => call(tf, 2)), 1);
+      assert.equal(await compute((tf) => call(tf, 2)), 1);
       for (const index of [3, -1])
         await assert.rejects(
-          compute(10, (tf) => call(tf, index)),
+          compute((tf) => call(tf, index)),
           new RegExp(`index ${index} is out of range \\[0, 3\\)`),
         );
     });
-
-  test('a stored run still reads the next row for a column that is out of range', async () => {
-    assert.equal(await compute(9, (tf) => tf.gatherND(tf.eye(2), [0, 3])), 1);
-  });
 });

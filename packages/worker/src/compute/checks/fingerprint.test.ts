@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { createRequire } from 'node:module';
 import { describe, test } from 'node:test';
 import type { Recipe, Tensor, Tf } from '@lockstep/shared';
-import { defineRecipe, LockstepError, msg, newestArithmetic, option } from '@lockstep/shared';
+import { defineRecipe, LockstepError, msg, option } from '@lockstep/shared';
 import type { Backend } from '@lockstep/tensorflow';
 import type { LocalCompute } from '../compute-interface.ts';
 import { createCompute } from '../compute.ts';
@@ -152,24 +152,21 @@ describe('numerics fingerprint', () => {
     });
   }
 
-  test('generates two images where possible, and a full grid for older runs', async () => {
-    const countsWith = async (arithmetic: number, fewest = 1): Promise<number[]> => {
+  test('generates two images where possible, and else a full grid', async () => {
+    const countsWith = async (fewest: number): Promise<number[]> => {
       const counts = new Set<number>();
       const generate: Recipe['generate'] = ({ z }) => {
         assert.ok(z!.shape[0] >= fewest);
         counts.add(z!.shape[0]);
         return z!;
       };
-      const run = { seed: 3, batchSize: 6, shardCount: 2, arithmetic };
+      const run = { seed: 3, batchSize: 6, shardCount: 2 };
       await (
         await createCompute({ backend: cpu, recipe: { ...regression, generate }, run })
       ).fingerprint();
       return [...counts];
     };
-    assert.deepEqual(
-      [await countsWith(5), await countsWith(5, 8), await countsWith(4)],
-      [[2], [64], [8, 64]],
-    );
+    assert.deepEqual([await countsWith(1), await countsWith(8)], [[2], [64]]);
   });
 
   test("passes a backend's warning to READY with its options as structured data", async () => {
@@ -222,20 +219,16 @@ describe('a fingerprint whose made-up samples give NaNs', () => {
   const otherSign = changing((word, isNan) => (isNan ? word ^ (1 << 31) : word));
   const otherLastBit = changing((word, isNan) => (isNan ? word : word ^ 1));
 
-  async function describeOn(backend: Backend, prepare: Prepare, arithmetic = 12) {
-    const run = { seed: 3, batchSize: 6, shardCount: 1, arithmetic };
+  async function describeOn(backend: Backend, prepare: Prepare) {
+    const run = { seed: 3, batchSize: 6, shardCount: 1 };
     return describeNetworks(
       await createCompute({ backend, recipe: amounts(prepare), run }),
       'amounts',
     );
   }
-  const agrees = async (
-    backend: Backend,
-    prepare: Prepare,
-    arithmetic?: number,
-  ): Promise<boolean> =>
-    (await describeOn(backend, prepare, arithmetic)).fingerprint ===
-    (await describeOn(cpu, prepare, arithmetic)).fingerprint;
+  const agrees = async (backend: Backend, prepare: Prepare): Promise<boolean> =>
+    (await describeOn(backend, prepare)).fingerprint ===
+    (await describeOn(cpu, prepare)).fingerprint;
 
   const mixed = (amount: Tensor): Tensor => tf.matMul(amount, tf.ones([3, 3]));
   for (const [what, prepare] of Object.entries<Prepare>({
@@ -257,10 +250,6 @@ describe('a fingerprint whose made-up samples give NaNs', () => {
     assert.match((await describeOn(cpu, always)).remark!, /phase 'fit' has NaNs in its gradient/);
     const clipped: Prepare = (amount) => tf.sqrt(tf.maximum(tf.sub(amount, 100), 0));
     assert.equal((await describeOn(cpu, clipped)).remark, undefined);
-  });
-
-  test('hashes NaNs as they are for stored runs', async () => {
-    assert.equal(await agrees(otherSign, always, 11), false);
   });
 });
 
@@ -285,7 +274,7 @@ describe('the fingerprint of a large model', () => {
     const digests = [-1, 0, 70_000, length - 1].map((changed) => {
       const gradient = new Float32Array(length).fill(1);
       if (changed >= 0) gradient[changed] = 1 + 2 ** -23;
-      return digest([['gradient', gradient]], newestArithmetic);
+      return digest([['gradient', gradient]]);
     });
     assert.equal(new Set(digests).size, digests.length);
   });

@@ -1,14 +1,7 @@
 /** What models that were written for `model.fit` use: losses of layers, noise, ids as floats. */
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
-import {
-  defineRecipe,
-  initialFlat,
-  newestArithmetic,
-  type Recipe,
-  type Tensor,
-  type Tf,
-} from '@lockstep/shared';
+import { defineRecipe, initialFlat, type Recipe, type Tensor, type Tf } from '@lockstep/shared';
 import type { LocalCompute } from '../compute-interface.ts';
 import { ready } from '../testing.ts';
 
@@ -47,8 +40,8 @@ const recipeOf = (layers: Layers): Recipe =>
     optimizers: { net: { kind: 'sgd', learningRate: 1 } },
   });
 
-const computeOf = (layers: Layers, shardCount = 1, arithmetic = newestArithmetic) =>
-  ready({ recipe: recipeOf(layers), batchSize: 4, shardCount, arithmetic });
+const computeOf = (layers: Layers, shardCount = 1) =>
+  ready({ recipe: recipeOf(layers), batchSize: 4, shardCount });
 const samples = new Uint8Array(new Float32Array(12).fill(1).buffer);
 const answerOf = (compute: LocalCompute, round = 0, shards = [0]) =>
   compute.gradient({ phase: 0, round, shards, samples });
@@ -83,24 +76,26 @@ const noisy: Record<string, Layers> = {
 };
 
 describe('layers of a fit script', () => {
-  test("a layer's own loss counts in the loss and gradient, in new runs", async () => {
-    const gate: Layers = (tf) => {
-      class Gate extends tf.layers.Layer {
-        static readonly className = 'Gate';
-        override build(): void {
-          const gate = this.addWeight('gate', [3], 'float32', tf.initializers.ones());
-          this.addLoss(() => tf.sum(gate.read()));
+  test("a layer's own loss counts in the loss and gradient", async () => {
+    const gate =
+      (hasLoss: boolean): Layers =>
+      (tf) => {
+        class Gate extends tf.layers.Layer {
+          static readonly className = 'Gate';
+          override build(): void {
+            const gate = this.addWeight('gate', [3], 'float32', tf.initializers.ones());
+            if (hasLoss) this.addLoss(() => tf.sum(gate.read()));
+          }
+          override call(inputs: Tensor | Tensor[]): Tensor {
+            return tf.mul([inputs].flat()[0]!, this.weights[0]!.read());
+          }
         }
-        override call(inputs: Tensor | Tensor[]): Tensor {
-          return tf.mul([inputs].flat()[0]!, this.weights[0]!.read());
-        }
-      }
-      return [new Gate({ name: 'gate' })];
-    };
-    const former = await answerOf(await computeOf(gate, 1, 6));
-    const now = await answerOf(await computeOf(gate));
-    assert.ok(Math.abs(now.outcomes[0]!.loss - former.outcomes[0]!.loss - 3) < 1e-5);
-    assert.ok(Math.abs(now.flats[0]![0]! - former.flats[0]![0]! - 1) < 1e-5);
+        return [new Gate({ name: 'gate' })];
+      };
+    const plain = await answerOf(await computeOf(gate(false)));
+    const own = await answerOf(await computeOf(gate(true)));
+    assert.ok(Math.abs(own.outcomes[0]!.loss - plain.outcomes[0]!.loss - 3) < 1e-5);
+    assert.ok(Math.abs(own.flats[0]![0]! - plain.flats[0]![0]! - 1) < 1e-5);
   });
 
   test('batch normalization follows the normalizesAsModelFit setting, not isFromScript', async () => {

@@ -3,7 +3,7 @@
  * images, and some for their borders. x is [batch, height, width, in], the filter [height, width, in,
  * out], and y [batch, height, width, out].
  *
- * The bits of stored runs depend on the order of each sum, which is given with its function.
+ * The bits of a run depend on the order of each sum, which is given with its function.
  */
 import type { backend_util, TensorInfo } from '@tensorflow/tfjs';
 import type { KernelHost } from '../kernel-host.ts';
