@@ -4,7 +4,7 @@
  */
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
-import type { Tensor, Tensor4D, Tf } from '@lockstep/shared';
+import { elementCount, type Tensor, type Tensor4D, type Tf } from '@lockstep/shared';
 import { scaleRuns } from '../support/form.ts';
 import {
   assertNear,
@@ -36,8 +36,20 @@ function drawConvolution(tf: Tf, random: Random, [batch, inputs, outputs]: reado
   ].map((shape) => wholeNumbers(tf, shape));
   const convolve = (x: Tensor, filter: Tensor): Tensor =>
     tf.conv2d(x as Tensor4D, filter as Tensor4D, strides, padding, 'NHWC', dilations);
-  return { tensors, convolve, what: JSON.stringify({ sides, taps, strides, dilations, padding }) };
+  return {
+    tensors,
+    convolve,
+    tapCount: elementCount(taps),
+    isStrided: strides.includes(2),
+    what: JSON.stringify({ sides, taps, strides, dilations, padding }),
+  };
 }
+
+/** For each product of a plan, the number of its results and the length of their chains: `96 of 27`. */
+const listChains = (plan: string): string[] =>
+  [...plan.matchAll(/\[([\dx]+)\].*dot\(([\dx]+)\)/g)].map(([, ...sizes]) =>
+    sizes.map((each) => elementCount(each.split('x').map(Number))).join(' of '),
+  );
 
 describe('convolutions on jit', () => {
   for (const [name, sizes, tolerance] of [
@@ -49,8 +61,9 @@ describe('convolutions on jit', () => {
     test(`${name} gives the results and gradients of a direct convolution`, async () => {
       const backend = await openJit();
       const count = scaleRuns(20);
+      const isOfImage = name.includes('gradient of the image');
       const taken = Array.from({ length: count }, (_, index) => {
-        const { tensors, convolve, what } = drawConvolution(
+        const { tensors, convolve, what, tapCount, isStrided } = drawConvolution(
           backend.tf,
           createRandom(index + 100 * sizes[1]),
           sizes,
@@ -60,22 +73,14 @@ describe('convolutions on jit', () => {
         const plain = eagerly(backend, compute, tensors);
         backend.tf.dispose(tensors);
         assertNear(fast.values, plain, tolerance, what);
-        console.log(
-          'PLAN',
-          name,
-          what,
-          '\n' +
-            fast.plan
-              .split('\n')
-              .filter((x) => x.includes('dot('))
-              .join(' | '),
-        );
-        return true;
+        // The plain way is one nest, with a chain over all taps for each element of its result.
+        const [result, channels] = isOfImage ? [1, sizes[2]] : [0, sizes[1]];
+        const chains = listChains(fast.plan);
+        const isPlain = chains.includes(`${fast.values[result]!.length} of ${tapCount * channels}`);
+        // With a stride, the gradient of the image is in pieces either way.
+        return !isPlain && !(isOfImage && isStrided);
       });
-      assert.ok(
-        taken.filter(Boolean).length >= count / 3,
-        `too few took the fast path: ${taken.join()}`,
-      );
+      assert.ok(taken.includes(true), 'none took the fast path');
     });
 });
 

@@ -1,11 +1,13 @@
 /** A recipe's step reads only the variables of its own networks, and constants that are the same in each run. */
 import assert from 'node:assert/strict';
-import { writeFile } from 'node:fs/promises';
+import { access, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { describe, test, type TestContext } from 'node:test';
 import { loadRecipe } from '@lockstep/models/core';
 import { createCompute } from '../../packages/worker/src/compute/compute.ts';
-import { temporaryDirectory } from '../support/harness.ts';
+import { refusal, startRun, temporaryDirectory } from '../support/harness.ts';
+import { trainBare, trainHere } from '../support/here.ts';
+import { predictImages, writeImagePairs } from '../support/image-pairs.ts';
 import { jit } from '../support/numerics.ts';
 
 interface Parts {
@@ -167,4 +169,74 @@ describe('a recipe whose file builds its models', () => {
 
   test("trains a layer within a layer of one's own", async (t) =>
     assert.equal((await start(t, { critic: 'stack(dense(), new Holder({}))' })).warnings, ''));
+});
+
+describe('a stored run whose recipe is refused', () => {
+  const recipeOf = (head: string, scale: string): string => `import * as tf from '@tensorflow/tfjs';
+const stack = (layer) => {
+  const inputs = tf.input({ shape: [4, 4, 1] });
+  return tf.model({ inputs, outputs: layer.apply(inputs) });
+};
+const convolution = () => tf.layers.conv2d({ name: 'only', filters: 1, kernelSize: 1 });
+const shared = convolution();
+const [body, head] = [stack(shared), stack(${head})];
+const scale = ${scale};
+const image = { shape: [4, 4, 1], range: [-1, 1] };
+const sgd = { kind: 'sgd', learningRate: 0.1 };
+const change = (networks, x) => networks.head(networks.body(x)).mul(scale);
+export default {
+  name: 'mine', batchSize: 4, epochs: 1,
+  data: { A: image, B: image }, inputs: { z: { shape: [4, 4, 1], distribution: 'normal' } },
+  networks: { body: () => body, head: () => head }, optimizers: { body: sgd, head: sgd },
+  phases: [{ name: 'fit', updates: ['body', 'head'], inputs: ['A', 'B'], loss: ({ networks, A, B }) => change(networks, A).sub(B).square().mean() }],
+  generate: ({ networks, z }) => change(networks, z),
+  predict: { inputs: ['A'], target: 'B', output: ({ networks, A }) => change(networks, A) },
+};`;
+  const edited = recipeOf('convolution()', 'tf.scalar(2)');
+
+  for (const [what, source, edit] of [
+    [
+      'a stray variable',
+      recipeOf('convolution()', 'tf.variable(tf.scalar(2))'),
+      /a constant with tf\.tensor/,
+    ],
+    [
+      'a shared layer',
+      recipeOf('shared', 'tf.scalar(2)'),
+      /Make the shared layers a network of their own/,
+    ],
+  ] as const)
+    test(`samples, predicts and exports with ${what}, and trains on by --init-from`, async (t) => {
+      const folder = await writeImagePairs(t);
+      const [file, data] = [join(folder, 'mine.mjs'), join(folder, 'halves')];
+      const args = ['--recipe', file, '--data', data, '--shards', '1', '--steps', '2'];
+      await writeFile(file, source);
+      // Without the workers' checks, as a release that lacked the rule has trained it.
+      const { directory } = await trainBare(t, { args });
+      const coordinator = (...given: string[]) =>
+        refusal(t, 'coordinator', [...given, '--run-dir', directory]);
+
+      for (const [to, ...command] of [
+        ['samples.png', 'sample'],
+        ['onnx', 'export', '--format', 'onnx'],
+      ]) {
+        const { code, output } = await coordinator(...command, '--to', join(folder, to!));
+        assert.equal(code, 0, output);
+        await access(join(folder, to!));
+      }
+      await access(join(await predictImages(t, directory, join(folder, 'new')), 'odd.png'));
+
+      const resumed = await startRun(t, {
+        args: ['--resume', '--spawn', '--steps', '3'],
+        directory,
+      });
+      assert.equal((await resumed.exited).code, 5);
+      assert.match(resumed.output(), edit);
+      assert.ok(
+        resumed.output().includes(`weights with --init-from ${directory}.`),
+        resumed.output(),
+      );
+      await writeFile(file, edited);
+      await trainHere(t, { args: [...args, '--init-from', directory] });
+    });
 });

@@ -298,7 +298,7 @@ describe('withAugmentation', () => {
       data: { A: fieldOf(8), B: fieldOf(32) },
       phases: [{ inputs: ['A', 'B'], loss }],
     };
-    const { phases } = withAugmentation(recipe as unknown as Recipe, true);
+    const { phases } = withAugmentation(recipe as unknown as Recipe);
     const apart = tf.tidy(() => {
       const random = (shape: number[]) =>
         tf.div(tf.tensor([...randomPixels(shape.reduce((a, b) => a * b))], shape), 256);

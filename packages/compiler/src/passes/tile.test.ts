@@ -45,8 +45,6 @@ describe('tile', () => {
   });
 });
 
-const { convolve, filterGradient } = directConvolutions((product) => product);
-
 describe('blocks', () => {
   it('goes row by row through a product that fits into the cache', () => {
     assert.equal(tilingOf(product(60, 200, 200)), 'tiled: i by 6, j by 16; lanes along j');

@@ -87,7 +87,7 @@ export async function conclude(
     // Resumed with the same seed and recipe, it would fail at the same step again.
     const isRepeated = ending.code === 'diverged' || ending.code === 'recipe-invalid';
     const message = fromReason({ ...ending, reason });
-    if (ending.code === 'recipe-invalid' && planned.start.checkpoint !== undefined)
+    if (ending.code === 'recipe-invalid' && ended.run.checkpoint !== undefined)
       throw new LockstepError(
         ending.code,
         msg`${message} A run keeps its recipe: train the edited one in a new run, which takes this one's weights with ${option({ initFrom: path })}.`,
@@ -173,7 +173,7 @@ async function complete(ended: EndedRun, { runtime, recording }: Session): Promi
   };
   const { exports, summary } = await collectResults(ended, totalSteps, networks, measured);
   await persistently(() => writeResults(directory, exports, summary), log.warn);
-  const resumedStep = planned.start.checkpoint?.cursor.step ?? 0;
+  const resumedStep = ended.run.checkpoint?.cursor.step ?? 0;
   const took = `in ${formatDuration(seconds)}`;
   const timed = resumedStep === 0 ? took : `(the last ${totalSteps - resumedStep} ${took})`;
   log.info(`Done: ${totalSteps} steps ${timed}, ${Math.round(rate)} ${unit}/s.`);

@@ -511,7 +511,7 @@ describe('building networks', () => {
     assert.equal(others['plain']!.penalty(others['plain']!.split(new Float32Array(8))), undefined);
   });
 
-  test('an embedding matches TF.js; an invalid index fails in new runs and gives zeros in older ones', async () => {
+  test('an embedding matches TF.js, and refuses an invalid index', async () => {
     const build = (): LayersModel =>
       tf.sequential({
         layers: [layers.embedding({ name: 'words', inputDim: 4, outputDim: 2, inputLength: 3 })],
@@ -532,14 +532,6 @@ describe('building networks', () => {
     assert.deepEqual(ours(indices).arraySync(), (stock.predict(indices) as Tensor).arraySync());
     const others = tf.tensor2d([[9, -1, 1]], [1, 3], 'int32');
     assert.throws(() => ours(others), /index 9, and takes only 0 to 3/);
-    const { net: earlier } = await buildNetworks(tf, withNetwork(build), 2);
-    assert.deepEqual(earlier!.withWeights([table])(others).arraySync(), [
-      [
-        [0, 0],
-        [0, 0],
-        [2, 3],
-      ],
-    ]);
     const grad = tf.grad((weights) => net!.withWeights([weights])(indices).sum())(table);
     assert.deepEqual([...grad.dataSync()], [2, 2, 1, 1, 1, 1, 2, 2]);
   });

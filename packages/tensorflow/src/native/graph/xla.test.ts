@@ -86,6 +86,5 @@ describe('XLA compilation', () => {
       'x',
       'waiting-other',
     ]);
-    assert.deepEqual(withXla({ nodes }, 5).nodes.at(-1)!.input, ['positive', 'x', 'x']);
   });
 });

@@ -4,7 +4,6 @@ import type { Tensor } from '@lockstep/shared';
 import type { BackendWasm } from '@tensorflow/tfjs-backend-wasm';
 import { counted, labels, logits } from '../../backend/testing/bools.ts';
 import { loadWasm } from '../wasm.ts';
-import { setMixedTypeRepairs } from './mixed-types.ts';
 
 describe('mixed dtypes on wasm', () => {
   test('treats booleans as 0 and 1 in arithmetic, without leaks', async () => {
@@ -36,15 +35,9 @@ describe('mixed dtypes on wasm', () => {
     close(tf.where(counts.greater(0), counts, tf.tensor1d([0.5, 1, 1])), [0.5, 1, 3]);
     close(tf.concat([shares, counts]), [0.5, 1, 0, 1, 3]);
     close(tf.concat([counts, tf.onesLike(shares)]), [0, 1, 3, 1, 1]);
-    close(tf.concat([counts, shares]), [0, 1, 3, 0, 1]);
-    setMixedTypeRepairs(tf, true);
     assert.throws(
       () => tf.concat([counts, shares]),
       /would truncate 0\.5 to a whole number: cast the first to float32/,
     );
-    // Runs that began with other numbers keep them.
-    setMixedTypeRepairs(tf, false);
-    assert.notEqual(tf.log1p(counts).dataSync()[1], Math.fround(Math.log(2)));
-    close(tf.concat([counts, shares]), [0, 1, 3, 0, 1]);
   });
 });
