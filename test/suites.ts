@@ -73,7 +73,7 @@ export const sideFeatures: readonly string[] = [
   'packages/shared/src/program/http/network.isolated.test.ts',
   'packages/shared/src/protocol/transport/channels.test.ts',
   'packages/shared/src/protocol/transport/curve.test.ts',
-  'packages/tensorflow/src/repairs/gradients.test.ts',
+  'packages/tensorflow/src/repairs/gradients.isolated.test.ts',
   'packages/tensorflow/src/wasm/kernel-calls.wasm.test.ts',
   'packages/tensorflow/src/load/load-tensorflow.test.ts',
   'packages/tensorflow/src/wasm/wasm.wasm.test.ts',
