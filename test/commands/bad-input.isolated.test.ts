@@ -369,12 +369,12 @@ const cases: Readonly<
         says: /run cannot be resumed: the recipe 'tiny-gan' is not the one that the run began with\. Restore it, give its location with --recipe, or start a new run/,
       }),
     ),
-    'a built-in recipe with other numbers': withFile(
+    'a built-in recipe with another hash': withFile(
       'run/config.json',
       configOf({ recipe: 'gan', recipeHash: '0' }),
       () => ({
         args: ['--resume'],
-        says: /the recipe 'gan' is not the one that the run began with\. Resume it with the version of Lockstep that began it \(about\.lockstep/,
+        says: /the recipe 'gan' is not the one that the run began with\. Restore the run's config\.json/,
       }),
     ),
     'other data': withFile(

@@ -1,10 +1,10 @@
 /**
- * A built-in recipe's hash promises its numbers: runs resume by it in later versions, and workers
- * join. The fixture holds, for each recipe, the hash and the fingerprint of what it computes.
+ * Stored weights rely on what a built-in recipe computes with them. The fixture holds, for each recipe,
+ * the hash of what it declares and the fingerprint of what it computes.
  *
- * If this fails because a recipe was meant to give other numbers, have `builtInHash` write another
- * edition than 1 for that recipe alone (packages/models/src/recipes/built-in-hash.ts), then write
- * the fixture anew with UPDATE_GOLDEN=1. Runs of the former numbers are refused from then on.
+ * A network's forward pass changes only behind a new setting, whose former value the migrations fill
+ * in (packages/coordinator/src/migrate/recipe.ts). After that, or after an intended change of bits,
+ * write the fixture anew with UPDATE_GOLDEN=1.
  */
 import assert from 'node:assert/strict';
 import { readFileSync, writeFileSync } from 'node:fs';
@@ -27,7 +27,7 @@ interface Promised {
 const file = join(root, 'test/fixtures/built-in-recipes.json');
 
 describe('stability of built-in recipes', () => {
-  test('an unchanged recipe hash implies unchanged numbers', async () => {
+  test('each recipe has its stored hash and numbers', async () => {
     const present: Record<string, Promised> = {};
     for (const name of recipeNames) {
       const { recipe, hash } = loadBuiltInRecipe(name);
@@ -53,26 +53,19 @@ describe('stability of built-in recipes', () => {
     assert.equal(fingerprint, '852ca10e431dc1a95f43cd1fcd55dd163c08e80d0c63b1debf92a180c106023c');
   });
 
-  test('stored runs of conv-gan, which lack the setting decay, keep their hash and their numbers', async () => {
-    const { recipe, hash } = loadBuiltInRecipe('conv-gan', mnistArguments({ width: 16, depth: 0 }));
-    assert.equal(hash, 'b279e12aafbbf753f05369683a5ed5659b4d2e1d9d91caac57116776429fbcd8');
-    assert.equal(
-      loadBuiltInRecipe('conv-gan', mnistArguments({ width: 16, depth: 1 })).hash,
-      '004e7fc6220e587eb270872f9b4c960749cea3c2f8c6b31b6a92020a4b79555c',
-    );
-    const fingerprint = await (await readyCompute({ ...recipe, gridRows: 1 }, 2, 1)).fingerprint();
-    assert.equal(fingerprint, '7f432b6fd1bcd3c37c27772b4020f42ec40635d9646cd978ea6f3057b0549280');
-  });
-
-  test('stored runs without the setting classes match classes=false', async () => {
-    const settings = { width: 16, depth: 1, decay: true };
-    const stored = loadBuiltInRecipe('conv-gan', mnistArguments(settings));
-    assert.equal(stored.hash, '12cebd1593ae1764433f35d039d8aabd0074d798617e5b03a42c88e2002dad54');
-    const without = loadBuiltInRecipe('conv-gan', mnistArguments({ ...settings, classes: false }));
-    for (const { recipe } of [stored, without])
-      assert.equal(
-        await (await readyCompute({ ...recipe, gridRows: 1 }, 2, 1)).fingerprint(),
-        '262d08fc5d24358ed1f770f1804c98aa357b820ac520583f31e51ac073358e1d',
-      );
-  });
+  for (const [settings, fingerprint] of [
+    [
+      { width: 16, depth: 0, decay: false, classes: false },
+      '7f432b6fd1bcd3c37c27772b4020f42ec40635d9646cd978ea6f3057b0549280',
+    ],
+    [
+      { width: 16, depth: 1, decay: true, classes: false },
+      '262d08fc5d24358ed1f770f1804c98aa357b820ac520583f31e51ac073358e1d',
+    ],
+  ] as const)
+    test(`conv-gan keeps its numbers with depth=${settings.depth} and without classes`, async () => {
+      const { recipe } = loadBuiltInRecipe('conv-gan', mnistArguments(settings));
+      const compute = await readyCompute({ ...recipe, gridRows: 1 }, 2, 1);
+      assert.equal(await compute.fingerprint(), fingerprint);
+    });
 });

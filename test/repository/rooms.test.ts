@@ -23,6 +23,7 @@ const rooms: Readonly<Record<string, readonly string[]>> = {
     'planning',
     'machine',
     'storage',
+    'migrate',
     'training',
     'options',
   ],
@@ -195,6 +196,21 @@ describe('import layering', () => {
       assert.equal(shown(upward(floors, between)), '');
     });
   }
+
+  test('the migrations have one entry, and no other source names a release', () => {
+    const intruders = importsOf('coordinator').filter(
+      ({ from, to }) =>
+        roomOf(to) === 'migrate' && roomOf(from) !== 'migrate' && to !== 'migrate/index.ts',
+    );
+    assert.equal(shown(intruders), '');
+    const naming = Object.keys(rooms)
+      .flatMap((name) => sourcesOf(name).map((file) => `${name}/src/${file}`))
+      .filter((file) => !file.startsWith('coordinator/src/migrate/'))
+      .filter((file) =>
+        /(?<![\d.])0\.[1-9]\d?\.\d(?![\d]|\.\d)/.test(readFileSync(join(packages, file), 'utf8')),
+      );
+    assert.deepEqual(naming, []);
+  });
 
   test('no stage of planning/ imports another', () => {
     const imports = importsOf('coordinator').filter(({ from }) => roomOf(from) === 'planning');

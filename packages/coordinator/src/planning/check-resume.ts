@@ -8,6 +8,7 @@ import {
   settingNames,
   settingTable,
 } from '@lockstep/shared';
+import { isSameRecipeAs } from '../migrate/index.ts';
 import type { Options } from '../options/option-table.ts';
 import { ResumeRefusal, type Reusable } from '../options/resume-refusal.ts';
 import type { Checkpoint } from '../storage/checkpoint/header.ts';
@@ -24,11 +25,9 @@ export function checkCheckpoint(
   const refuse = (what: string): never => {
     throw new LockstepError('resume-invalid', `${path} cannot be resumed: ${what}.`);
   };
-  checkSources(
-    { recipeHash: was.recipe.hash, datasetSha256: checkpoint.datasetSha256 },
-    path,
-    prepared,
-  );
+  checkSources({ ...checkpoint, recipeHash: was.recipe.hash }, path, prepared);
+  if (was.recipe.name !== run.recipe.name)
+    refuse(`it was made with the recipe '${was.recipe.name}'`);
   for (const [name, { sha256 }] of Object.entries(was.bases ?? {}))
     if (run.bases?.[name]?.sha256 !== sha256)
       refuse(`it was trained on another base model '${name}' (SHA-256 ${sha256.slice(0, 12)})`);
@@ -40,14 +39,13 @@ export function checkCheckpoint(
 
 /** Says how the first setting differs that a checkpoint has otherwise than the run. */
 function findChangedSetting(was: Checkpoint['run'], run: RunSettings): string | undefined {
-  // Checkpoints of format 1 do not say how their phases run.
+  // A migrated checkpoint may not say how its phases ran.
   const stored = { execution: run.execution, ...was };
   // Commands that only use a run evaluate nothing.
   const planned = { evaluateEvery: was.evaluateEvery, ...run };
   for (const name of settingNames) {
-    const { former = 'none' } = settingTable[name];
-    const before = stored[name] ?? former;
-    const now = planned[name] ?? former;
+    const before = stored[name] ?? 'none';
+    const now = planned[name] ?? 'none';
     if (!isDeepStrictEqual(before, now)) return describeChange(name, String(before), String(now));
   }
   return undefined;
@@ -67,29 +65,24 @@ function describeChange(name: SettingName, before: string, now: string): string 
  * they are known.
  */
 export function checkSources(
-  was: Pick<RunMetadata, 'recipeHash' | 'datasetSha256'>,
+  was: Pick<RunMetadata, 'lockstepVersion' | 'recipeHash' | 'datasetSha256'>,
   path: string,
-  { plan: { run, recipeFile, formerRecipe }, dataset }: PreparedRun,
+  { plan: { run, recipeFile }, dataset, code }: PreparedRun,
 ): void {
-  const { ownHash, formerHashes = [] } = formerRecipe;
   const refuse = (what: string, remedy: string, reusable: Reusable): never => {
     throw new ResumeRefusal(
       `${path} cannot be resumed: the ${what} is not the one that the run began with. ${remedy}`,
       reusable,
     );
   };
-  if (
-    was.recipeHash !== undefined &&
-    ![run.recipe.hash, ownHash, ...formerHashes].includes(was.recipeHash)
-  ) {
-    const ownVersion =
-      "Resume it with the version of Lockstep that began it (about.lockstepVersion in the run's config.json)";
+  if (!isSameRecipeAs(was, run.recipe, code))
     refuse(
       `recipe '${run.recipe.name}'`,
-      recipeFile === undefined ? ownVersion : 'Restore it, give its location with --recipe',
+      recipeFile === undefined
+        ? "Restore the run's config.json"
+        : 'Restore it, give its location with --recipe',
       recipeFile === undefined ? 'nothing' : 'weights',
     );
-  }
   if (was.datasetSha256 !== undefined && was.datasetSha256 !== dataset.sha256)
     refuse('data set', 'Restore it, give its location with --data', 'weights');
 }

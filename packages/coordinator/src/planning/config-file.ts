@@ -6,6 +6,7 @@ import { translationRowNames } from '@lockstep/outputs/core';
 import { resolve } from 'node:path';
 import { toStored } from '@lockstep/data/core';
 import { rowNames, version } from '@lockstep/shared';
+import { isSameRecipeAs } from '../migrate/index.ts';
 import { fixedOptions, type Options } from '../options/option-table.ts';
 import { type Base, type ConfigFile, fileOptions } from '../options/resolve-options.ts';
 import type { RunRecord } from '../storage/lifecycle/record.ts';
@@ -71,6 +72,7 @@ export function buildConfigFile(
       bases: run.bases,
       privacy: run.privacy,
       privacyKey: key?.facts,
+      hasNoEpsilon: plan.hasNoEpsilon,
       rows: rowNames(recipe) ?? translationRowNames({ recipe, dataRequest: plan.request }),
       data: toStored(plan.dataDecisions),
       datasetSha256: dataset.sha256,
@@ -90,13 +92,13 @@ export function buildConfigFile(
  */
 export function changedSources(
   { path, file }: Base,
-  { plan: { run, formerRecipe }, dataset }: PreparedRun,
+  { plan: { run }, dataset, code }: PreparedRun,
   initialSha256?: string,
 ): string[] {
   const about = readRunMetadata(file);
-  const { recipeHash = run.recipe.hash, datasetSha256 = dataset.sha256 } = about;
+  const { datasetSha256 = dataset.sha256 } = about;
   const changes = {
-    recipe: ![run.recipe.hash, ...(formerRecipe.formerHashes ?? [])].includes(recipeHash),
+    recipe: !isSameRecipeAs(about, run.recipe, code),
     'data set': datasetSha256 !== dataset.sha256,
     base: Object.entries(about.bases ?? {}).some(
       ([name, { sha256 }]) => run.bases?.[name]?.sha256 !== sha256,

@@ -1,6 +1,6 @@
 /** Opens a run on disk, new or resumed: locks its directory, and reads or makes what is in it. */
 import { resolve } from 'node:path';
-import { LockstepError, type Logger, makeDirectory, systemClock } from '@lockstep/shared';
+import { type LockstepError, type Logger, makeDirectory, systemClock } from '@lockstep/shared';
 import type { Cleanups } from '../machine/cleanups.ts';
 import type { ConfigFile } from '../options/resolve-options.ts';
 import { acquireLease } from '../storage/disk/lease.ts';
@@ -47,11 +47,11 @@ export interface OpenRun extends PlannedStart, Stores {
    * removed again, and a resumed run and its mirror stay as they were.
    */
   begin(): Promise<void>;
-  /** Gives a run that has not trained yet the defaults of another kind of device. */
+  /** Replaces the plan before the first step, as for another kind of device. */
   replan(other: PreparedRun): Promise<void>;
   /**
    * Records in config.json which backend computes the run. Call it once the first worker of a run
-   * without a checkpoint is ready.
+   * without a checkpoint of this release is ready.
    */
   computesWith(numerics: Numerics): void;
 }
@@ -111,10 +111,10 @@ export async function openRun(
     begin: () => (beginning ??= begin()),
     async replan(other) {
       planned = { ...planned, ...other };
-      await directory.writeConfig(config());
+      if (beginning !== undefined) await directory.writeConfig(config());
     },
     computesWith(found) {
-      checkNumerics(planned, start, found, log);
+      warnOfNumerics(planned, start, found, log);
       numerics = found;
       noting ??= directory
         .writeConfig(config())
@@ -210,37 +210,23 @@ function buildConfig(
   const stored = resumes === undefined ? {} : base!.file;
   const initFrom = source?.canonical ?? (stored.initFrom as string | undefined);
   return buildConfigFile({ ...options, initFrom, mirrorTo: bucket?.bucket.url }, planned, {
-    ...(numerics ?? checkpoint ?? readRunMetadata(stored)),
+    ...(numerics ?? { ...checkpoint, ...readRunMetadata(stored) }),
     ...record,
     runId,
     initialSha256,
   });
 }
 
-/** Warns of workers that compute other last bits than the stored run's. A private run refuses them. */
-function checkNumerics(
+/** Warns of workers that compute other last bits than the stored run's. */
+function warnOfNumerics(
   planned: PlannedRun,
   { initialSha256 }: PlannedStart,
   numerics: Numerics,
   log: Logger,
 ): void {
-  const {
-    origin: { resumes, base },
-    options,
-    plan,
-  } = planned;
+  const { base } = planned.origin;
   if (base === undefined) return;
-  const { backend, fingerprint = numerics.fingerprint } = readRunMetadata(base.file);
-  if (
-    resumes !== undefined &&
-    plan.run.privacy !== undefined &&
-    fingerprint !== numerics.fingerprint
-  )
-    throw new LockstepError(
-      'numerics-mismatch',
-      `This private run began with --backend ${backend}, and the present worker's results are not bit-identical: repeated steps would spend the privacy budget again. Use workers with the original backend and device.`,
-    );
-  const change = changedNumerics(base, options, planned, { ...numerics, initialSha256 });
+  const change = changedNumerics(base, planned.options, planned, { ...numerics, initialSha256 });
   if (change !== undefined) log.warn(change);
 }
 

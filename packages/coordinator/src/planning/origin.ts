@@ -14,6 +14,7 @@ import {
   silentLogger,
   tokenizerName,
 } from '@lockstep/shared';
+import { migrateConfig } from '../migrate/index.ts';
 import type { CommandLine } from '../options/command-line.ts';
 import { stepName } from '../options/step-name.ts';
 import { optionTable } from '../options/option-table.ts';
@@ -175,7 +176,7 @@ async function readConfigOption(path: string): Promise<{ file: unknown; warnings
     );
   }
   return {
-    file,
+    file: migrateConfig(file),
     warnings: repeatedKeys(text).map(
       (name) => `${path} has '${name}' more than once: the last one counts.`,
     ),

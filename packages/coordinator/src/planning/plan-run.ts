@@ -110,7 +110,7 @@ function assemblePlan(
   data: TrainingData,
   context: PlanContext,
 ): RunPlan {
-  const { file, given, needs, ownHash, formerHashes, description } = model;
+  const { file, given, needs, description } = model;
   const { request, spec, dataset, batch } = data;
   const explained = planSchedule(flags, model, data, context);
   const { schedule } = explained;
@@ -121,8 +121,9 @@ function assemblePlan(
   return {
     ...schedule,
     run,
+    lostRounds: context.stored?.privacyKey?.lostRounds,
+    hasNoEpsilon: context.stored?.hasNoEpsilon,
     recipeFile: file,
-    formerRecipe: { ownHash, formerHashes },
     resolvedFlags: { ...description.resolvedFlags, precision, learningRate: batch.learningRate },
     request,
     dataDecisions: { ...mergeDecisions(context.stored?.data, decisions), spec },

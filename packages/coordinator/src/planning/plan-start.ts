@@ -3,7 +3,7 @@
  * run prints this, and `open-run.ts` carries it out.
  */
 import { randomBytes } from 'node:crypto';
-import { flagOf, LockstepError, type Logger } from '@lockstep/shared';
+import { flagOf, LockstepError, type Logger, version } from '@lockstep/shared';
 import { pickSteered, type Steering } from '../options/changes.ts';
 import type { Checkpoint } from '../storage/checkpoint/header.ts';
 import {
@@ -77,11 +77,7 @@ export async function planResumedStart(
     options,
     plan,
   } = planned;
-  const { initialSha256, recipeHash } = readRunMetadata(base!.file);
-  if (recipeHash !== undefined && recipeHash === plan.formerRecipe.ownHash)
-    log.warn(
-      'This run began with a version of Lockstep that did not record the files that a recipe imports: if those files have changed, the weights will differ.',
-    );
+  const { initialSha256, lockstepVersion = version } = readRunMetadata(base!.file);
   const directory = await surveyDirectory(path);
   const mirror = await chooseMirror(directory, planned, log);
   const bucket = mirror && (await readBucket(mirror.url, planned, log));
@@ -104,7 +100,7 @@ export async function planResumedStart(
     checkOwnCheckpoint(directory, latest);
   } else
     log.info(
-      `${path} has no checkpoint yet: starting from the beginning, which gives the same weights.`,
+      `${path} has no checkpoint yet: starting from the beginning${lockstepVersion === version ? ', which gives the same weights' : ''}.`,
     );
   const checkpoint = latest?.checkpoint;
   const initialWeights = await readResumedWeights(planned, checkpoint !== undefined, log);

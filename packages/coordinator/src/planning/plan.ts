@@ -24,6 +24,7 @@ import type { Secret } from '../storage/run/privacy-secret.ts';
 import type { PlannedPhase } from '../training/core/plan.ts';
 import type { HeldOut } from '../training/data/held-out.ts';
 import type { OpenData, openData } from '../training/data/open-data.ts';
+import type { PrivacyPast } from '../training/core/plan.ts';
 import type { PoissonSampler } from '../training/privacy/mechanism.ts';
 import type { Batch, BatchFlags } from './batch.ts';
 import type { InitSource } from './initial-weights/source.ts';
@@ -141,16 +142,11 @@ export interface NumericsPlan extends Pick<RunPlan, 'run' | 'dependsOnDevices'> 
 }
 
 /** Everything that is decided before the first step. It is plain JSON, and holds no secret. */
-export interface RunPlan extends Schedule {
+export interface RunPlan extends Schedule, PrivacyPast {
   /** The settings that workers get. */
   readonly run: RunSettings;
   /** The absolute path of the recipe's file. Undefined for a built-in recipe. */
   readonly recipeFile: string | undefined;
-  /** The hashes that earlier versions stored for this recipe. */
-  readonly formerRecipe: {
-    readonly ownHash: string | undefined;
-    readonly formerHashes: readonly string[] | undefined;
-  };
   /** The values that config.json stores in place of those that were typed. */
   readonly resolvedFlags: ResolvedDataFlags & Pick<Options, 'precision' | 'learningRate'>;
   readonly request: PlanRequest;
@@ -174,6 +170,8 @@ export interface PrivacyKey {
   readonly facts: KeyFacts | undefined;
   /** Undefined if the secret is gone. */
   readonly sampler: PoissonSampler | undefined;
+  /** Derives an independent key from the same secret. */
+  withSalt(salt: string): Omit<PrivacyKey, 'withSalt'>;
 }
 
 /** A plan, with the objects and open files that carry it out. */

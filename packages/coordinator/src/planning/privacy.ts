@@ -16,6 +16,9 @@ export function chooseDelta({ delta }: Pick<Options, 'delta'>, samples: number):
   return delta;
 }
 
+export const noGuarantee =
+  'This run has no privacy guarantee, and reports no epsilon: when it began, one sample could change which others were held out. For a private model, start a new run.';
+
 /** Returns two sentences for the log: the guarantee, and what it does not cover. */
 export function describePrivacy(
   prepared: PreparedRun,
@@ -26,7 +29,7 @@ export function describePrivacy(
   const { delta, samples, maxGradNorm, noiseMultiplier } = run.privacy!;
   const gaps = [
     ...listExactFacts(prepared),
-    ...(wasIndependent(dataDecisions) ? [] : gapsOfFormerRuns),
+    ...(wasIndependent(dataDecisions) ? [] : gapsOfDependentReading),
     ...(initFrom === undefined ? [] : ['what the model of --init-from has learned']),
     'losses, metrics and evaluations',
     'this log, and the run directory except for model/',
@@ -37,11 +40,8 @@ export function describePrivacy(
   };
 }
 
-/**
- * A run that began before each sample was read independently keeps its reading, and so these gaps.
- */
-const gapsOfFormerRuns = [
-  'since an earlier version began this run: which samples are held out, so that with any held out, as chats usually are, epsilon does not hold at all',
+/** What a run has read without noise, if it did not read each sample independently at its start. */
+const gapsOfDependentReading = [
   'the types, units, decimal marks and order of categories in a table, and the exact statistics of a column called image in an export',
   'the size of rows of chats, and a system prompt that all share',
 ];

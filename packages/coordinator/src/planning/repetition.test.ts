@@ -7,7 +7,7 @@ import type { Base } from '../options/resolve-options.ts';
 import type { PreparedRun } from './plan.ts';
 
 const prepared = {
-  plan: { run: { recipe: { name: 'gan', hash: 'r' } }, formerRecipe: {} },
+  plan: { run: { recipe: { name: 'gan', hash: 'r' } } },
   dataset: { sha256: 'd' },
 } as PreparedRun;
 const baseOf = (file: ConfigFile): Base => ({ path: 'config.json', file });

@@ -12,7 +12,7 @@ import { z } from 'zod';
 import type { ConfigFile } from '../options/resolve-options.ts';
 import { type PlanValues, planValuesSchema } from './plan-values.ts';
 
-/** How the key of a run follows from its secret. Neither field tells anything of the secret. */
+/** How the key of a run follows from its secret. No field tells anything of the secret. */
 export interface KeyFacts {
   /**
    * A hash of the run's settings: runs that share a secret and differ in anything have independent
@@ -21,9 +21,16 @@ export interface KeyFacts {
   readonly salt: string;
   /** Tells whether a resumed run has the secret and the options that it began with. */
   readonly check: string;
+  /** The round from which this key holds, if the run began with another (`resume-privacy.ts`). */
+  readonly sinceRound?: number | undefined;
+  /** The rounds that earlier keys have spent on steps which the run then gave up. */
+  readonly lostRounds?: number | undefined;
+  /** The furthest step that the run had computed with this key when it was last resumed. */
+  readonly reachedStep?: number | undefined;
 }
 
 const facts = [
+  'lockstepVersion',
   'runId',
   'recipeHash',
   'datasetSha256',
@@ -45,11 +52,20 @@ export interface RunMetadata extends Partial<Readonly<Record<(typeof facts)[numb
   readonly fileMarks?: readonly string[];
   readonly privacy?: Privacy;
   readonly privacyKey?: KeyFacts;
+  /** Marks a run that trains with noise, but whose first steps have broken the guarantee. */
+  readonly hasNoEpsilon?: true;
 }
 
-const keyFactsSchema = z.object({ salt: z.string(), check: z.string() });
+const count = z.int().min(0).optional();
+const keyFactsSchema = z.object({
+  salt: z.string(),
+  check: z.string(),
+  sinceRound: count,
+  lostRounds: count,
+  reachedStep: count,
+});
 
-/** Reads the metadata in a config.json. Older and hand-written files have fewer fields. */
+/** Reads the metadata in a config.json. Migrated and hand-written files have fewer fields. */
 export function readRunMetadata({ about }: ConfigFile): RunMetadata {
   const values = (about ?? {}) as Readonly<Record<string, unknown>>;
   const args = argumentsSchema.safeParse(values['given']);
@@ -67,6 +83,7 @@ export function readRunMetadata({ about }: ConfigFile): RunMetadata {
     data: fromStored(values),
     ...(bases.success ? { bases: bases.data } : {}),
     ...(fileMarks.success ? { fileMarks: fileMarks.data } : {}),
+    ...(values['hasNoEpsilon'] === true && { hasNoEpsilon: true }),
     ...(privacy.success && privacyKey.success
       ? { privacy: privacy.data, privacyKey: privacyKey.data }
       : {}),

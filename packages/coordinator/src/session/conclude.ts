@@ -201,13 +201,15 @@ export async function finishRun(ended: EndedRun): Promise<Summary> {
     isDeepStrictEqual(before[name], found[name]),
   );
   // The process that did the training measured it.
-  const summary = isSame ? { ...(before as Summary), best: found.best } : found;
+  const { best, privacy } = found;
+  const summary = isSame ? { ...(before as Summary), best, privacy } : found;
   const last = directory.history
     .events()
     .entries.findLast(
       ({ event }) => event === 'coordinator-started' || event === 'coordinator-ended',
     );
-  if (isSame && last?.['outcome'] === 'completed' && (await areExported(exports))) {
+  const isUpToDate = isSame && (before.privacy === undefined) === (privacy === undefined);
+  if (isUpToDate && last?.['outcome'] === 'completed' && (await areExported(exports))) {
     log.info(`All ${totalSteps} steps are done, and nothing is missing.`);
   } else {
     const term = await directory.recordStart({

@@ -124,7 +124,7 @@ function planCore(
   endpoint: string,
   previewer: Previewer | undefined,
 ): Omit<Plan, 'runId' | 'term'> {
-  const { run, phases, totalSteps, evaluateEvery } = plan;
+  const { run, phases, totalSteps, evaluateEvery, lostRounds, hasNoEpsilon, keyFingerprint } = plan;
   const { checkpointEvery, checkpointWithin } = options;
   const intervalsMs = [
     ...(typeof checkpointEvery === 'number' ? [] : [durationMs(checkpointEvery)]),
@@ -139,6 +139,9 @@ function planCore(
     run,
     phases,
     totalSteps,
+    lostRounds,
+    hasNoEpsilon,
+    keyFingerprint,
     dataSha256: dataset.filesSha256,
     dataSpec: specForWorkers(plan.dataDecisions),
     networks: Object.keys(recipe.networks),

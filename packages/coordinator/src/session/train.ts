@@ -5,6 +5,7 @@ import { backgroundClock } from '@lockstep/shared';
 import { checkSecret } from '../planning/check-resume.ts';
 import { openRun } from '../planning/open-run.ts';
 import type { RunRequest } from '../planning/request.ts';
+import { renewKey, resumePrivacy } from '../planning/resume-privacy.ts';
 import { watchCheckpointRequests } from '../storage/run/checkpoint-request.ts';
 import type { Summary } from '../storage/run/summary.ts';
 import { listCallbacks } from './callbacks/index.ts';
@@ -42,12 +43,15 @@ export function runTraining(
     const { checkpoint, directory, mirror } = run;
     program.logFile.openAt(directory.logPath);
     await planned.context.secret?.save(directory.path);
+    planned = await resumePrivacy(planned, run, log);
+    await run.replan(planned);
     const finish = async (summary: Summary | undefined): Promise<TrainingResult | undefined> => {
       await mirror?.finish(summary !== undefined);
       return summary && { ...summary, directory: directory.path };
     };
     const step = checkpoint?.cursor.step ?? 0;
-    // The loop repeats only if a worker has another kind of device than was guessed.
+    // The loop repeats only if a worker has another kind of device than was guessed, or if a private
+    // run needs a new key.
     for (;;) {
       const callbacks = await listCallbacks(planned.options, program, { planned, run, mirror });
       if (callbacks.some((each) => each.hasEnded?.(step))) planned = endingAt(planned, step);
@@ -80,7 +84,8 @@ export function runTraining(
         session.ended,
         run.lost.then((error) => Promise.reject(error)),
       ]).finally(stopWatching);
-      if (ending.replanFor === undefined) {
+      const { replanFor, renewKeyFor } = ending;
+      if (replanFor === undefined && renewKeyFor === undefined) {
         const summary = await conclude(
           { planned, run, callbacks, placement, log },
           session,
@@ -96,7 +101,10 @@ export function runTraining(
       const { endpoint: bind, metricsPort } = session.recording!.addresses;
       planned = { ...planned, options: { ...planned.options, bind, metricsPort } };
       await program.earlyHealth?.openAt(planned.options);
-      planned = await replanTraining(planned, ending.replanFor, cleanups);
+      planned =
+        replanFor === undefined
+          ? renewKey(planned, run, renewKeyFor!, log)
+          : await replanTraining(planned, replanFor, cleanups);
       await run.replan(planned);
       access = await readAccess(planned.options, log);
     }

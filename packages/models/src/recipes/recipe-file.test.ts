@@ -169,44 +169,32 @@ describe('recipe files', () => {
     assert.equal((await loadRecipe(await write('defined.cjs', common))).recipe.name, 'mine');
   });
 
-  test('the hash ignores line endings and encoding, and still accepts former hashes', async () => {
+  test('the hash ignores line endings and encoding', async () => {
     const lf = text();
     const crlf = text().replaceAll('\n', '\r\n');
-    const [ofLf, ofCrlf] = [lf, crlf].map((content) =>
-      createHash('sha256').update(content).digest('hex'),
-    );
-    for (const content of [lf, crlf]) {
-      const { hash, formerHashes } = await loadRecipe(await write('line-ends.mjs', content));
-      assert.deepEqual([hash, new Set(formerHashes)], [ofLf, new Set([ofLf, ofCrlf])]);
-    }
+    const ofLf = createHash('sha256').update(lf).digest('hex');
+    for (const content of [lf, crlf])
+      assert.equal((await loadRecipe(await write('line-ends.mjs', content))).hash, ofLf);
     // As `>` of Windows PowerShell writes it.
     const file = path.join(folder, 'utf-16.mjs');
     const utf16 = Buffer.from(`\ufeff${crlf}`, 'utf16le');
     await writeFile(file, utf16);
-    const { hash, formerHashes } = await loadRecipe(file);
-    assert.deepEqual(
-      [hash, formerHashes![0]],
-      [ofLf, createHash('sha256').update(utf16).digest('hex')],
-    );
+    assert.equal((await loadRecipe(file)).hash, ofLf);
 
     const converted = Object.fromEntries(
       Object.entries(several).map(([name, content]) => [name, content.replaceAll('\n', '\r\n')]),
     );
     const unix = await loadWith('unix', several);
     const windows = await loadWith('windows', converted);
-    assert.deepEqual(
-      [windows.hash, new Set(windows.formerHashes)],
-      [unix.hash, new Set(unix.formerHashes)],
-    );
+    assert.equal(windows.hash, unix.hash);
   });
 
   test('the hash covers all files of a recipe, regardless of location', async () => {
-    const { recipe, hash, ownHash } = await loadWith('several', several);
+    const { recipe, hash } = await loadWith('several', several);
     assert.equal(recipe.batchSize, 12);
-    assert.equal(ownHash, createHash('sha256').update(several['recipe.ts']).digest('hex'));
     assert.equal((await loadWith('elsewhere', several)).hash, hash);
     const changed = await loadWith('changed', { ...several, 'two.mjs': 'export const two = 1;' });
-    assert.deepEqual([changed.recipe.batchSize, changed.ownHash], [3, ownHash]);
+    assert.equal(changed.recipe.batchSize, 3);
     assert.notEqual(changed.hash, hash);
   });
 

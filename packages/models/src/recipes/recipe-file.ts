@@ -9,7 +9,6 @@ import {
   checkRecipe,
   type Give,
   mnistArguments,
-  hashWith,
   hashWithArguments,
   invalidRecipe,
   isRecipeFunction,
@@ -24,7 +23,7 @@ import { evaluated, evaluateModules, lineOf } from './evaluate-modules.ts';
 import { noteWeights, withFixedRandom } from './fixed-random.ts';
 import { copyOf } from './recipe-copy.ts';
 import { readRecipeModules, type RecipeModules } from './recipe-modules.ts';
-import { areDefaults, builtInHash } from './built-in-hash.ts';
+import { builtInHash } from './built-in-hash.ts';
 import { loadBuiltIn } from '../families/load-built-in.ts';
 
 export interface LoadedRecipe {
@@ -34,13 +33,6 @@ export interface LoadedRecipe {
    * `builtInHash`.
    */
   readonly hash: string;
-  /**
-   * The hashes that stored runs of the same recipe may have instead of `hash`, if a file had other
-   * line ends or another encoding.
-   */
-  readonly formerHashes?: readonly string[];
-  /** SHA-256 of the recipe's own file, if it has several: Lockstep 0.1.0 stored only this one. */
-  readonly ownHash?: string;
   /** Absolute path of the recipe's file; undefined for built-in recipes. */
   readonly file?: string;
   /** The code that was loaded from files. */
@@ -53,11 +45,11 @@ export interface LoadedRecipe {
 }
 
 /** The code of a recipe with all that it imports, as it was read. */
-export interface RecipeFiles {
+export interface RecipeFiles extends Pick<RecipeModules, 'hashOfBytes'> {
   /** SHA-256 of the code alone, without the arguments of a recipe function. */
   readonly hash: string;
-  /** The hashes that stored runs may have for this code, `hash` among them. */
-  readonly knownHashes: readonly string[];
+  /** The recipe's own file, without those that it imports. */
+  readonly ownBytes: Uint8Array;
   /** The files of a copy that loads anywhere, by their paths in it. The recipe is the last. */
   readonly files: ReadonlyMap<string, Uint8Array>;
 }
@@ -86,8 +78,8 @@ export async function readRecipeFiles(path: string): Promise<RecipeFiles> {
   return toRecipeFiles(await readRecipeModules(path));
 }
 
-function toRecipeFiles({ modules, hash, formerHashes, ownHash }: RecipeModules): RecipeFiles {
-  return { hash, knownHashes: [hash, ...formerHashes, ownHash], files: copyOf(modules) };
+function toRecipeFiles({ modules, hash, hashOfBytes }: RecipeModules): RecipeFiles {
+  return { hash, hashOfBytes, ownBytes: modules.at(-1)!.bytes, files: copyOf(modules) };
 }
 
 /**
@@ -123,16 +115,12 @@ export function makeBuiltIn(
     return { recipe: checkRecipe(found, subject), hash: builtInHash(found) };
   const gets = args ?? mnistArguments(found.settings);
   const recipe = checkRecipe(recipeFor(found, gets, subject), subject);
-  const own = builtInHash(recipe, gets.settings);
-  const hash = areDefaults(name, gets.settings, found.settings)
-    ? own
-    : hashWith(own, gets.settings);
-  return { recipe, hash, given: gets };
+  return { recipe, hash: builtInHash(recipe, gets.settings), given: gets };
 }
 
 async function fromFile(path: string): Promise<RecipeDefinition> {
   const read = await readRecipeModules(path);
-  const { modules, hash, formerHashes, ownHash } = read;
+  const { modules, hash } = read;
   const code = toRecipeFiles(read);
   const { file, subject } = modules.at(-1)!;
   const { exported, hasMadeWeights } = await evaluateModules(modules);
@@ -151,24 +139,13 @@ async function fromFile(path: string): Promise<RecipeDefinition> {
   if (exported === undefined)
     throw invalidRecipe(`${subject} has no default export: end it with 'export default { ... }'.`);
   if (!isRecipeFunction(exported)) {
-    const loaded = {
-      recipe: checked(exported),
-      hash,
-      formerHashes,
-      ...(modules.length === 1 ? {} : { ownHash }),
-      file,
-      code,
-    };
+    const loaded = { recipe: checked(exported), hash, file, code };
     return { settings: undefined, needs: undefined, make: () => loaded };
   }
   const settings = exported.settings ?? {};
   const make = (args = mnistArguments(settings)): LoadedRecipe => {
-    const made = call(exported, args);
-    const hashes = {
-      hash: hashWithArguments(hash, args),
-      formerHashes: formerHashes.map((each) => hashWithArguments(each, args)),
-    };
-    return { recipe: checked(made, args), ...hashes, file, code, given: args };
+    const recipe = checked(call(exported, args), args);
+    return { recipe, hash: hashWithArguments(hash, args), file, code, given: args };
   };
   return { settings, needs: checkNeeds(exported, subject), make };
 }

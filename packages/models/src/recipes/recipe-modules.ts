@@ -36,12 +36,8 @@ export interface RecipeModules {
    * their hashes and paths.
    */
   readonly hash: string;
-  /**
-   * Hashes that stored runs may have for the same text: up to 0.6.2 they were those of the bytes,
-   * with either line end.
-   */
-  readonly formerHashes: readonly string[];
-  readonly ownHash: string;
+  /** Like `hash`, but of the files' bytes: as they are, or as git writes them with this line end. */
+  hashOfBytes(lineEnd: string | undefined): string;
 }
 
 /**
@@ -128,10 +124,9 @@ export async function readRecipeModules(path: string): Promise<RecipeModules> {
   }
   const all = [...modules.values()];
   const hash = hashOf(folder, all, ({ bytes }) => decodeText(bytes).replaceAll('\r\n', '\n'));
-  const formerHashes = [undefined, '\n', '\r\n'].map((lineEnd) =>
-    hashOf(folder, all, (module) => checkedOut(module, lineEnd)),
-  );
-  return { modules: all, hash, formerHashes, ownHash: sha256(modules.get(entry)!.bytes) };
+  const hashOfBytes = (lineEnd: string | undefined): string =>
+    hashOf(folder, all, (module) => checkedOut(module, lineEnd));
+  return { modules: all, hash, hashOfBytes };
 }
 
 /**

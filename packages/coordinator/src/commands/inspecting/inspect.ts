@@ -33,6 +33,7 @@ import { resolveOptions } from '../../options/resolve-options.ts';
 import { kindOfThisMachine } from '../../planning/expected-devices.ts';
 import { describeClass } from '../../planning/class-sizes.ts';
 import { mergeDecisions } from '../../planning/data-decisions.ts';
+import { noGuarantee } from '../../planning/privacy.ts';
 import { type RunMetadata, readRunMetadata } from '../../planning/run-metadata.ts';
 import { findOrigin } from '../../planning/origin.ts';
 import { resolveInitFrom } from '../../planning/initial-weights/source.ts';
@@ -200,7 +201,8 @@ function printRecipe(
   print(
     `\nRecipe: ${file ?? recipe.name}${settings.length === 0 ? '' : `, with ${settings.join(' ')}`}`,
   );
-  if (about?.privacy !== undefined)
+  if (about?.hasNoEpsilon) print(noGuarantee);
+  else if (about?.privacy !== undefined)
     print(`Privacy: epsilon ${about.privacy.epsilon}, delta ${about.privacy.delta}`);
 }
 

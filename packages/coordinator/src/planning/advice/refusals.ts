@@ -3,6 +3,7 @@ import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { tokenizerConfigName } from '@lockstep/data/core';
 import { LockstepError, shellWord, tokenizerName } from '@lockstep/shared';
+import { isSameRecipeAs } from '../../migrate/index.ts';
 import type { CommandLine } from '../../options/command-line.ts';
 import { ResumeRefusal } from '../../options/resume-refusal.ts';
 import { listRunFiles } from '../../storage/lifecycle/carry-out.ts';
@@ -49,17 +50,19 @@ export async function checkVacant(
   commandLine: CommandLine,
   prepared: PreparedRun,
 ): Promise<boolean> {
-  const { plan, dataset } = prepared;
+  const { plan, dataset, code } = prepared;
   if (!(await holdsRun(path))) return checkNothingReplaced(path, prepared).then(() => false);
   const base = await readBase(path).catch(() => undefined);
   const file = base?.file ?? {};
-  const { recipeHash = plan.run.recipe.hash, datasetSha256 } = readRunMetadata(file);
+  const about = readRunMetadata(file);
+  const { datasetSha256 } = about;
   // A secret or a mirror would outlive the run that it belongs to.
   const isDisposable = datasetSha256 !== undefined && (file.epsilon ?? file.mirrorTo) === undefined;
   if (isDisposable && !(await hasTrained(path))) return true;
   const problem = `${path} holds a run already.`;
   const isSameRun =
-    [plan.run.recipe.hash, ...(plan.formerRecipe.formerHashes ?? [])].includes(recipeHash) &&
+    (code !== undefined || (file.recipe ?? plan.run.recipe.name) === plan.run.recipe.name) &&
+    isSameRecipeAs(about, plan.run.recipe, code) &&
     (datasetSha256 ?? dataset.sha256) === dataset.sha256 &&
     (commandLine.typed.initFrom === undefined || file.initFrom !== undefined);
   const resuming: Remedy = {

@@ -10,15 +10,8 @@ import {
   readRecipeFiles,
   type RecipeFiles,
 } from '@lockstep/models/core';
-import {
-  commandFor,
-  decodeText,
-  exists,
-  hashWithArguments,
-  LockstepError,
-  sha256,
-  shellWord,
-} from '@lockstep/shared';
+import { commandFor, decodeText, exists, LockstepError, sha256, shellWord } from '@lockstep/shared';
+import { isCodeWithHash } from '../../migrate/index.ts';
 import type { CommandLine } from '../../options/command-line.ts';
 import type { Base } from '../../options/resolve-options.ts';
 import { ResumeRefusal } from '../../options/resume-refusal.ts';
@@ -45,9 +38,9 @@ async function readCode(path: string): Promise<Code | undefined> {
 const pathIn = (recipe: unknown): string | undefined =>
   typeof recipe === 'string' && isRecipePath(recipe) ? recipe : undefined;
 
-function isCodeOfRun({ knownHashes }: Code, { file }: Base): boolean {
+function isCodeOfRun(code: Code, { file }: Base): boolean {
   const { recipeHash, given } = readRunMetadata(file);
-  return knownHashes.some((hash) => recipeHash === (given ? hashWithArguments(hash, given) : hash));
+  return isCodeWithHash(recipeHash, code, given);
 }
 
 /** The run's copy of its recipe; undefined for a run without one, or with one that was edited. */

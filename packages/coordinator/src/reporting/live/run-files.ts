@@ -4,6 +4,7 @@ import { basename, join } from 'node:path';
 import { z } from 'zod';
 import { playableTypes } from '@lockstep/outputs/core';
 import { objectIn } from '@lockstep/shared';
+import { formerGridFolder } from '../../migrate/index.ts';
 import { recentEvents } from '../../storage/run/condense.ts';
 import { addEvaluationLine, addLossLine, createCurveStore } from '../../storage/run/curve-store.ts';
 import {
@@ -18,11 +19,8 @@ import { createTail } from './tail.ts';
 
 type Line = Readonly<Record<string, unknown>>;
 
-/**
- * Folders of a run that may have its grids of images. Runs of 0.1.0 have them in samples/, beside
- * sets of `coordinator sample`.
- */
-export const gridFolders = ['grids', 'samples'] as const;
+/** Folders of a run that may have its grids of images. */
+export const gridFolders = ['grids', formerGridFolder] as const;
 /** Most grids, and most texts, that the live page offers. */
 const maximumShown = 2_000;
 /** Time without new data after which a run may have been killed, if its events record no end. */

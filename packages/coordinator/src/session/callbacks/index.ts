@@ -27,7 +27,10 @@ export async function listCallbacks(
 ): Promise<Callback[]> {
   const judges = training && (await openJudges(training, log));
   return [
-    training && options.epsilon !== undefined && reportPrivacy(training, log),
+    training &&
+      options.epsilon !== undefined &&
+      !training.planned.plan.hasNoEpsilon &&
+      reportPrivacy(training, log),
     training && adviseOnPlan(training.planned, log),
     ...adviseOnSpeed(training?.planned, log),
     training && (await warnOfFullDisk(training, log)),

@@ -151,7 +151,7 @@ function asksToGoBack(
   const isRecorded = rollbacks.some(
     (each) => wasAskedBy(each, request) && (canGoOn || each.asked!.steps.includes(totalSteps)),
   );
-  // 0.13.0 recorded only the step, so the request is known by its effect.
+  // The event of a rollback has only the step, so its request is known by its effect.
   const inForce = { ...first, ...valuesAfter(rollbacks[0]?.from.changes ?? changes, step + 1) };
   const isFormer =
     attempt === 1 &&

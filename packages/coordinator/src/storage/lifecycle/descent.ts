@@ -109,7 +109,7 @@ export function checkOwnCheckpoint(directory: DirectoryState, { path, checkpoint
   const { step } = checkpoint.cursor;
   const trained = changesBefore(step, checkpoint.changes);
   const recorded = changesBefore(step, directory.changes);
-  // A crash of 0.13.0 could leave a change in config.json alone. `steerRun` drops that one.
+  // config.json may have a change that no checkpoint was trained with. `steerRun` drops that one.
   const isOwn =
     linkedFolders.length > 0
       ? isDeepStrictEqual(trained, recorded)

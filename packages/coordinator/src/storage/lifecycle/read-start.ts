@@ -11,6 +11,8 @@ import type { DirectoryState } from './state.ts';
 export interface ResumedStart {
   readonly decision: ResumeDecision;
   readonly latest: Latest | undefined;
+  /** The name of the first checkpoint that was tried, which may be later than `latest`. */
+  readonly newest: string | undefined;
   /** The checkpoints that the directory needs, and only the bucket has, by their names. */
   readonly fetched: ReadonlyMap<string, CheckpointFiles>;
 }
@@ -31,7 +33,8 @@ export async function readStart(
     fetched.set(name, files);
     return latest;
   };
-  for (const start of listStarts(holdings, request)) {
+  const starts = listStarts(holdings, request);
+  for (const start of starts) {
     const reading =
       start.place === 'bucket' ? download(start.name) : readNamed(join(folder, start.name));
     const latest = await reading.catch((error: unknown) => {
@@ -45,7 +48,7 @@ export async function readStart(
     const newest = decision.rollback?.asked && decision.rollback.from.newest;
     if (newest && !directory.checkpoints.includes(newest) && !fetched.has(newest))
       await download(newest);
-    return { latest, decision, fetched };
+    return { latest, newest: starts[0]!.name, decision, fetched };
   }
   if (faults.length > 0) {
     const [which, remedy] =
@@ -62,5 +65,6 @@ export async function readStart(
       'resume-invalid',
       `The checkpoints of ${directory.path} are gone. Restore them, or start a new run. Resuming would begin at step 1 again, and lose its losses.jsonl.`,
     );
-  return { latest: undefined, fetched, decision: decideResume(holdings, request, undefined, []) };
+  const decision = decideResume(holdings, request, undefined, []);
+  return { latest: undefined, newest: undefined, fetched, decision };
 }

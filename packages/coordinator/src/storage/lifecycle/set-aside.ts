@@ -44,11 +44,7 @@ export async function listSetAside(directory: string): Promise<SetAsidePart[]> {
 
 /** The mirror that stayed behind when this run was set aside or rescued, if there was one. */
 export async function findFormerMirror(path: string): Promise<string | undefined> {
-  const { formerMirror, isSetAside } = parseRecord(await readBase(path));
-  if (formerMirror !== undefined || !isSetAside) return formerMirror;
-  // 0.14.0 did not record it.
-  const outer = await readBase(join(path, '../..')).catch(() => undefined);
-  return outer?.file.mirrorTo as string | undefined;
+  return parseRecord(await readBase(path)).formerMirror;
 }
 
 /**

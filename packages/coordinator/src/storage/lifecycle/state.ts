@@ -1,4 +1,5 @@
 /** What a run directory and its bucket hold, as the decisions of this folder see it. Types only. */
+import type { LoggedRollback } from '../../migrate/index.ts';
 import type { RunRecord } from './record.ts';
 
 export interface StoredState extends RunRecord {
@@ -14,8 +15,8 @@ export interface DirectoryState extends StoredState {
   /** The step that summary.json describes, if there is one. */
   readonly summaryStep: number | undefined;
   readonly linkedFolders: readonly LinkedFolder[];
-  /** The rollbacks by 0.13.0, which only events.jsonl records. */
-  readonly formerRollbacks: readonly { readonly step: number; readonly term: number }[];
+  /** The rollbacks that have no record in config.json. */
+  readonly formerRollbacks: readonly LoggedRollback[];
 }
 
 export interface BucketState extends StoredState {

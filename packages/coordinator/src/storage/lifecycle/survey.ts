@@ -1,5 +1,6 @@
 /** Reads what a run directory holds, for `decide.ts`. Changes nothing. */
 import { join } from 'node:path';
+import { type LoggedRollback, rollbacksAmong } from '../../migrate/index.ts';
 import type { Base, ConfigFile } from '../../options/resolve-options.ts';
 import { compareNames } from '../checkpoint/name.ts';
 import { checkpointNames } from '../checkpoint/read.ts';
@@ -42,7 +43,7 @@ export async function surveyDirectory(path: string): Promise<DirectoryState> {
   };
 }
 
-async function readFormerRollbacks(path: string): Promise<DirectoryState['formerRollbacks']> {
+async function readFormerRollbacks(path: string): Promise<LoggedRollback[]> {
   const {
     wentBackInTerm = 0,
     bookmark,
@@ -56,8 +57,5 @@ async function readFormerRollbacks(path: string): Promise<DirectoryState['former
     wentBackInTerm === 0 ? bookmark?.bytes : 0,
   ))
     events.push(entry);
-  return events
-    .filter((entry) => entry['rollback'] === undefined)
-    .map(({ step, term = 0 }) => ({ step: Number(step), term: Number(term) }))
-    .toSorted((one, other) => one.term - other.term);
+  return rollbacksAmong(events);
 }

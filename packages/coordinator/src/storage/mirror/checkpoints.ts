@@ -96,7 +96,7 @@ function createUpload(
   contents: Contents,
   known: KnownFiles,
 ): (name: string) => Promise<boolean> {
-  /** Whether the bucket has these files of a checkpoint. Earlier releases sent the header first. */
+  /** Whether the bucket has these files of a checkpoint. Its header alone does not prove that. */
   async function hasFiles(
     name: string,
     files: Readonly<Record<string, { readonly length: number }>>,

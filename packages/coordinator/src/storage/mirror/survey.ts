@@ -1,6 +1,8 @@
 /** Reads what a bucket holds, for `lifecycle/decide.ts`. Changes nothing. */
 import { buffer, text } from 'node:stream/consumers';
 import { objectIn } from '@lockstep/shared';
+import { migrateConfig } from '../../migrate/index.ts';
+import type { ConfigFile } from '../../options/resolve-options.ts';
 import { type CheckpointFiles, decodeCheckpoint } from '../checkpoint/format.ts';
 import { decodeHeader, headerFileName, historyFileName } from '../checkpoint/header.ts';
 import type { Latest } from '../checkpoint/read.ts';
@@ -27,7 +29,7 @@ export async function surveyBucket(bucket: Bucket): Promise<SurveyedBucket> {
   if (names.length === 0) return { bucket, listed, state: undefined };
   const read = async (name: string): Promise<string> =>
     names.includes(name) ? text(await bucket.get(name)) : '';
-  const file = objectIn(await read(configName)) ?? {};
+  const file = migrateConfig(objectIn(await read(configName)) ?? {}) as ConfigFile;
   const { runId, changes, formerEnds, rollbacks } = parseRecord({
     path: `${url}/${configName}`,
     file,

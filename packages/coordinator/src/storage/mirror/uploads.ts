@@ -54,7 +54,7 @@ async function listMirroredFiles(
     isTemporary(name) ||
     ['checkpoints', setAsideFolder].includes(file) ||
     isLocal(file) ||
-    // A restore by 0.14.0 downloads the claims too.
+    // Claims belong to the bucket, also if a directory has copies of them.
     `${file}/` === claimFolder ||
     bases.has(file);
   // set-aside/ is read by its name, since it may be a link.

@@ -5,6 +5,7 @@
  */
 import { join } from 'node:path';
 import { qualityName, writeFileAtomically } from '@lockstep/shared';
+import { migrateEvent } from '../../migrate/index.ts';
 import type { EvaluationLine } from '../../training/arithmetic/evaluation.ts';
 import { historyFileName } from '../checkpoint/header.ts';
 import { parseCheckpointName } from '../checkpoint/name.ts';
@@ -181,8 +182,7 @@ function isEvaluation(line: Line | undefined): line is Line & EvaluationLine {
 }
 
 function takeEvent(summary: EventSummary, line: Line | undefined): void {
-  // The term was called `epoch` up to version 0.1.0.
-  const { event, worker, quarantined, epoch, term = epoch } = line ?? {};
+  const { event, worker, quarantined, term } = migrateEvent(line ?? {});
   if (typeof event !== 'string') return;
   summary.entries.push(line as EventLine);
   if (event === 'coordinator-started' && Number.isSafeInteger(term))

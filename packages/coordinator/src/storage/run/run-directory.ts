@@ -20,6 +20,7 @@ import {
   valueIn,
   writeFileAtomically,
 } from '@lockstep/shared';
+import { migrateConfig } from '../../migrate/index.ts';
 import type { EvaluationLine } from '../../training/arithmetic/evaluation.ts';
 import { parseCheckpointName } from '../checkpoint/name.ts';
 import { checkpointNames } from '../checkpoint/read.ts';
@@ -162,8 +163,8 @@ export async function resumeRunDirectory(
 }
 
 /**
- * Reads config.json, unchecked. Throws `resume-invalid` if it is missing, `config-invalid` if it is
- * not JSON.
+ * Reads config.json in today's form, unchecked. Throws `resume-invalid` if it is missing,
+ * `config-invalid` if it is not JSON.
  */
 export async function readRunConfig(path: string): Promise<unknown> {
   const file = join(path, configName);
@@ -185,7 +186,7 @@ export async function readRunConfig(path: string): Promise<unknown> {
       'config-invalid',
       `${file} is not valid JSON. Restore a good copy, or choose another --run-dir.`,
     );
-  return value;
+  return migrateConfig(value);
 }
 
 /** Reads summary.json, unchecked; undefined if it is missing or not JSON. */

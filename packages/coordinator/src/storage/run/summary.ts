@@ -37,7 +37,7 @@ export interface Summary extends WeightHashes {
   /** How many workers had shards committed. */
   readonly workers: number | null;
   /** The guarantee of a private run: `epsilon` is what it has spent. */
-  readonly privacy?: Privacy;
+  readonly privacy?: Privacy | undefined;
   /** The last scores of the evaluation `quality`, and those with the lowest fid. */
   readonly quality?: ScoredStep & { readonly best: ScoredStep | undefined };
   /** The step after which the run first warned of a collapse. It may have recovered since. */

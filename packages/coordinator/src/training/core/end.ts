@@ -70,10 +70,30 @@ export function hasOtherDevices(state: State, { backend }: Hello): boolean {
 export function finishToReplan(state: State, { name, backend }: Hello): void {
   const replanFor = deviceKindOf(backend);
   const reason = `Worker '${name}' computes with ${backend}, so the run takes the defaults for ${replanFor.toUpperCase()}s.`;
+  pause(state, { reason, replanFor });
+}
+
+/** Whether the first worker of a private run has other bits than those that its key was used with. */
+export function needsNewKey({ plan, fingerprint }: State, ready: { fingerprint: string }): boolean {
+  const { keyFingerprint = ready.fingerprint } = plan;
+  return fingerprint === undefined && keyFingerprint !== ready.fingerprint;
+}
+
+export function finishToRenewKey(state: State, { fingerprint }: { fingerprint: string }): void {
+  const reason =
+    'The workers compute other bits than those that this private run had, so it draws other batches and noise from now on.';
+  pause(state, { reason, renewKeyFor: fingerprint });
+}
+
+/** Ends a session before its first round, and has the workers wait for the next. */
+function pause(
+  state: State,
+  end: Pick<Do<'finish'>, 'reason' | 'replanFor' | 'renewKeyFor'>,
+): void {
   state.stage = 'ended';
   state.isPaused = true;
-  for (const peer of state.workers.keys()) dismiss(state, peer, reason);
-  state.effects.push({ do: 'finish', outcome: 'stopped', reason, replanFor });
+  for (const peer of state.workers.keys()) dismiss(state, peer, end.reason);
+  state.effects.push({ do: 'finish', outcome: 'stopped', ...end });
 }
 
 function isToGoOn({ outcome, code, isPause }: End): boolean {

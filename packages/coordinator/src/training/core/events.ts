@@ -391,6 +391,8 @@ export type Effect =
       readonly code?: ErrorCode;
       /** The kind of device for which the run is to be planned again (`Plan.guessedDevices`). */
       readonly replanFor?: DeviceKind;
+      /** The fingerprint for which a private run needs a new key (`Plan.keyFingerprint`). */
+      readonly renewKeyFor?: string;
     }
   | Report;
 

@@ -46,7 +46,16 @@ export interface Lending {
   readonly isOpen?: boolean;
 }
 
-export interface Plan {
+/** What the earlier steps of a resumed private run mean for its guarantee. */
+export interface PrivacyPast {
+  /** Rounds that have spent privacy, and whose results were given up. */
+  readonly lostRounds?: number | undefined;
+  readonly hasNoEpsilon?: true | undefined;
+  /** The fingerprint with which the run's key was used. Workers with another need a new key. */
+  readonly keyFingerprint?: string | undefined;
+}
+
+export interface Plan extends PrivacyPast {
   readonly runId: string;
   readonly term: number;
   /** SHA-256 of the training data. Undefined where nothing is trained. */

@@ -12,7 +12,14 @@ import { assign, beginTask } from './assign.ts';
 import { senderOf, takeResult, takeSegment } from './answers.ts';
 import { undecidedAudit } from './audit.ts';
 import { isLastOfEvaluation } from './cursor.ts';
-import { checkpoint, finish, finishToReplan, hasOtherDevices } from './end.ts';
+import {
+  checkpoint,
+  finish,
+  finishToRenewKey,
+  finishToReplan,
+  hasOtherDevices,
+  needsNewKey,
+} from './end.ts';
 import type { Effect, Event } from './events.ts';
 import { endWaiting, failForWorkers, startIfComplete, waitForWorkers } from './gathering.ts';
 import { awaitsProbes, mayLend } from './lending.ts';
@@ -144,6 +151,7 @@ function hear(
 ): void {
   switch (event.type) {
     case 'ready':
+      if (needsNewKey(state, event)) return finishToRenewKey(state, event);
       admit(state, worker, event);
       return greetDeferred(state);
     case 'received':

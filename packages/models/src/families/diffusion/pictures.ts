@@ -92,11 +92,9 @@ export const pictures = defineRecipe(recipeFor, defaults, { optionalClasses: tru
 
 function recipeFor({ data, samples, settings }: RecipeArguments<typeof defaults>): Recipe {
   const { label } = data;
-  // Stored runs may lack these two settings.
-  const { temperature = 1, gate = false } = settings as Partial<typeof defaults>;
+  const { temperature, gate } = settings;
   if (!(temperature > 0 && temperature <= 1))
     throw new Error(`temperature must be above 0 and at most 1, not ${temperature}`);
-  const sampling = { ...settings, temperature };
   const predictor = (tf: Tf, { change }: { readonly change: Apply }): Predict =>
     predictWith(tf, change, gate);
   // A column of a table may have the same name, but no examples.
@@ -169,9 +167,9 @@ function recipeFor({ data, samples, settings }: RecipeArguments<typeof defaults>
     },
     conditionedOn: field,
     generate: ({ tf, networks, noise, ...others }) =>
-      draw(tf, predictor(tf, networks), noise, conditionFrom(tf, others[field]), sampling),
+      draw(tf, predictor(tf, networks), noise, conditionFrom(tf, others[field]), settings),
     edit: ({ tf, networks, noise, ...others }, source) =>
-      draw(tf, predictor(tf, networks), noise, conditionFrom(tf, others[field]), sampling, source),
+      draw(tf, predictor(tf, networks), noise, conditionFrom(tf, others[field]), settings, source),
   });
 }
 

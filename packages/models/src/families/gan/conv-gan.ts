@@ -36,8 +36,7 @@ import {
 
 type Shape = readonly [height: number, width: number, channels: number];
 type Size = Readonly<Record<'width' | 'depth', number>>;
-/** Stored runs may lack `decay` and `classes`, and then have none. */
-type Settings = Size & { readonly decay?: boolean; readonly classes?: boolean };
+type Settings = Size & { readonly decay: boolean; readonly classes: boolean };
 type Gan = Recipe<'generator' | 'discriminator', 'z', 'label', 'label'>;
 type LossContext = Parameters<Gan['phases'][number]['loss']>[0];
 type Layer = LayersModel['layers'][number];
@@ -70,7 +69,6 @@ export const convGan = defineRecipe<Settings>(
     optionalClasses: 'classes',
     statistics: true,
     settingsOnGpu: { width: 32 },
-    formerSettings: { classes: false },
   },
 );
 
@@ -78,7 +76,7 @@ function recipeFor(args: RecipeArguments<Settings>): Recipe {
   const { data, real, samples, settings, statistics } = args;
   checkSize(settings);
   const codes = chooseCodes(args);
-  const optimizer = settings.decay === true ? decayingRate : constantRate;
+  const optimizer = settings.decay ? decayingRate : constantRate;
   const background = (statistics?.meanPixel ?? 0) > whiteBackground ? 1 : -1;
   const shape = imageShape(real.shape);
   // At least as many steps as on the 60,000 images of MNIST.
@@ -118,7 +116,7 @@ function chooseCodes({
   settings,
   statistics,
 }: RecipeArguments<Settings>): ClassCodes | undefined {
-  if (settings.classes !== true) return undefined;
+  if (!settings.classes) return undefined;
   const { shape, classes } = data.label;
   if (!(shape.length === 0 && classes > 1 && classes <= maximumClasses)) return undefined;
   const counts = statistics === undefined ? Array<number>(classes).fill(1) : statistics.classCounts;

@@ -14,8 +14,7 @@ export function imageFields({ data, settings }: RecipeArguments): Record<'A' | '
   const fieldOf = (name: string): RealSpec => ({
     shape: (data[name] ?? data.image).shape,
     range: [-1, 1],
-    // Stored runs may lack the setting.
-    ...(settings['flip'] !== false && { augment: { flip: true } }),
+    ...(settings['flip'] === true && { augment: { flip: true } }),
   });
   return { A: fieldOf('A'), B: fieldOf('B') };
 }

@@ -1,0 +1,34 @@
+/** Turns the config.json that any release has written into one of this release. */
+import { metricPattern, orderOfMetric } from '@lockstep/shared';
+import { withPrivacyVerdict } from './privacy.ts';
+import { withAllSettings } from './recipe.ts';
+import { fieldsOf, migrateSettings, type Stored } from './settings.ts';
+
+/** Only the files of runs have `about`. Anything else is returned as it is. */
+export function migrateConfig(file: unknown): unknown {
+  const { about, ...stored } = fieldsOf(file);
+  if (typeof about !== 'object' || about === null) return file;
+  const options = migrateOptions(stored);
+  return {
+    ...options,
+    about: withAllSettings(withPrivacyVerdict(about as Stored, options), options),
+  };
+}
+
+/** 0.1.0 had other names for three options, and always four shards. */
+function migrateOptions({ sampleEvery, compile, xla, keepBest, ...others }: Stored): Stored {
+  return migrateSettings({
+    shards: 4,
+    execution: compile === false ? 'eager' : xla === true ? 'xla' : 'graph',
+    ...(sampleEvery !== undefined && { gridEvery: sampleEvery }),
+    ...(keepBest !== undefined && { keepBest: withOrder(keepBest) }),
+    ...others,
+  });
+}
+
+/** Up to 0.4.2, the highest value was the best, unless the metric's name says otherwise. */
+function withOrder(metric: unknown): unknown {
+  if (typeof metric !== 'string' || /:m(in|ax)$/.test(metric)) return metric;
+  const name = metricPattern.exec(metric)?.[2];
+  return name === undefined || orderOfMetric(name) !== undefined ? metric : `${metric}:max`;
+}
