@@ -6,7 +6,7 @@ import assert from 'node:assert/strict';
 import { access, cp, readFile, stat, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { describe, test } from 'node:test';
-import { eventually, root, start } from '../support/harness.ts';
+import { eventually, root, start, startRun } from '../support/harness.ts';
 import { trainHere } from '../support/here.ts';
 import { eventsNamed } from '../support/scenarios.ts';
 import { assertEqualWithinRounding } from './rounding.ts';
@@ -71,6 +71,17 @@ describe('runs of earlier releases', () => {
     const { about } = await json(directory, 'config.json');
     assert.ok('spec' in (about as { data: object }).data);
     assertEqualWithinRounding(await lossesAfter(await resume('4'), 2), results[name]!.losses);
+  });
+
+  test('a worker with --data reads the data like the resumed run of 0.8.0 that it joins', async (t) => {
+    const name = 'before-groups/numbers';
+    const { directory, data } = await copyOf(t, name);
+    const args = ['--resume', '--steps', '4', ...data];
+    const run = await startRun(t, { directory, args: [...args, '--no-spawn'] });
+    start(t, 'worker', ['--connect', await run.endpoint(), '--backend', 'wasm', ...data]);
+    const { weightsSha256 } = await run.completed();
+    const other = await trainHere(t, { directory: (await copyOf(t, name)).directory, args });
+    assert.deepEqual(weightsSha256, (await other.completed()).weightsSha256);
   });
 
   test('a run resumes after its recipe is converted to Windows line endings', async (t) => {

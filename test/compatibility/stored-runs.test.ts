@@ -68,6 +68,11 @@ async function assertTrainsOn(t: TestContext, name: string): Promise<void> {
   const weights = await weightsIn(directory, lastStep);
   assert.ok(Object.values(weights).flat().every(Number.isFinite));
   if (step > 0) assert.notDeepEqual(weights, await weightsIn(join(stored, name), step));
+  if (name === 'inner-layer') {
+    // Stacked zeros get no gradient, so a bias that has moved shows that they are gone.
+    const [, bias] = Object.entries(weights).find(([weight]) => weight.endsWith('widen/bias'))!;
+    assert.ok(bias.every((value) => value !== 0));
+  }
   if (objects !== undefined)
     assert.ok(objects.has(`run/checkpoints/${stepName(lastStep)}/checkpoint.json`));
 }

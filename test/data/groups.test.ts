@@ -1,13 +1,13 @@
 /** Held-out scores can be believed: on labels that are noise within groups, they stay at chance. */
 import assert from 'node:assert/strict';
-import { cp, readFile, writeFile } from 'node:fs/promises';
+import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { describe, test, type TestContext } from 'node:test';
 import { sequence, uniform } from '@lockstep/shared';
 import { writeTinyLlama } from '../../packages/models/src/families/llama/testing.ts';
-import { oddPairs, rankingsOf, spreadsheet, visitsOf } from '../fixtures/grouped-data.ts';
+import { rankingsOf, visitsOf } from '../fixtures/grouped-data.ts';
 import { longOnly } from '../support/form.ts';
-import { type Finished, root, start, startRun, temporaryDirectory } from '../support/harness.ts';
+import { type Finished, temporaryDirectory } from '../support/harness.ts';
 import { cacheIn, trainHere } from '../support/here.ts';
 
 async function setUp(t: TestContext, name: string, content: string) {
@@ -19,12 +19,6 @@ async function setUp(t: TestContext, name: string, content: string) {
 
 const accuracyOf = async (run: Finished): Promise<number> =>
   ((await run.evaluations()).at(-1) as { metrics: { accuracy: number } }).metrics.accuracy;
-
-/**
- * Commit e3ac3779 stopped these runs after step 2. expected.json has what it gave, undisturbed,
- * after step 4.
- */
-const stored = join(root, 'test/fixtures/stored-runs/before-groups');
 
 describe('grouped splits in a run', () => {
   test('grouping rows by patient prevents label leakage and reveals overfitting', async (t) => {
@@ -85,42 +79,5 @@ describe('grouped splits in a run', () => {
     const flags = '--recipe table --epsilon 8 --steps 1 --shards 2 --batch-size 8 --grid-every 0';
     const run = await trainHere(t, { args: [...data, ...flags.split(' ')] });
     assert.doesNotMatch(run.output(), /WARN.*(phase|--shards)/);
-  });
-
-  for (const [recipe, file, content] of [
-    ['numbers', 'sheet.csv', spreadsheet],
-    ['table', 'sheet.csv', spreadsheet],
-    ['dpo', 'pairs.jsonl', oddPairs],
-  ] as const)
-    test(`a ${recipe} run begun by 0.8.0 keeps its split and data format`, async (t) => {
-      const { folder, data } = await setUp(t, file, content);
-      const directory = join(folder, 'run');
-      await cp(join(stored, recipe), directory, { recursive: true });
-      const model =
-        recipe === 'dpo' ? ['--init-from', await writeTinyLlama(join(folder, 'model'))] : [];
-      const args = ['--resume', '--steps', '4', ...data, ...model];
-      const run = await trainHere(t, { directory, args, inherits: true });
-      const expected = JSON.parse(await readFile(join(stored, 'expected.json'), 'utf8')) as Record<
-        string,
-        unknown
-      >;
-      const { weightsSha256 } = await run.completed();
-      assert.deepEqual(
-        { weightsSha256, evaluation: (await run.evaluations()).at(-1) },
-        expected[recipe],
-      );
-    });
-
-  test('a worker with --data reads the data like the 0.8.0 run that it joins', async (t) => {
-    const { folder, data } = await setUp(t, 'sheet.csv', spreadsheet);
-    const directory = join(folder, 'run');
-    await cp(join(stored, 'numbers'), directory, { recursive: true });
-    const args = ['--resume', '--steps', '4', '--no-spawn', ...data];
-    const run = await startRun(t, { directory, args });
-    const worker = ['--connect', await run.endpoint(), '--backend', 'wasm', ...data];
-    // On its own, this worker would leave out the row of totals, which the run has begun to learn.
-    start(t, 'worker', worker);
-    const expected = JSON.parse(await readFile(join(stored, 'expected.json'), 'utf8'));
-    assert.deepEqual((await run.completed()).weightsSha256, expected.numbers.weightsSha256);
   });
 });

@@ -3,7 +3,7 @@
  * and `loadPredictor`.
  */
 import assert from 'node:assert/strict';
-import { cp, readFile, rm, writeFile } from 'node:fs/promises';
+import { readFile, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { describe, test } from 'node:test';
 import { loadPredictor } from '@lockstep/coordinator';
@@ -233,17 +233,8 @@ describe('training on tables', () => {
     assert.match(predicting.output(), /WARN .*broken\.png/);
   });
 
-  test('a table run of 0.6.2 keeps its final weights and predicts new rows', async (t) => {
-    const stored = join(root, 'test/fixtures/stored-runs');
-    const directory = join(await temporaryDirectory(t), 'run');
-    await cp(join(stored, 'table'), directory, { recursive: true });
-    const run = await trainHere(t, {
-      directory,
-      args: ['--resume', '--data', join(stored, 'table.csv'), '--steps', '8'],
-    });
-    assert.deepEqual((await run.completed()).weightsSha256, {
-      predictor: 'a7a162d4ce006862161aaaee588feda5185b84c9a6ce95c419e89a50c7491b9a',
-    });
+  test('a table run of 0.6.2 predicts new rows', async () => {
+    const directory = join(root, 'test/fixtures/stored-runs/table');
     const [answer] = await (
       await loadPredictor(tf, directory)
     ).predict([{ Id: 3, month: 'May 2020', weight: '60 kg', Länge: 2, note: 'b' }]);

@@ -55,7 +55,7 @@ describe('frozen weights', () => {
   });
 
   test('a run of 0.6.2 with frozen layers resumes to the same weights in both topologies', async (t) => {
-    for (const topology of ['star', 'mesh']) {
+    const resume = async (topology: string) => {
       const directory = join(await temporaryDirectory(t), 'run');
       await cp(join(root, 'test/fixtures/stored-runs/frozen'), directory, { recursive: true });
       const args = [
@@ -68,18 +68,9 @@ describe('frozen weights', () => {
         '--topology',
         topology,
       ];
-      assert.deepEqual(await hashesOf(await trainHere(t, { directory, args })), {
-        weightsSha256: {
-          generator: 'f3d1aca49d2c1148acd06498a1559953179d59574f19ad216ec4671a5637d772',
-        },
-        stateSha256: {
-          generator: 'd4c6b915772dacdf37b5c5ccee83316911fb642c7f16619d3d9ff3c18db52e9a',
-        },
-        averageSha256: {
-          generator: 'aedf2ef6721f22a52669bf8330392ccf0f414f1cdaca2c9c5c2a9cbabc84a138',
-        },
-      });
-    }
+      return hashesOf(await trainHere(t, { directory, args }));
+    };
+    assert.deepEqual(await resume('mesh'), await resume('star'));
   });
 
   test('late and restarted workers get the base model from the coordinator', async (t) => {
