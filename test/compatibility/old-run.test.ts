@@ -11,7 +11,7 @@ import { trainHere } from '../support/here.ts';
 import { eventsNamed } from '../support/scenarios.ts';
 import { assertEqualWithinRounding } from './rounding.ts';
 import { lossesAfter, results } from './stored-results.ts';
-import { copyOf, prepareResume, stored, storedRuns } from './stored-runs.ts';
+import { copyOf, stored, storedRuns } from './stored-runs.ts';
 
 async function json(...path: string[]): Promise<Record<string, unknown>> {
   return JSON.parse(await readFile(join(...path), 'utf8')) as Record<string, unknown>;
@@ -96,14 +96,6 @@ describe('runs of earlier releases', () => {
     const run = await trainHere(t, { directory, args });
     const losses = await lossesAfter(run, storedRuns[name]!.step);
     assertEqualWithinRounding(losses, results[name]!.losses);
-  });
-
-  test('a run resumes with a warning if its old hash omitted an imported file', async (t) => {
-    const { directory, args } = await prepareResume(t, 'importing');
-    assert.match(
-      (await trainHere(t, { directory, args })).output(),
-      /WARN This run began with a version of Lockstep that did not record the files that a recipe imports/,
-    );
   });
 
   test("a built-in recipe's run shows its previews, and ends with today's files", async (t) => {

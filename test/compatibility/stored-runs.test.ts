@@ -69,9 +69,10 @@ async function assertTrainsOn(t: TestContext, name: string): Promise<void> {
   assert.ok(Object.values(weights).flat().every(Number.isFinite));
   if (step > 0) assert.notDeepEqual(weights, await weightsIn(join(stored, name), step));
   if (name === 'inner-layer') {
-    // Stacked zeros get no gradient, so a bias that has moved shows that they are gone.
-    const [, bias] = Object.entries(weights).find(([weight]) => weight.endsWith('widen/bias'))!;
-    assert.ok(bias.every((value) => value !== 0));
+    // Stacked zeros get no gradient, so biases that have moved show that they are gone.
+    const inner = Object.keys(weights).filter((weight) => weight.includes('residual'));
+    assert.equal(inner.length, 4);
+    for (const weight of inner) assert.ok(!weights[weight]!.includes(0), weight);
   }
   if (objects !== undefined)
     assert.ok(objects.has(`run/checkpoints/${stepName(lastStep)}/checkpoint.json`));
