@@ -62,7 +62,7 @@ export async function apiReference() {
       .split(/^(?=##+ )/m)
       .map(removeBoilerplate)
       .join('')
-      .replace(/^### TrainOptions\n[^]*?(?=^###? )/m, linkToOptions)
+      .replace(/^### (?:Fit|Train)Options\n[^]*?(?=^###? )/gm, linkToOptions)
       .replace(/\\\| `"usage"`.*`/g, '[`ErrorCode`](exit-codes.md)')
       .replace(/\s*\| "usage"(\s*\| "[\w-]+")+/g, ' ErrorCode')
       .replace(/^```ts\nfunction [^`]*/gm, joinUnions);
@@ -111,7 +111,7 @@ function joinUnions(signature) {
   return signature.replace(/: \n *\| /g, ': ').replace(/\n *(?=[|[}])/g, ' ');
 }
 
-/** Only names the options of `train` that are flags, since options.md describes them. */
+/** Only names the options of `train` and `fit` that are flags, since options.md describes them. */
 function linkToOptions(section) {
   const undescribed = /^\| `(\w+)\?` \|.*\| - \|\n/gm;
   const names = [...section.matchAll(undescribed)].map(([, name]) => `\`${name}\``);

@@ -6,7 +6,6 @@ import assert from 'node:assert/strict';
 import { readdir, readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { describe, test, type TestContext } from 'node:test';
-import { newestArithmetic } from '@lockstep/shared';
 import {
   type Run,
   start,
@@ -93,7 +92,6 @@ describe('--config', { concurrency: 2 }, () => {
           shards: 2,
           gridEvery: 0,
           steps: 3,
-          arithmetic: newestArithmetic,
           about,
         }),
       );
