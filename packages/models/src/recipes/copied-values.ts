@@ -55,9 +55,8 @@ export interface Kinds {
     readonly variables: Members;
     /** The `this` of an arrow function. */
     readonly self?: Reference;
-    /** What was assigned to its prototype after its definition. 0.17.0 wrote `methods` instead. */
-    readonly prototype?: Properties;
-    readonly methods?: Members;
+    /** What was assigned to its prototype after its definition. */
+    readonly prototype: Properties;
   };
   readonly bound: { readonly target: Reference; readonly arguments: readonly Reference[] };
   readonly customGradient: { readonly definition: Reference };
@@ -94,11 +93,8 @@ export interface Kinds {
 
 export type Entry = { [Kind in keyof Kinds]: { readonly kind: Kind } & Kinds[Kind] }[keyof Kinds];
 
-/**
- * The source text of a function or a class. 0.17.0 wrote a function that evaluates it, given its outer
- * variables and its `this`.
- */
-export type Code = string | ((this: unknown, variables: object) => object);
+/** The source text of a function or a class. */
+export type Code = string;
 
 /** What tells a layer, a weight or a variable from the others of the script's process. */
 export interface Identity {

@@ -148,7 +148,6 @@ const dataMakers = ({ tf, read, fill, defineMember, tensors }: Reader) =>
  * mode forbids `with`, so it begins within.
  */
 function evaluate(code: Code, self: unknown, variables: object): object {
-  if (typeof code === 'function') return code.call(self, variables);
   const body = `with ($lockstep) return (() => { 'use strict'; return (\n${code}\n); })();`;
   // oxlint-disable-next-line typescript/no-implied-eval -- The text is part of the recipe's file.
   return new Function('$lockstep', body).call(self, variables) as object;
@@ -190,7 +189,7 @@ function refusingStaleValues(
 /** Whether code applies `typeof` to a variable, other than to see whether it exists. */
 function asksForType(code: Code, name: string): boolean {
   const questions = /\btypeof[\s(]+([\w$]+)(?![\w$]|[\s)]*[!=]==?\s*['"]undefined)/g;
-  return [...String(code).matchAll(questions)].some(([, asked]) => asked === name);
+  return [...code.matchAll(questions)].some(([, asked]) => asked === name);
 }
 
 function codeMakers(
@@ -220,12 +219,12 @@ function codeMakers(
         if (error instanceof LockstepError) throw error;
         return refusing(
           `Workers cannot define '${/^[^{]*/
-            .exec(String(text))![0]
+            .exec(text)![0]
             .replace(/ extends .*/s, '')
             .trim()}': ${(error as Error).message}. Write the names of its methods out, and set its static fields after its definition.`,
         );
       }
-      fill((copy as Class).prototype, entry.prototype ?? { members: entry.methods ?? {} });
+      fill((copy as Class).prototype, entry.prototype);
       return fill(copy, entry);
     },
     bound({ target, arguments: given }) {
@@ -372,7 +371,7 @@ function defineValue(target: object, name: string, value: unknown, enumerable: b
  * Example: with the code `['(x) => x * config.scale']` and these entries, `read([0])(2)` is 6,
  * `read([1]).self` is `read([1])`, and `read([1]).file.size` throws 'No files.'
  *
- *     0   { kind: 'function', code: 0, variables: { config: [1] }, members: {} }
+ *     0   { kind: 'function', code: 0, variables: { config: [1] }, ... }
  *     1   { kind: 'object', members: { scale: 3, self: [1], file: [2] } }
  *     2   { kind: 'refused', sentence: 'No files.' }
  */
