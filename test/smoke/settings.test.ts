@@ -78,7 +78,7 @@ const withTrials = (names: readonly SettingName[]) => Object.fromEntries(names.m
 const hasEffect = (name: SettingName): boolean => trials[name]?.hasNoEffect === undefined;
 
 /** Of the run with all second values. A new trial changes this. */
-const storedNumbers = '315a75926a6510dfca6f2dc5f0a01915235272d4596c34e12be355d8dd0fa080';
+const storedNumbers = '7043bccdc9c26b4c9b6b69b58d8ff08dc2e886e72078f462e533eceb68a2047d';
 
 describe('run settings', { concurrency: false }, () => {
   let reference: { weights: object; config: Record<string, object> } | undefined;
