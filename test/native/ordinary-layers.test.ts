@@ -31,10 +31,8 @@ describe('layers on TensorFlow', () => {
       () => tf.layers.activation({ name: 'relu6', activation: 'relu6' }),
       () => tf.layers.reLU({ name: 'relu6', maxValue: 6 }),
     ]) {
-      const build = () =>
-        tf.sequential({
-          layers: [tf.layers.dense({ name: 'dense', units: 8, inputShape: [4, 30] }), create()],
-        });
+      const first = { name: 'first', filters: 8, kernelSize: 1, inputShape: [4, 30] };
+      const build = () => tf.sequential({ layers: [tf.layers.conv1d(first), create()] });
       const { stock, own } = await compareWithTfjs(tf, String(create), build, true);
       assert.ok(own < stock);
     }

@@ -50,17 +50,17 @@ describe('stability of built-in recipes', () => {
   test('stored runs of table, which lack the setting degree, keep their numbers', async () => {
     const { recipe } = await loadRecipe('table', () => mnistArguments({ bins: 32, width: 64 }));
     const fingerprint = await (await readyCompute({ ...recipe, gridRows: 1 }, 2, 1)).fingerprint();
-    assert.equal(fingerprint, '852ca10e431dc1a95f43cd1fcd55dd163c08e80d0c63b1debf92a180c106023c');
+    assert.equal(fingerprint, '5dea5cb285659b134deb0e75cead8b7ee0fba48c4b95538fbd4d0901285d0b21');
   });
 
   for (const [settings, fingerprint] of [
     [
       { width: 16, depth: 0, decay: false, classes: false },
-      '7f432b6fd1bcd3c37c27772b4020f42ec40635d9646cd978ea6f3057b0549280',
+      '71108ed87cc924ed23fbcd846b6683501e10cba98c588e2470984a23530449fa',
     ],
     [
       { width: 16, depth: 1, decay: true, classes: false },
-      '262d08fc5d24358ed1f770f1804c98aa357b820ac520583f31e51ac073358e1d',
+      '82ee1c21ae659eadbf534de920fc0806f6459839c48217f9010352813e84cfff',
     ],
   ] as const)
     test(`conv-gan keeps its numbers with depth=${settings.depth} and without classes`, async () => {

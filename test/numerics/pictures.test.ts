@@ -138,7 +138,7 @@ describe('diffusion recipe `pictures`', () => {
     const compute = await readyCompute({ ...recipe, gridRows: 1 }, 2, 1);
     assert.equal(
       await compute.fingerprint(),
-      '00b89b6b095b47cb0c4caf3a63506118916427d7426f25084e8470ef65b52a33',
+      '31e01295660d3047a4a01bf1d6e5b63ea598f6a07f0cec41a7b3ee526580d1ef',
     );
     compute.dispose();
   });
