@@ -18,9 +18,10 @@ function roundTowards(actual: unknown, expected: unknown): unknown {
 }
 
 /** Two whole numbers, such as counts or dates, must be equal. */
-const isNear = (actual: number, expected: number): boolean =>
-  ![actual, expected].every(Number.isInteger) &&
-  Math.abs(actual - expected) <= 1e-4 * Math.max(0.01, Math.abs(expected));
+export const isNear = (actual: number, expected: number): boolean =>
+  [actual, expected].every(Number.isInteger)
+    ? actual === expected
+    : Math.abs(actual - expected) <= 1e-4 * Math.max(0.01, Math.abs(expected));
 
 const isObject = (value: unknown): value is Record<string, unknown> =>
   typeof value === 'object' && value !== null;

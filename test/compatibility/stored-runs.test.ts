@@ -19,7 +19,7 @@ import { loadModel } from '../../packages/outputs/src/predict/load-model.ts';
 import { bins, filesOf } from '../support/harness.ts';
 import { trainHere } from '../support/here.ts';
 import { buildRelease, lastRelease } from './releases.ts';
-import { assertEqualWithinRounding } from './rounding.ts';
+import { assertEqualWithinRounding, isNear } from './rounding.ts';
 import { lossesAfter, outputOf, record, results, runCommand } from './stored-results.ts';
 import { copyOf, filesIn, prepareResume, stored, storedRuns } from './stored-runs.ts';
 
@@ -88,8 +88,12 @@ async function assertStartsFrom(t: TestContext, name: string, source?: string): 
   const run = await trainHere(t, { args });
   const former = await weightsIn(directory, step);
   const weights = await weightsIn(run.directory, 1);
-  for (const [weight, values] of Object.entries(former))
-    assertEqualWithinRounding({ [weight]: weights[weight] }, { [weight]: values });
+  for (const [weight, values] of Object.entries(former)) {
+    // Others may stand between them: a private run has not noticed the empty cells of a column.
+    let found = 0;
+    for (const value of weights[weight]!) if (isNear(value, values[found] ?? NaN)) found += 1;
+    assert.equal(found, values.length, weight);
+  }
   assert.deepEqual(await filesIn(directory), before);
 }
 

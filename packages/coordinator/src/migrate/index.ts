@@ -8,3 +8,4 @@ export { migrateHeader, oldestFormat } from './header.ts';
 export { isFormerSetup } from './journal.ts';
 export { fitNetwork } from './network.ts';
 export { isCodeWithHash, isSameRecipeAs } from './recipe.ts';
+export { keepFormerTable } from './table.ts';

@@ -28,6 +28,7 @@ import {
   settingsOf,
   shellWord,
 } from '@lockstep/shared';
+import { keepFormerTable } from '../../migrate/index.ts';
 import type { Options } from '../../options/option-table.ts';
 import { type DataFlags, requestOf, tableChoicesOf } from '../../training/data/open-data.ts';
 import { warnOfSmallClasses } from '../class-sizes.ts';
@@ -77,7 +78,12 @@ export async function describeData(
     : describePackedRows(request, base, split.listings, context));
   if (earlier === undefined) return own;
   const inherited = inherit(earlier, own.given, taken!);
-  return { ...own, ...inherited, decisions: [...own.decisions, ...inherited.decisions] };
+  const before = earlier.run?.about.given;
+  const isTable = [flags, earlier.run?.options].every(
+    (each) => each?.recipe?.toLowerCase() === 'table',
+  );
+  const given = isTable && before ? keepFormerTable(before, inherited.given) : inherited.given;
+  return { ...own, ...inherited, given, decisions: [...own.decisions, ...inherited.decisions] };
 }
 
 function pickResolved({ set, pictureSize, target, columns }: Flags): ResolvedDataFlags {
