@@ -100,12 +100,7 @@ export async function runWorker(options: RuntimeOptions): Promise<Outcome> {
 
   function* perform(effect: Effect): Chunked<void> {
     if (effect.do === 'hello')
-      send(
-        encode(
-          { type: 'hello', version, ...identity, region: sharing.offer },
-          paddingFor(endpoint),
-        ),
-      );
+      send(encode({ ...helloOf(identity), region: sharing.offer }, paddingFor(endpoint)));
     else if (effect.do === 'ready')
       send(encode({ ...effect.message, ...describeSharing(sharing) }));
     else if (effect.do === 'send') {
@@ -233,3 +228,9 @@ function createLoop(state: State, clock: Clock, perform: (effect: Effect) => Chu
 
   return { take, close: () => timer?.cancel() };
 }
+
+const helloOf = (identity: RuntimeOptions['identity']): Hello => ({
+  type: 'hello',
+  version,
+  ...identity,
+});

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import { printed } from '@lockstep/shared';
-import type { Effect, Event } from './events.ts';
+import type { Effect } from './events.ts';
 import { describeMismatch } from './mismatch.ts';
 import type { State } from './state.ts';
 import { step } from './step.ts';
@@ -11,7 +11,7 @@ const backends = ['jit', 'tensorflow', 'wasm'];
 type Machines = Record<string, { backend: string; followsRun?: true; processes?: number }>;
 
 const greet = (state: State, peer: string, machine: Machines[string]): Effect[] =>
-  step(state, { ...hello(peer), ...machine } as Event, 0);
+  step(state, { ...hello(peer), ...machine }, 0);
 /** Each backend has a fingerprint of its own. */
 const build = (state: State, peer: string, backend: string): Effect[] =>
   step(state, ready(state, peer, { backend, fingerprint: backend }), 0);
