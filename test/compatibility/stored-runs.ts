@@ -86,6 +86,7 @@ export const storedRuns: Readonly<Record<string, StoredRun>> = {
     step: 4,
     command: 'predict',
     data: 'table.csv',
+    differs: 'its latest rows are now held out',
     fineTuning: '--recipe numbers --set width=4',
   },
   pictures: {

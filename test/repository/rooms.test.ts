@@ -61,7 +61,6 @@ const rooms: Readonly<Record<string, readonly string[]>> = {
   models: ['export', 'recipes', 'bases', 'hub', 'formats', 'families', 'layers', 'inference'],
   data: [
     'inputs',
-    'legacy',
     'tables',
     'chats',
     'pairs',
@@ -163,7 +162,6 @@ const shown = (imports: readonly Import[]): string =>
   imports.map(({ from, to }) => `${from} imports ${to}`).join('; ');
 
 const isGuess = (file: string): boolean => /(^|\/)infer-[^/]+$/.test(file);
-const isLegacy = (file: string): boolean => roomOf(file) === 'legacy';
 
 /**
  * The files that join a kind's guesses and its reader, and those that read what a trained model is
@@ -171,12 +169,12 @@ const isLegacy = (file: string): boolean => roomOf(file) === 'legacy';
  */
 const joinsGuesses = /(^|\/)reader\.ts$|^loading\/readers\/|^inputs\/|^pairs\/load-test-pairs/;
 
-/** Imports by which a reader reaches a guess, or anything but an entry a former release's rule. */
+/** Imports by which a reader reaches a guess. */
 const guessesReached = (imports: readonly Import[]): Import[] =>
   imports.filter(({ from, to }) => {
-    if (isEntry(from) || isLegacy(from)) return false;
+    if (isEntry(from)) return false;
     const mayGuess = isGuess(from) || joinsGuesses.test(from);
-    return isLegacy(to) || (isGuess(to) && !mayGuess);
+    return isGuess(to) && !mayGuess;
   });
 
 describe('import layering', () => {
@@ -242,7 +240,7 @@ describe('import layering', () => {
       const found = allImports()
         .filter(({ from, to }) => isOwn(to) && !isOwn(from))
         .map(({ from }) => from)
-        .filter((from) => !from.includes('/legacy/') && !listsExports(from));
+        .filter((from) => !listsExports(from));
       assert.deepEqual([...new Set(found)].toSorted(), importers);
     });
 
@@ -261,14 +259,11 @@ describe('import layering', () => {
     );
   });
 
-  test('data readers import neither inference nor legacy code', () => {
+  test('data readers import no inference', () => {
     const imports = importsOf('data');
     assert.ok(imports.filter(({ to }) => isGuess(to)).length > 20, 'guesses were found');
     assert.equal(shown(guessesReached(imports)), '');
-    const wrong = [
-      { from: 'layouts/layout.ts', to: 'layouts/infer-labels.ts' },
-      { from: 'layouts/infer-labels.ts', to: 'legacy/stored-data.ts' },
-    ];
+    const wrong = [{ from: 'layouts/layout.ts', to: 'layouts/infer-labels.ts' }];
     assert.deepEqual(guessesReached(wrong), wrong);
   });
 

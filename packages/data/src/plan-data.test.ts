@@ -3,7 +3,7 @@ import { rename, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { describe, test } from 'node:test';
 import { zipSync } from 'fflate';
-import { fromStored } from './legacy/stored-data.ts';
+import { fromStored } from './loading/stored-data.ts';
 import { datasetSpecSchema } from './loading/spec.ts';
 import { createFolders, numbered, storedBy } from './loading/testing.ts';
 import { loadDataset } from './plan-data.ts';
@@ -78,7 +78,7 @@ describe('stored data spec', () => {
   });
 
   test('rejects an unknown format version in about.data', () => {
-    assert.throws(() => fromStored({ data: { format: 3, decisions: [] } }), {
+    assert.throws(() => fromStored({ format: 4, reading: 8, decisions: [] }), {
       code: 'config-invalid',
     });
   });

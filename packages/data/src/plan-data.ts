@@ -1,14 +1,13 @@
 /**
- * Where a spec comes from: a new run infers it, a stored run has it, and that of a former release
- * is upgraded. This is the only place that chooses among the three.
+ * Where a spec comes from: a new run infers it, a stored run has it, and one whose reading is not the
+ * newest infers it again. This is the only place that chooses among the three.
  */
 import type { Dataset } from './common/dataset.ts';
 import type { DataRequest } from './common/data-request.ts';
 import { createListings, type Listings } from './common/listings.ts';
-import { tableRulesOf } from './legacy/known-data.ts';
-import type { StoredData } from './legacy/stored-data.ts';
 import { findFiles, planOf } from './loading/find-files.ts';
 import type { DataPlan } from './loading/found.ts';
+import { inferAgain } from './loading/infer-again.ts';
 import {
   findGuessed,
   inferFilesAt,
@@ -19,6 +18,7 @@ import {
 import { openDataset } from './loading/open-dataset.ts';
 import { readerKindOf, readers } from './loading/readers.ts';
 import type { DatasetSpec } from './loading/spec.ts';
+import type { StoredData } from './loading/stored-data.ts';
 import type { OpenOptions } from './text/token-file.ts';
 
 export interface PlanRequest extends DataRequest {
@@ -44,7 +44,7 @@ export async function planData(
       ? await relocate(spec, request, listings)
       : planOf(spec, found, request, listings);
   const advised = stored === undefined ? await withSuggestions(plan) : plan;
-  return { ...request, ...(await withTestFiles(advised, request, tableRulesOf(stored))) };
+  return { ...request, ...(await withTestFiles(advised, request)) };
 }
 
 async function specOfRun(
@@ -53,8 +53,8 @@ async function specOfRun(
   listings: Listings,
 ): Promise<DatasetSpec> {
   const { spec } = stored;
-  if (spec === undefined)
-    return (await import('./legacy/upgrade-spec.ts')).upgradeSpec(stored, request, listings);
+  if (spec === undefined || stored.earlier !== undefined)
+    return inferAgain(stored, request, listings);
   if (spec.files.kind !== 'samples' || request.path === undefined) return spec;
   const { withReplacedAnnotations } = await import('./loading/infer-survey.ts');
   return { ...spec, files: await withReplacedAnnotations(spec.files, request.path, listings) };

@@ -2,7 +2,6 @@
 import type { ClassOrder } from './common/class-order.ts';
 import { createListings } from './common/listings.ts';
 import { asRefusal, refuseData } from './common/refuse-data.ts';
-import { tableRulesOf } from './legacy/known-data.ts';
 import { planOf } from './loading/find-files.ts';
 import type { DataPlan } from './loading/found.ts';
 import { findGuessed, inferFilesAt, withTestFiles } from './loading/infer-spec.ts';
@@ -31,7 +30,7 @@ export async function planOtherData(
     refuseData(
       `${path} is read as ${kind}, and the data of the run as ${stored.reader.kind}. Give --data samples in the format that the model was trained on.`,
     );
-  const spec = { ...stored, holdOut: undefined };
+  const spec = { ...stored, holdOut: undefined, hasLearnedTest: undefined };
   if (found.kind === 'splits' && found.train.format === 'table') {
     const test = files.kind === 'file' || 'refusal' in found.test ? found.train : found.test;
     const training = (await isOwnUnchanged()) ? await planData(own).catch(asRefusal) : undefined;
@@ -43,7 +42,7 @@ export async function planOtherData(
     // The table becomes the run's test split, which gets the types and categories of training.
     const both = { ...found, train, test, replacesTest: true };
     const plan = { ...own, spec, found: both, split: 'test' as const };
-    return { ...plan, ...(await withTestFiles(plan, own, tableRulesOf(own.stored))) };
+    return { ...plan, ...(await withTestFiles(plan, own)) };
   }
   const ordered = { ...spec, files, ...(found.kind === 'samples' && { classOrder }) };
   const plan = { ...request, ...planOf(ordered, found, request, listings), split: 'test' as const };

@@ -6,9 +6,8 @@ import { LockstepError, portablePath, type Recipe, system } from '@lockstep/shar
 import type { Dataset } from './common/dataset.ts';
 import { readField } from './common/reading.ts';
 import { sentenceOf } from './common/understanding.ts';
-import { newestReading } from './legacy/former-rules.ts';
-import { fromStored, type StoredData, toStored } from './legacy/stored-data.ts';
 import type { DataPlan } from './loading/found.ts';
+import { fromStored, newestReading, type StoredData, toStored } from './loading/stored-data.ts';
 import { loadDataset, planData, type PlanRequest } from './plan-data.ts';
 
 export function npy(type: string, shape: readonly number[], elements: NodeJS.TypedArray): Buffer {
@@ -82,7 +81,7 @@ export function valuesOf(
 /** What a new run with this plan stores, as a resume gets it from config.json. */
 export function storedOf({ spec }: DataPlan): StoredData {
   const data = toStored({ reading: newestReading, decisions: [], spec });
-  return fromStored({ data: JSON.parse(JSON.stringify(data)) });
+  return fromStored(JSON.parse(JSON.stringify(data)));
 }
 
 /** Loads a data set, with what a new run on it stores. */

@@ -1,5 +1,6 @@
 /** Turns the config.json that any release has written into one of this release. */
 import { metricPattern, orderOfMetric } from '@lockstep/shared';
+import { migrateData } from './data.ts';
 import { withPrivacyVerdict } from './privacy.ts';
 import { withAllSettings } from './recipe.ts';
 import { fieldsOf, migrateSettings, type Stored } from './settings.ts';
@@ -11,7 +12,10 @@ export function migrateConfig(file: unknown): unknown {
   const options = migrateOptions(stored);
   return {
     ...options,
-    about: withAllSettings(withPrivacyVerdict(about as Stored, options), options),
+    about: {
+      ...withAllSettings(withPrivacyVerdict(about as Stored, options), options),
+      data: migrateData(about as Stored),
+    },
   };
 }
 

@@ -12,6 +12,7 @@ import { isSameRecipeAs } from '../migrate/index.ts';
 import type { Options } from '../options/option-table.ts';
 import { ResumeRefusal, type Reusable } from '../options/resume-refusal.ts';
 import type { Checkpoint } from '../storage/checkpoint/header.ts';
+import { isSameData } from './changed-reading.ts';
 import type { PreparedRun } from './plan.ts';
 import type { RunMetadata } from './run-metadata.ts';
 
@@ -67,7 +68,7 @@ function describeChange(name: SettingName, before: string, now: string): string 
 export function checkSources(
   was: Pick<RunMetadata, 'lockstepVersion' | 'recipeHash' | 'datasetSha256'>,
   path: string,
-  { plan: { run, recipeFile }, dataset, code }: PreparedRun,
+  { plan: { run, recipeFile, dataDecisions }, dataset, code }: PreparedRun,
 ): void {
   const refuse = (what: string, remedy: string, reusable: Reusable): never => {
     throw new ResumeRefusal(
@@ -83,7 +84,10 @@ export function checkSources(
         : 'Restore it, give its location with --recipe',
       recipeFile === undefined ? 'nothing' : 'weights',
     );
-  if (was.datasetSha256 !== undefined && was.datasetSha256 !== dataset.sha256)
+  if (
+    was.datasetSha256 !== undefined &&
+    !isSameData(was.datasetSha256, dataset.sha256, dataDecisions)
+  )
     refuse('data set', 'Restore it, give its location with --data', 'weights');
 }
 

@@ -1,28 +1,36 @@
-import {
-  type DataDecisions,
-  type Decision,
-  newestReading,
-  type StoredData,
-} from '@lockstep/data/core';
+import { type Decision, newestReading, type StoredData } from '@lockstep/data/core';
 import { maximumDataSpecBytes } from '@lockstep/shared';
+import type { LocatedData } from './plan.ts';
 
-/**
- * Merges new decisions about the data with those of a stored run, which keeps its version of the
- * rules. On each topic, the last decision counts.
- */
+/** Merges new decisions about the data with those of a stored run. On each topic, the last counts. */
 export function mergeDecisions(
-  stored: DataDecisions | undefined,
+  stored: StoredData | undefined,
   decisions: readonly Decision[],
-): DataDecisions {
-  const byTopic = new Map(
-    [...(stored?.decisions ?? []), ...decisions].map((each) => [each.topic, each]),
-  );
-  return { reading: stored?.reading ?? newestReading, decisions: [...byTopic.values()] };
+): Decision[] {
+  const all = [...(stored?.decisions ?? []), ...decisions];
+  return [...new Map(all.map((each) => [each.topic, each])).values()];
+}
+
+/** What a run keeps about its data from now on. */
+export function dataToStore(
+  stored: StoredData | undefined,
+  { spec, change }: LocatedData,
+  decisions: readonly Decision[],
+): StoredData {
+  // The files were not looked at.
+  if (spec === undefined) return stored!;
+  return {
+    reading: newestReading,
+    spec,
+    changes: change === undefined ? stored?.changes : [...(stored?.changes ?? []), change],
+    beganIndependent: stored === undefined ? spec.isPrivate : stored.beganIndependent,
+    decisions: mergeDecisions(stored, decisions),
+  };
 }
 
 /**
- * The spec of a run's data for its WELCOME. Undefined if it is too long, as the list of a million
- * images from a former release is: such a run's workers need `--run-config`.
+ * The spec of a run's data for its WELCOME. Undefined if it is too long: such a run's workers need
+ * `--run-config`.
  */
 export function specForWorkers({ spec }: StoredData): string | undefined {
   const json = spec && JSON.stringify(spec);

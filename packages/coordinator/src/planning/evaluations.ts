@@ -23,9 +23,9 @@ export function findPlateauNetwork({ optimizers }: Recipe): string | undefined {
  * Refuses to train if a learning rate depends on evaluations (`reduceOnPlateau`) and the run has
  * none.
  */
-export function checkEvaluated({ recipe, plan: { run } }: PreparedRun): void {
+export function checkEvaluated({ recipe, plan: { run, withholdsScores } }: PreparedRun): void {
   const reduced = findPlateauNetwork(recipe);
-  if (reduced === undefined || run.evaluateEvery !== undefined) return;
+  if (reduced === undefined || run.evaluateEvery !== undefined || withholdsScores) return;
   throw new LockstepError(
     'usage',
     `The learning rate of ${reduced} follows an evaluation (reduceOnPlateau): set the interval of evaluations with --evaluate-every STEPS.`,
@@ -57,6 +57,8 @@ export function describeScores(
   { plan, dataset }: PreparedRun,
   isResumed: boolean,
 ): string | undefined {
+  if (plan.withholdsScores)
+    return 'This run is not evaluated any more, since its model has trained on the held-out samples. --keep-best, --patience and reduceOnPlateau have no effect.';
   if (qualityImages === 0 && !plan.evaluates && (evaluateEvery ?? keepBest) !== undefined)
     return isResumed
       ? 'With --quality-images 0 nothing is evaluated any more. The best checkpoint so far is kept.'
@@ -69,11 +71,13 @@ export function describeScores(
 /** Whether `--keep-best` has no evaluations to choose from. */
 export function lacksInterval(
   { keepBest, qualityImages }: EvaluationFlags,
-  { evaluates }: Pick<RunPlan, 'evaluates'>,
+  { evaluates, withholdsScores }: Pick<RunPlan, 'evaluates' | 'withholdsScores'>,
   isResumed: boolean,
 ): boolean {
   // The flags with which a run began stay in its config.json when its scores are turned off.
-  return keepBest !== undefined && !evaluates && !(isResumed && qualityImages === 0);
+  return (
+    keepBest !== undefined && !evaluates && !withholdsScores && !(isResumed && qualityImages === 0)
+  );
 }
 
 /** Refuses `--patience` or `--keep-best` without the flags that they need, and names all at once. */

@@ -6,7 +6,7 @@ import { createListings, type Listings } from '@lockstep/data/core';
 import { elementCount, LockstepError } from '@lockstep/shared';
 import type { Options } from '../options/option-table.ts';
 import { hasLargeBase } from '../machine/backend-order.ts';
-import { mergeDecisions } from './data-decisions.ts';
+import { dataToStore } from './data-decisions.ts';
 import { checkEvaluationFlags, lacksInterval } from './evaluations.ts';
 import { findBases } from './initial-weights/bases.ts';
 import { shardShape } from './memory.ts';
@@ -111,7 +111,7 @@ function assemblePlan(
   context: PlanContext,
 ): RunPlan {
   const { file, given, needs, description } = model;
-  const { request, spec, dataset, batch } = data;
+  const { request, dataset, batch } = data;
   const explained = planSchedule(flags, model, data, context);
   const { schedule } = explained;
   const { run, precision, dependsOnDevices } = planNumerics(flags, model, data, schedule, context);
@@ -126,7 +126,7 @@ function assemblePlan(
     recipeFile: file,
     resolvedFlags: { ...description.resolvedFlags, precision, learningRate: batch.learningRate },
     request,
-    dataDecisions: { ...mergeDecisions(context.stored?.data, decisions), spec },
+    dataDecisions: dataToStore(context.stored?.data, data, decisions),
     workerBytes: given && needs.memory?.bytes(given, shardShape(given, batch.shardRows)),
     shardLength: isUsersModel ? undefined : batch.shardRows * sampleLength,
     hasLargeBase: Boolean(given && needs.memory && hasLargeBase(needs.memory, given)),

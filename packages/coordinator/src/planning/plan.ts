@@ -4,6 +4,7 @@ import type {
   DatasetSpec,
   StoredData,
   PlanRequest,
+  ReadingChange,
   Decision,
   StoredTokenizer,
 } from '@lockstep/data/core';
@@ -95,8 +96,10 @@ export interface ConfiguredModel extends LoadedRecipe {
 export interface LocatedData {
   /** The request that opens the training split, and with another `split` the test split. */
   readonly request: PlanRequest;
-  /** Undefined if a run of a former release is used without its data. */
+  /** Undefined if a stored run is used without its data. */
   readonly spec: DatasetSpec | undefined;
+  /** Set if the run has just inferred its spec again, and gets other samples. */
+  readonly change?: ReadingChange | undefined;
   readonly tokenizer: StoredTokenizer | undefined;
 }
 
@@ -118,6 +121,8 @@ export interface Schedule {
   readonly defaultSteps: number;
   /** Whether the run has evaluations: those of the recipe, and perhaps `quality`. */
   readonly evaluates: boolean;
+  /** Whether it has none since its model has trained on the samples that they would read. */
+  readonly withholdsScores: boolean;
   /** The number of images that the evaluation `quality` generates; 0 for a run without it. */
   readonly qualityImages: number;
   /** The steps between evaluations. With 0, there is one at the end. */

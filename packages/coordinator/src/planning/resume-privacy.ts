@@ -29,7 +29,9 @@ export async function resumePrivacy(
     plan: { ...plan, keyFingerprint: stored.fingerprint ?? run.checkpoint?.fingerprint },
   };
   const isBeforeKey = (run.checkpoint?.cursor.round ?? 0) < sinceRound;
-  return isBeforeKey || stored.datasetSha256 !== dataset.sha256
+  // A corrected reader may give other samples under the same SHA-256.
+  const isReread = plan.dataDecisions.changes?.length !== stored.data?.changes?.length;
+  return isBeforeKey || isReread || stored.datasetSha256 !== dataset.sha256
     ? renewKey(noted, run, dataset.sha256, log)
     : withinBudget(noted, run, log);
 }

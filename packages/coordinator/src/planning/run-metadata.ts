@@ -80,7 +80,7 @@ export function readRunMetadata({ about }: ConfigFile): RunMetadata {
     ),
     ...(args.success ? { given: args.data } : {}),
     ...(plan.success ? { plan: plan.data } : {}),
-    data: fromStored(values),
+    ...(values['data'] !== undefined && { data: fromStored(values['data']) }),
     ...(bases.success ? { bases: bases.data } : {}),
     ...(fileMarks.success ? { fileMarks: fileMarks.data } : {}),
     ...(values['hasNoEpsilon'] === true && { hasNoEpsilon: true }),

@@ -10,8 +10,5 @@ export function inferArrays(paths: readonly string[]): ArraysSpec {
     kind: 'arrays',
     // EMNIST stores its images with rows and columns exchanged.
     isTransposed: /^emnist/i.test(set),
-    findsSplitsInNames: true,
-    readsTrueAsWhite: true,
-    readsFortranOrder: true,
   };
 }

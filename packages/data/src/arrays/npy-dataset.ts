@@ -56,7 +56,7 @@ export async function openNpyFolder(
   isOfSplit: boolean,
 ): Promise<Dataset> {
   const arrays = new Map(names.filter(isNpy).map((name) => [nameOf(name), name]));
-  const chosen = arraysOf(split, [...arrays.keys()], isOfSplit, !spec.findsSplitsInNames);
+  const chosen = arraysOf(split, [...arrays.keys()], isOfSplit);
   if (chosen.length === 0)
     noSplit(
       path,
@@ -84,12 +84,7 @@ export function openNpz(spec: ArraysSpec, path: string, split: Split): Promise<D
   return withFiles([path], async (files) => {
     const arrays = await openArchive(files[0]!);
     const names = [...arrays.keys()];
-    const chosen = arraysOf(
-      split,
-      names,
-      false,
-      !spec.findsSplitsInNames && !hasSplitEndings(names),
-    );
+    const chosen = arraysOf(split, names, false);
     if (chosen.length === 0) noSplit(path, split, names, `Name arrays such as image_${split}`);
     const own = chosen.map((array) => [array, arrays.get(array.storedName)!] as const);
     const dataset = datasetOf(`NumPy archive ${path}`, own, files, spec);
@@ -146,14 +141,9 @@ const nameOf = (path: string): string => basename(path).replace(/\.npy$/i, '');
  * Chooses the arrays of a split by their names. Arrays without the name of a split belong to the
  * training split, after its own.
  */
-function arraysOf(
-  split: Split,
-  names: readonly string[],
-  isOfSplit: boolean,
-  ignoresNames: boolean,
-): NamedArray[] {
+function arraysOf(split: Split, names: readonly string[], isOfSplit: boolean): NamedArray[] {
   const arrays = names.map((storedName): NamedArray => {
-    const found = ignoresNames ? undefined : partOfArray(storedName);
+    const found = partOfArray(storedName);
     return { name: found?.field ?? storedName, storedName, part: found?.part };
   });
   const parts = arrays.map(({ part }) => part);
@@ -171,20 +161,18 @@ function noSplit(path: string, split: Split, names: readonly string[], advice: s
 }
 
 /** Reads the headers of the arrays of numbers, and says why the others cannot be fields. */
-function readHeaders(arrays: readonly (readonly [NamedArray, DataFile])[], spec: ArraysSpec) {
+function readHeaders(arrays: readonly (readonly [NamedArray, DataFile])[]) {
   const unusable: UnusableField[] = [];
   const stringArrays: StringArray[] = [];
-  let hasBooleans = false;
   const read = arrays.flatMap(([{ name, storedName }, file]): CountedColumn[] => {
     try {
-      const header = readNpyHeader(file, spec.readsFortranOrder);
+      const header = readNpyHeader(file, true);
       const { dtype, isBoolean, storedAs, offset } = header;
       const [count, ...shape] = header.shape;
       const more = {
-        ...(isBoolean && spec.readsTrueAsWhite && { isBoolean }),
+        ...(isBoolean && { isBoolean }),
         ...(storedName !== name && { storedName }),
       };
-      hasBooleans ||= isBoolean === true;
       const field = { name, shape, dtype, path: file.path, ...more };
       const rows = header.isFortranOrder ? inRowOrder(file, header.shape, offset) : file;
       return [{ field, count, file: rows, offset, storedAs }];
@@ -196,7 +184,7 @@ function readHeaders(arrays: readonly (readonly [NamedArray, DataFile])[], spec:
       return [];
     }
   });
-  return { read, unusable, stringArrays, hasBooleans };
+  return { read, unusable, stringArrays };
 }
 
 /**
@@ -209,7 +197,7 @@ function datasetOf(
   files: readonly DataFile[],
   spec: ArraysSpec,
 ): Dataset {
-  const { read, unusable, stringArrays, hasBooleans } = readHeaders(arrays, spec);
+  const { read, unusable, stringArrays } = readHeaders(arrays);
   const sizeOf = ({ count, field }: CountedColumn): number => count * elementCount(field.shape);
   const largest = read.toSorted((left, right) => sizeOf(right) - sizeOf(left))[0];
   if (largest === undefined) refuseData(unusable[0]!.reason);
@@ -231,7 +219,6 @@ function datasetOf(
     unusable,
     stringArrays,
     decisions: warnOfUnread(read, largest, spec),
-    ...(hasBooleans && !spec.readsTrueAsWhite && { formerReading: 'true as 1' }),
   };
 }
 

@@ -45,7 +45,7 @@ export async function openChats(
   options: ReadOptions,
   { logLine }: OpenOptions,
 ): Promise<Dataset> {
-  const { recipe, split, holdOut, isIndependent } = options;
+  const { recipe, split, holdOut, isPrivate: isIndependent = false } = options;
   const examples = await loadChats(spec, files, options, logLine);
   const size = recipe === undefined ? spec.rows : rowsOfRecipe(recipe);
   const { chats, total, warning } = fitChats(examples, size);

@@ -5,7 +5,6 @@
 import { dirname } from 'node:path';
 import type { Tokenizer } from '@lockstep/shared';
 import { refuseData } from '../common/refuse-data.ts';
-import type { ChatRules } from '../specs/chats.ts';
 import { type StoredTokenizer, tokenizerOf } from '../text/stored-tokenizer.ts';
 import {
   readTokenizerConfig,
@@ -15,7 +14,7 @@ import {
 import { textEndings } from '../text/tokenizer-file.ts';
 import type { Conversation, Message } from './conversation.ts';
 import { type CompiledTemplate, compileTemplate } from './jinja.ts';
-import { newRules, type ThoughtTags, defaultTags } from './rules.ts';
+import { reasoningFields, reasoningTags, type ThoughtTags, defaultTags } from './usual-names.ts';
 
 export interface ChatFormat {
   readonly tokenizer: Tokenizer;
@@ -38,7 +37,6 @@ export interface ChatFormat {
   readonly chatEnding: string;
   /** All tokens at which generation stops. */
   readonly stops: readonly number[];
-  readonly rules: ChatRules;
   /**
    * The ids of the tokens that were added to the tokenizer, and of those among them that the
    * template writes.
@@ -92,7 +90,6 @@ function specialTokensOf(
   stored: StoredTokenizer,
   tokenizer: Tokenizer,
   config: TokenizerConfig,
-  rules: ChatRules,
 ): SpecialTokens {
   const { added_tokens: added = [], post_processor: adding } = JSON.parse(stored.json) as {
     added_tokens?: AddedToken[];
@@ -111,8 +108,7 @@ function specialTokensOf(
   const isBosAdded =
     idOf(bos) !== undefined && JSON.stringify(adding ?? null).includes(JSON.stringify(bos));
   // To Gemma, </s> is a tag of HTML.
-  const isOrdinary =
-    rules.findsEndings && tokenizer.endOfText !== undefined && !special.has(tokenizer.endOfText);
+  const isOrdinary = tokenizer.endOfText !== undefined && !special.has(tokenizer.endOfText);
   const endOfText =
     (isOrdinary ? textEndings.map(idOf).find((id) => special.has(id!)) : undefined) ??
     tokenizer.endOfText;
@@ -123,21 +119,17 @@ function specialTokensOf(
 }
 
 /** Reads the format from the files beside a tokenizer. Throws `data-invalid`. */
-export async function chatFormatOf(
-  stored: StoredTokenizer,
-  rules: ChatRules = newRules,
-): Promise<ChatFormat> {
+export async function chatFormatOf(stored: StoredTokenizer): Promise<ChatFormat> {
   const tokenizer = await tokenizerOf(stored);
   const config = await readTokenizerConfig(stored);
   const { added, bos, eos, special, textStart, textEnd, stops } = specialTokensOf(
     stored,
     tokenizer,
     config,
-    rules,
   );
 
   const tokens = { bos_token: bos ?? '', eos_token: eos ?? '' };
-  const render = await rendererOf(config, tokens, dirname(stored.path), rules);
+  const render = await rendererOf(config, tokens, dirname(stored.path));
   const written = config.chat_template
     ? render({ messages: [question, answer] }, false, 'A question with its answer')
     : '';
@@ -162,9 +154,8 @@ export async function chatFormatOf(
     textStart,
     textEnd,
     end,
-    chatEnding: rules.findsEndings && afterEnd.trim() === eos ? afterEnd : '',
+    chatEnding: afterEnd.trim() === eos ? afterEnd : '',
     stops: [...new Set(end === undefined ? stops : [end, ...stops])],
-    rules,
     added: added.map(({ id }) => id),
     used: added
       .filter(({ content }) => sources.includes(content) || written.includes(content))
@@ -172,7 +163,7 @@ export async function chatFormatOf(
     templateWords: new Set(sources.replaceAll(/\\[nt]/g, ' ').match(/\w+/g)),
     firstText: bos && textStart.length > 0 && written.startsWith(bos) ? bos : '',
     beforeAnswer: isMarked ? between : undefined,
-    reasoning: reasoningIn(render, sources, rules),
+    reasoning: reasoningIn(render, sources),
     writesResults: /\btool_calls\b/.test(sources) || writesResults(render),
     render,
   };
@@ -190,16 +181,12 @@ export function attempt(write: () => string): string | undefined {
   }
 }
 
-function reasoningIn(
-  render: ChatFormat['render'],
-  source: string,
-  { reasoningTags }: ChatRules,
-): ChatFormat['reasoning'] {
+function reasoningIn(render: ChatFormat['render'], source: string): ChatFormat['reasoning'] {
   const writes = (name: string): boolean =>
     attempt(() =>
       render({ messages: [question, { ...answer, [name]: 'the thought' }] }, false, ''),
     )?.includes('the thought') === true;
-  const field = newRules.reasoningFields.find((name) => source.includes(name) && writes(name));
+  const field = reasoningFields.find((name) => source.includes(name) && writes(name));
   const tags = [defaultTags, ...reasoningTags].find((pair) =>
     pair.some((tag) => source.includes(tag)),
   );
@@ -226,13 +213,12 @@ async function rendererOf(
   config: TokenizerConfig,
   tokens: object,
   folder: string,
-  rules: ChatRules,
 ): Promise<ChatFormat['render']> {
   const { Template } = await import('@huggingface/jinja');
   const compiled = (wanted: string): CompiledTemplate | undefined => {
     const source = templateNamed(config, wanted);
     try {
-      return source ? compileTemplate(Template, source, rules.rendersAsPython) : undefined;
+      return source ? compileTemplate(Template, source) : undefined;
     } catch (cause) {
       return refuseData(
         `The chat template in ${folder} cannot be read: ${(cause as Error).message}. Put a valid template into that folder, as chat_template.jinja.`,

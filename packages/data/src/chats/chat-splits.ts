@@ -37,7 +37,7 @@ export interface ChatSplits {
 export function splitChats(
   chats: readonly Chat[],
   grouping: Grouping,
-  { holdOut, isIndependent }: Pick<ReadOptions, 'holdOut' | 'isIndependent'>,
+  { holdOut, isPrivate: isIndependent = false }: Pick<ReadOptions, 'holdOut' | 'isPrivate'>,
 ): ChatSplits {
   const { groupBy } = grouping;
   const share = holdOut ?? defaultTestSplit.part;

@@ -16,7 +16,6 @@ import { readTokenizer } from '../text/stored-tokenizer.ts';
 import { chatFormatOf } from './chat-format.ts';
 import { type Conversation, exampleOf, unreadFields } from './conversation.ts';
 import { cutToFit, fieldsOfRow, pack } from './packing.ts';
-import { newRules } from './rules.ts';
 import { marked, sequencesOf } from './sequences.ts';
 import fc from 'fast-check';
 
@@ -410,12 +409,8 @@ describe('chat data', () => {
     ]);
   });
 
-  test('skips chats labelled false, except in runs of 0.7.0', () => {
+  test('skips chats labelled false', () => {
     const record = { messages: turns('Q', 'no'), label: false };
     assert.equal(exampleOf(record, 'line 1').remark, 'disliked');
-    assert.equal(
-      exampleOf(record, 'line 1', { rules: { ...newRules, skipsDisliked: false } }).remark,
-      undefined,
-    );
   });
 });

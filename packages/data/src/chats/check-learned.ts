@@ -63,7 +63,7 @@ export function checkAnswer(
   tokens: readonly number[],
   remark: Remark,
 ): void {
-  const { tokenizer, special, rules, templateWords } = format;
+  const { tokenizer, special, templateWords } = format;
   // After another token, since some tokenizers drop a space at the start of a text. The last token
   // ends the turn.
   const learned = composed(
@@ -71,7 +71,7 @@ export function checkAnswer(
       .decode([tokens.at(-1)!, ...tokens.slice(0, -1)])
       .slice(special.get(tokens.at(-1)!)!.length),
   );
-  const { thought, text } = reasoningOf(answer, rules);
+  const { thought, text } = reasoningOf(answer);
   const calls = (answer.tool_calls ?? []).flatMap(({ function: call }) => [
     call.name,
     ...leavesOf(call.arguments),

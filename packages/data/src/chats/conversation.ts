@@ -4,11 +4,10 @@
  */
 import { shellWord } from '@lockstep/shared';
 import { refuseData } from '../common/refuse-data.ts';
-import type { ChatRules } from '../specs/chats.ts';
 import { conversationNames } from '../text/texts-of-files.ts';
 import { answerNames, canonicalRecord, severalRejected, taskNames } from './canonical-record.ts';
 import { isObject, type Json, jsonText, presentIn } from './exact-json.ts';
-import { newRules } from './rules.ts';
+import { reasoningColumns } from './usual-names.ts';
 
 export interface ToolCall {
   readonly type: 'function';
@@ -43,7 +42,6 @@ export type Example = ({ readonly text: string } | Conversation) & {
 export interface RecordOptions {
   /** `--fields`, such as `prompt=review,completion=stars`. */
   readonly renames?: string | undefined;
-  readonly rules?: ChatRules;
   /** Whether the recipe learns from pairs, which `pairOf` reads. */
   readonly hasPairs?: boolean;
 }
@@ -65,28 +63,21 @@ const speakers: Readonly<Record<Message['role'], readonly string[]>> = {
 const isTurn = (value: unknown): boolean => isObject(value) && ('role' in value || 'from' in value);
 
 /** The fields of a record by their usual names, in lower case, without those that have no value. */
-function fieldsOf(
-  value: unknown,
-  location: string,
-  { renames, rules = newRules }: RecordOptions,
-): Json {
-  if (Array.isArray(value)) return fieldsOf({ messages: value }, location, { rules });
+function fieldsOf(value: unknown, location: string, { renames }: RecordOptions): Json {
+  if (Array.isArray(value)) return fieldsOf({ messages: value }, location, {});
   if (!isObject(value))
     refuseData(`${location} is not a JSON object with a chat, as in ${canonicalChat}.`);
-  const named = renames === undefined ? value : renamed(value, renames, location, rules);
+  const named = renames === undefined ? value : renamed(value, renames, location);
   const lowered = Object.fromEntries(
-    Object.entries(rules.translatesForms ? named : presentIn(named)).map(([name, each]) => [
-      name.toLowerCase(),
-      each,
-    ]),
+    Object.entries(named).map(([name, each]) => [name.toLowerCase(), each]),
   );
-  return rules.translatesForms ? presentIn(canonicalRecord(lowered)) : lowered;
+  return presentIn(canonicalRecord(lowered));
 }
 
 /** Reads one record. `location` names its file and line. Throws `data-invalid`. */
 export function exampleOf(value: unknown, location: string, reading: RecordOptions = {}): Example {
   return (
-    exampleIn(fieldsOf(value, location, reading), location, reading) ??
+    exampleIn(fieldsOf(value, location, reading), location) ??
     refuseData(`${location} has no chat. ${adviceFor(value as Json)}`)
   );
 }
@@ -96,38 +87,27 @@ export function exampleOf(value: unknown, location: string, reading: RecordOptio
  * Throws `data-invalid`.
  */
 export function pairOf(value: unknown, location: string, reading: RecordOptions = {}): Pair {
-  const { rules = newRules } = reading;
   const record = fieldsOf(value, location, reading);
   const chatIn = (fields: Json): Conversation => {
-    const example = exampleIn(fields, location, reading);
+    const example = exampleIn(fields, location);
     if (example !== undefined && 'messages' in example) return example;
     const problem = 'rejected' in record ? 'two answers, and no prompt for them' : 'no pair';
     return refuseData(`${location} has ${problem}. ${pairAdviceFor(value)}`);
   };
-  const several = rules.prefersChosen ? (record[severalRejected] as unknown[]) : undefined;
+  const several = record[severalRejected] as unknown[] | undefined;
   const answers = several ?? ('rejected' in record ? [record['rejected']] : []);
-  // By the former rule, a chat with an answer would be read in place of the rejected one.
-  const prompt = Object.entries(record).filter(
-    ([name, each]) => rules.prefersChosen || !conversationNames.includes(name) || !isAnswered(each),
-  );
   return {
     chosen: chatIn(record),
-    rejected: answers.map((chosen) => chatIn({ ...Object.fromEntries(prompt), chosen })),
+    rejected: answers.map((chosen) => chatIn({ ...record, chosen })),
   };
 }
 
-const isAnswered = (turns: unknown): boolean =>
-  Array.isArray(turns) && isObject(turns.at(-1)) && turns.at(-1).role === 'assistant';
-
 /** Undefined if the record has neither a chat nor a text. */
-function exampleIn(record: Json, location: string, reading: RecordOptions): Example | undefined {
-  const { rules = newRules } = reading;
+function exampleIn(record: Json, location: string): Example | undefined {
   const remark = 'rejected' in record ? { remark: 'preference' as const } : {};
-  const isRated =
-    'completion' in record ||
-    (conversationNames.some((name) => name in record) && rules.skipsDisliked);
+  const isRated = 'completion' in record || conversationNames.some((name) => name in record);
   const disliked = record['label'] === false && isRated ? { remark: 'disliked' as const } : {};
-  const turns = turnsOf(record, location, rules);
+  const turns = turnsOf(record, location);
   if (turns === undefined) {
     const text = record['text'] ?? record['tokens'] ?? record['chosen'];
     return typeof text === 'string' ? { text, ...remark } : undefined;
@@ -139,7 +119,7 @@ function exampleIn(record: Json, location: string, reading: RecordOptions): Exam
       : [];
   const tools = parsedIfJson(record['tools'] ?? record['functions']);
   // A column of reasoning belongs to the last answer.
-  const thought = rules.reasoningColumns
+  const thought = reasoningColumns
     .map((name) => record[name])
     .find((each) => typeof each === 'string' && each.trim() !== '');
   const last = turns.at(-1);
@@ -243,7 +223,7 @@ const otherNames = [
   'tokens',
 ];
 
-function renamed(record: Json, renames: string, location: string, rules: ChatRules): Json {
+function renamed(record: Json, renames: string, location: string): Json {
   const pairs = renames.split(',').map((pair) => pair.split('=') as [string, string]);
   const ownName = (name: string): string | undefined =>
     Object.hasOwn(record, name)
@@ -261,7 +241,7 @@ function renamed(record: Json, renames: string, location: string, rules: ChatRul
   }
   const sources = pairs.map(([, from]) => ownName(from)!);
   const context = Object.entries(record).filter(
-    ([name, each]) => rules.keepsContext && !sources.includes(name) && isContext(name, each),
+    ([name, each]) => !sources.includes(name) && isContext(name, each),
   );
   return Object.fromEntries([
     ...context,
@@ -275,7 +255,7 @@ const isContext = (name: string, value: unknown): boolean =>
   (/^(history|tools)$/i.test(name) && Array.isArray(parsedIfJson(value)));
 
 /** The turns of a record. Undefined if it has neither a conversation nor a task with its answer. */
-function turnsOf(record: Json, location: string, rules: ChatRules): Message[] | undefined {
+function turnsOf(record: Json, location: string): Message[] | undefined {
   const valuesOf = (names: readonly string[]): unknown[] =>
     names.flatMap((name) => (name in record ? [record[name]] : []));
   const [listed] = valuesOf(conversationNames).map(parsedIfJson);
@@ -283,7 +263,7 @@ function turnsOf(record: Json, location: string, rules: ChatRules): Message[] | 
     refuseData(`${location}: its chat is not a list of messages. ${adviceFor(record)}`);
   const whole = listed && messagesOf(listed, location);
   const hasAnswer = whole?.at(-1)?.role === 'assistant';
-  const isReplaced = hasAnswer ? rules.prefersChosen && hasChosen(record) : 'chosen' in record;
+  const isReplaced = hasAnswer ? hasChosen(record) : 'chosen' in record;
   if (whole !== undefined && !isReplaced) return whole;
   const answers = answerNames.filter((name) => name in record);
   if (answers.length === 0) return undefined;
@@ -296,7 +276,7 @@ function turnsOf(record: Json, location: string, rules: ChatRules): Message[] | 
   if (answer[0] !== undefined && answer[0].role !== 'assistant') return answer;
   const parts = valuesOf(taskNames);
   if (whole === undefined && parts.length === 0) return undefined;
-  const task = promptOf(whole, parts, location, rules);
+  const task = promptOf(whole, parts, location);
   // Only the completion is learned, also if the prompt has answers in it.
   return [
     ...historyOf(record, location),
@@ -317,12 +297,10 @@ function promptOf(
   chat: Message[] | undefined,
   parts: readonly unknown[],
   location: string,
-  rules: ChatRules,
 ): Message[] {
   if (chat !== undefined && chat.at(-1)?.role !== 'assistant') return chat;
   const textsOf = (): string[] => parts.map((part) => textOf(part, location)).filter(Boolean);
-  const joined = (texts: readonly string[]): string =>
-    (rules.readsPromptOnce ? [...new Set(texts)] : texts).join('\n\n');
+  const joined = (texts: readonly string[]): string => [...new Set(texts)].join('\n\n');
   const task = asTurns(parts.find(Array.isArray) ?? joined(textsOf()), 'user', location);
   const asked = task.at(-1)?.content ?? '';
   return chat !== undefined && (asked === '' || chat.some(({ content }) => content === asked))

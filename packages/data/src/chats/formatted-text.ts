@@ -50,8 +50,7 @@ export function piecesOfFormatted(
   example: Example,
   remark: Remark,
 ): Piece[] | undefined {
-  const { rules, beforeAnswer, firstText, special, stops } = format;
-  if (!rules.readsFormattedText) return undefined;
+  const { beforeAnswer, firstText, special, stops } = format;
   const text = beforeAnswer === undefined ? undefined : wholeText(format, example);
   const pieces: Piece[] = [];
   let done = 0;

@@ -1,8 +1,7 @@
 /** Infers the spec of chats from their training split: the size of rows, and the groups. */
 import type { DataRequest } from '../common/data-request.ts';
 import { fewestGuessedGroups, noGroups } from '../common/groups.ts';
-import type { TableRules } from '../rows/infer-rules.ts';
-import type { ChatRules, ChatsSpec } from '../specs/chats.ts';
+import type { ChatsSpec } from '../specs/chats.ts';
 import type { TextFiles } from '../specs/text.ts';
 import { inferFormats } from '../text/infer-text.ts';
 import { byPrompt, type Grouping, keysOf, splitChats } from './chat-splits.ts';
@@ -17,7 +16,6 @@ import {
 } from './load-chats.ts';
 import { pairFields, predictionsFor, roomOf } from './packing.ts';
 import type { Chat, Examples } from './read-examples.ts';
-import { newRules } from './rules.ts';
 
 /**
  * The longest rows that are chosen, for chats and for plain text, which loses nothing by being cut.
@@ -32,13 +30,11 @@ export async function inferChats(
   files: TextFiles,
   request: DataRequest,
   logLine?: (sentence: string) => void,
-  rules: ChatRules = newRules,
-  tableRules?: TableRules,
 ): Promise<ChatsSpec> {
   const { recipe, holdOut, groupBy, isPrivate: isIndependent = false } = request;
   const hasPairs = readsPairs(request);
-  const formats = await inferFormats(files.paths, undefined, tableRules);
-  const reading = { formats, rules, hasPairs };
+  const formats = await inferFormats(files.paths);
+  const reading = { formats, hasPairs };
   const loaded = await loadChats(
     { ...reading, groupBy },
     files,
@@ -52,9 +48,7 @@ export async function inferChats(
     groupBy !== undefined || isSplit
       ? { groupBy: groupBy ?? noGroups }
       : inferGroups(chats, hasPairs, isIndependent);
-  const training = isSplit
-    ? chats
-    : splitChats(chats, grouping, { holdOut, isIndependent }).training;
+  const training = isSplit ? chats : splitChats(chats, grouping, request).training;
   return {
     kind: 'chats',
     ...reading,

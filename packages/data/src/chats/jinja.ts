@@ -159,17 +159,10 @@ function mend(tree: unknown): void {
 
 export type CompiledTemplate = (variables: Readonly<Record<string, unknown>>) => string;
 
-/**
- * `asPython`: whether values are stripped, compared and printed as in Python. This and the result
- * throw plain errors, as the template's `raise_exception` does.
- */
-export function compileTemplate(
-  Parser: typeof Template,
-  source: string,
-  asPython: boolean,
-): CompiledTemplate {
+/** This and the result throw plain errors, as the template's `raise_exception` does. */
+export function compileTemplate(Parser: typeof Template, source: string): CompiledTemplate {
   const template = new Parser(source.replaceAll(/\bstrftime_now\b/g, 'strftime_fixed'));
-  if (asPython) mend(template.parsed);
+  mend(template.parsed);
   return (variables) =>
     writtenExactly(variables, (ordinary) => template.render({ ...ordinary, ...functions }));
 }

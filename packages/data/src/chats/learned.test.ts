@@ -17,7 +17,6 @@ import {
   templates,
   tokenizerWith,
 } from '../../../../test/fixtures/chats.ts';
-import { fromStored } from '../legacy/stored-data.ts';
 import { readExamples } from './read-examples.ts';
 import { decisionsOf, type RemarkKind } from './remarks.ts';
 import { marked } from './sequences.ts';
@@ -608,31 +607,6 @@ describe('chat loss mask', () => {
       [plain.texts.slice(0, 2), warningsOf(plain)],
       [['<|begin|>A<|endoftext|>', '<|begin|>A<|endoftext|>'], ['other format']],
     );
-  });
-
-  test('keeps the original tokens for older runs without stored rules', async () => {
-    const stored = fromStored({
-      data: { reading: 6, decisions: [{ topic: 'chats', summary: '', value: { system: 'S' } }] },
-    });
-    const records = [
-      chat({ content: '  A', thinking: 'T', loss: 0 }),
-      chat({ content: '' }),
-      chat({ tool_calls: [call] }),
-      { text: '<|begin|>A' },
-    ];
-    const learned = await learnedFrom(
-      await modelOf('qwen3'),
-      linesOf(...records),
-      'a.jsonl',
-      stored,
-    );
-    const rounded =
-      '<tool_call>\n{"name": "refund", "arguments": {"order": 1790123456789012200, "amount": 20}}\n</tool_call>';
-    assert.deepEqual(
-      answersIn(learned),
-      ['A', '', rounded].map((answer) => `<think>\n\n</think>\n\n${answer}`),
-    );
-    assert.deepEqual(learned.texts, ['<|begin|><|begin|>A<|endoftext|>']);
   });
 
   test('covers only what follows the common prompt of a preference pair', async () => {

@@ -17,14 +17,14 @@ export interface LoadedChats extends Examples {
 
 /** Throws `data-invalid` if there is nothing to learn. */
 export async function loadChats(
-  spec: Pick<ChatsSpec, 'formats' | 'test' | 'rules' | 'hasPairs'> & {
+  spec: Pick<ChatsSpec, 'formats' | 'test' | 'hasPairs'> & {
     groupBy?: string | undefined;
   },
   files: TextFiles,
-  options: Omit<ReadOptions, 'isIndependent'>,
+  options: ReadOptions,
   logLine?: (sentence: string) => void,
 ): Promise<LoadedChats> {
-  const { rules, hasPairs, groupBy } = spec;
+  const { hasPairs, groupBy } = spec;
   const source = files.source.replace(/^(the text( in)?|\d+ texts in) /, '');
   const examples = await readExamples(
     withFormats(spec, files, options),
@@ -32,7 +32,7 @@ export async function loadChats(
       refuseData(
         `The model of --init-from has no tokenizer.json, which ${source} needs. Give a tokenizer with --tokenizer.`,
       ),
-    { renames: options.fields, rules, hasPairs, groupField: groupFieldOf(groupBy) },
+    { renames: options.fields, hasPairs, groupField: groupFieldOf(groupBy) },
     logLine,
   );
   if (examples.chats.length === 0 && examples.texts.length === 0) {

@@ -5,6 +5,7 @@ import type { ChatFormat } from './chat-format.ts';
 import type { Conversation, Message } from './conversation.ts';
 import { reasoningOf } from './reasoning.ts';
 import type { Remark } from './remarks.ts';
+import { learnMarks, reasoningFields, skipMarks } from './usual-names.ts';
 
 /** Whether a message is an answer to be learned. A greeting that opens a chat answers nothing. */
 export function isLearned(messages: readonly Message[], turn: number): boolean {
@@ -38,15 +39,15 @@ export function withMarks(
   conversation: Conversation,
   remark: Remark,
 ): Conversation {
-  const { rules, templateWords } = format;
+  const { templateWords } = format;
   const messages = conversation.messages.map((message, turn): Message => {
     const isAnswer = message.role === 'assistant';
     let isSkipped = false;
     for (const [name, value] of Object.entries(message)) {
       const number = numberIn(value);
-      const weight = rules.skipMarks.includes(name)
+      const weight = skipMarks.includes(name)
         ? 1 - number
-        : rules.learnMarks.includes(name)
+        : learnMarks.includes(name)
           ? number
           : Number.NaN;
       // Only answers are learned, so a mark that asks to learn a question is not followed.
@@ -54,8 +55,7 @@ export function withMarks(
       if (isAnswer && weight === 0 && value !== message.weight) remark('marked', name);
       if (isAnswer && weight === 0) isSkipped = true;
       else if (isAnswer && isMark && weight !== 1) remark('weighted', name);
-      const isReasoning =
-        isAnswer && rules.reasoningFields.includes(name) && typeof value === 'string';
+      const isReasoning = isAnswer && reasoningFields.includes(name) && typeof value === 'string';
       const isRead =
         isMark ||
         isReasoning ||
@@ -66,10 +66,7 @@ export function withMarks(
     }
     if (!isAnswer || isSkipped) return isSkipped ? { ...message, weight: 0 } : message;
     if (turn === 0) remark('greeting');
-    const isBlank =
-      rules.skipsBlankAnswers &&
-      message.tool_calls === undefined &&
-      reasoningOf(message, rules).text.trim() === '';
+    const isBlank = message.tool_calls === undefined && reasoningOf(message).text.trim() === '';
     if (isBlank) remark('blank');
     return isBlank ? { ...message, weight: 0 } : message;
   });

@@ -17,7 +17,6 @@ import {
   unreadFields,
 } from './conversation.ts';
 import { type Chat, readExamples } from './read-examples.ts';
-import { newRules } from './rules.ts';
 
 const root = await mkdtemp(join(tmpdir(), 'lockstep-pairs-'));
 after(() => rm(root, { recursive: true }));
@@ -90,7 +89,7 @@ const chatsOf = async (records: readonly object[], groupField?: string) =>
 const split = (
   chats: readonly Chat[],
   { groupBy = 'prompt', isPrivate = false }: Partial<DataRequest> = {},
-) => splitChats(chats, { groupBy }, { holdOut: 0.25, isIndependent: isPrivate });
+) => splitChats(chats, { groupBy }, { holdOut: 0.25, isPrivate });
 
 describe('preference pairs', () => {
   for (const [form, record, wanted] of forms)
@@ -104,7 +103,6 @@ describe('preference pairs', () => {
     const renames = 'prompt=q,chosen=j,rejected=k';
     assert.deepEqual(read(record, { renames }), ['S P B Q A', 'S P B Q no']);
     assert.deepEqual(read({ ...record, history: 'asthma' }, { renames }), ['S Q A', 'S Q no']);
-    assert.deepEqual(read(record, { renames, rules: { ...newRules, keepsContext: false } }), usual);
   });
 
   test('does not report a field as unread if it repeats trained content', () => {

@@ -77,7 +77,7 @@ export async function readExamples(
   const key = JSON.stringify([stamps, stored.sha256, await readTokenizerConfig(stored), reading]);
   if (!latest.has(key)) {
     if (latest.size === 2) latest.delete(latest.keys().next().value!);
-    latest.set(key, tokenized(files, await chatFormatOf(stored, reading.rules), reading, logLine));
+    latest.set(key, tokenized(files, await chatFormatOf(stored), reading, logLine));
   }
   return latest.get(key)!;
 }
@@ -119,7 +119,7 @@ async function tokenized(
       );
     if (!hasRecords(path)) await addText(readText(path));
     else
-      for await (const { value, location } of recordsWithGaps(file, format)) {
+      for await (const { value, location } of recordsWithGaps(file)) {
         if ((recordCount += 1) % recordsPerReport === 0)
           logLine?.(`Tokenized ${recordCount} records of ${path}.`);
         await addRecord(value, location);
@@ -163,16 +163,11 @@ const shapeOf = (value: unknown): string =>
  * The records of a file. A field that the first has and another lacks is null there, as in a table:
  * an answer may be missing so.
  */
-async function* recordsWithGaps(
-  file: TextFile,
-  { rules }: ChatFormat,
-): ReturnType<typeof recordsOf> {
+async function* recordsWithGaps(file: TextFile): ReturnType<typeof recordsOf> {
   let gaps: Readonly<Record<string, null>> | undefined;
-  const exactly = rules.keepsNumbers
-    ? { parse: parseExactly, parquetValue: exactParquetValue }
-    : undefined;
+  const exactly = { parse: parseExactly, parquetValue: exactParquetValue };
   for await (const { value, location } of recordsOf(file.path, file, exactly)) {
-    const isFilled = rules.skipsBlankAnswers && isObject(value);
+    const isFilled = isObject(value);
     if (isFilled) gaps ??= Object.fromEntries(Object.keys(value).map((name) => [name, null]));
     yield { value: isFilled ? { ...gaps, ...value } : value, location };
   }
@@ -272,7 +267,7 @@ function messagesToShow({ messages }: Conversation): Pick<Chat, 'question' | 'sy
  * The tokens of a plain text, between those that begin and end one. Undefined for an empty text.
  */
 async function tokensOfText(
-  { tokenizer, textStart, textEnd, rules }: ChatFormat,
+  { tokenizer, textStart, textEnd }: ChatFormat,
   pieces: AsyncIterable<string> | readonly string[],
   count: (tokens: ArrayLike<number>) => void,
 ): Promise<Int32Array | undefined> {
@@ -289,9 +284,8 @@ async function tokensOfText(
   if (parts.length === 0 && rest.trim() === '') return undefined;
   encode(rest);
   // A text may have these tokens already.
-  const [hasStart, hasEnd] = rules.readsFormattedText
-    ? [parts[0]![0] === textStart[0], parts.at(-1)!.at(-1) === textEnd]
-    : [false, false];
+  const hasStart = parts[0]![0] === textStart[0];
+  const hasEnd = parts.at(-1)!.at(-1) === textEnd;
   const all = [
     Int32Array.from(hasStart ? [] : textStart),
     ...parts,

@@ -2,11 +2,10 @@
  * Finds the reasoning of an answer, wherever the data has it, and puts it where the chat template
  * takes it.
  */
-import type { ChatRules } from '../specs/chats.ts';
 import type { ChatFormat } from './chat-format.ts';
 import type { Message } from './conversation.ts';
 import type { Remark } from './remarks.ts';
-import { type ThoughtTags, defaultTags } from './rules.ts';
+import { type ThoughtTags, defaultTags, reasoningFields, reasoningTags } from './usual-names.ts';
 
 export const [thinkStart, thinkEnd] = defaultTags;
 
@@ -36,10 +35,7 @@ export interface AnswerWithReasoning {
 const withoutOuterBreaks = (text: string): string =>
   text.trim() === '' ? '' : text.replace(/^\n+/, '').trimEnd();
 
-export function reasoningOf(
-  message: Message,
-  { reasoningFields, reasoningTags }: ChatRules,
-): AnswerWithReasoning {
+export function reasoningOf(message: Message): AnswerWithReasoning {
   const { content } = message;
   const inField = reasoningFields
     .map((name) => message[name])
@@ -66,9 +62,9 @@ export function reasoningOf(
 }
 
 /** A message without its reasoning. */
-export function withoutReasoning(message: Message, rules: ChatRules): Message {
-  const others = Object.entries(message).filter(([name]) => !rules.reasoningFields.includes(name));
-  return { ...(Object.fromEntries(others) as Message), content: reasoningOf(message, rules).text };
+export function withoutReasoning(message: Message): Message {
+  const others = Object.entries(message).filter(([name]) => !reasoningFields.includes(name));
+  return { ...(Object.fromEntries(others) as Message), content: reasoningOf(message).text };
 }
 
 /**
@@ -76,18 +72,18 @@ export function withoutReasoning(message: Message, rules: ChatRules): Message {
  * start of its content.
  */
 export function withReasoningPlaced(
-  { rules, reasoning }: ChatFormat,
+  { reasoning }: ChatFormat,
   message: Message,
   remark: Remark,
 ): Message {
   if (message.role !== 'assistant') return message;
-  const { thought, text, tag } = reasoningOf(message, rules);
+  const { thought, text, tag } = reasoningOf(message);
   if (reasoning === undefined && thought !== '' && (tag ?? thinkStart) === thinkStart)
     remark('reasoning in tags');
   // To a model that does not think, tags are text like any other.
   if (tag === undefined ? thought === '' : reasoning === undefined) return message;
   if (tag !== undefined && tag !== reasoning?.tags[0]) remark('reasoning retagged', tag);
-  const bare = withoutReasoning(message, rules);
+  const bare = withoutReasoning(message);
   if (thought === '') return bare;
   return reasoning?.field === undefined
     ? { ...bare, content: taggedThought(thought, reasoning?.tags) + text }

@@ -156,7 +156,7 @@ function writtenTurn(
   location: string,
 ): Turn {
   const asked = format.render(before, true, location);
-  const { thought } = reasoningOf(message, format.rules);
+  const { thought } = reasoningOf(message);
   const plain = answerAfter(format, before, asked, message, location);
   const hasThought = (answer: string): boolean => answer.includes(thought.trim());
   if (plain !== undefined && hasThought(plain)) return { prompt: asked, answer: plain };
@@ -164,13 +164,10 @@ function writtenTurn(
   // DeepSeek-R1 ends with <think>.
   const [opening = '', closing] = thoughtOfPrompt.exec(asked) ?? [];
   const bare = asked.slice(0, asked.length - opening.length);
-  const text = answerAfter(
-    format,
-    before,
-    bare,
-    withoutReasoning(message, format.rules),
-    location,
-  )?.replace(/^\s*<think>\s*<\/think>\n*/, '');
+  const text = answerAfter(format, before, bare, withoutReasoning(message), location)?.replace(
+    /^\s*<think>\s*<\/think>\n*/,
+    '',
+  );
   if (text === undefined)
     refuseData(
       `${location}: the chat template begins answers with ${JSON.stringify(asked.slice(-40))} in the generation prompt, but differently in a finished chat, so training would not match inference. Put a consistent template beside the tokenizer, as chat_template.jinja.`,

@@ -4,7 +4,7 @@ import type { TokenizerConfig } from '../text/tokenizer-config.ts';
 import { type ChatFormat, templateNamed } from './chat-format.ts';
 import type { Conversation } from './conversation.ts';
 import { withReasoningPlaced } from './reasoning.ts';
-import { type ThoughtTags, defaultTags } from './rules.ts';
+import { type ThoughtTags, defaultTags } from './usual-names.ts';
 import { callsAsTextInJinja, resultsAsTextInJinja, withCallsPlaced } from './tool-calls.ts';
 
 export interface ServedChat {

@@ -100,11 +100,8 @@ export function withCallsPlaced(
   location: string,
   remark: Remark,
 ): Conversation {
-  const { render, rules, writesResults } = format;
-  const lacksRole =
-    rules.writesResultsAsText &&
-    !writesResults &&
-    original.messages.some(({ role }) => role === 'tool');
+  const { render, writesResults } = format;
+  const lacksRole = !writesResults && original.messages.some(({ role }) => role === 'tool');
   if (lacksRole) remark('results as text');
   const conversation = lacksRole
     ? { ...original, messages: withResultsAsText(original.messages) }

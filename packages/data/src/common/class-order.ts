@@ -21,7 +21,7 @@ export function withClassOrder(dataset: Dataset, order: ClassOrder = {}): Datase
   );
   return {
     ...renumbered(dataset, { ...order, ...Object.fromEntries(ofLastValues) }),
-    formerReading: `${dataset.formerReading ?? ''} with the classes ${JSON.stringify(order)}`,
+    classOrder: JSON.stringify(order),
   };
 }
 

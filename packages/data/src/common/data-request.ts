@@ -145,10 +145,7 @@ export interface DataRequest extends DataChoices {
 }
 
 /** What a reader is told beside its part of the spec and its files. */
-export interface ReadOptions extends Pick<
+export type ReadOptions = Pick<
   DataRequest,
   'path' | 'split' | 'recipe' | 'tokenizer' | 'packing' | 'fields' | 'holdOut' | 'isPrivate'
-> {
-  /** Whether each sample is read and split independently of the others, as privacy needs it. */
-  readonly isIndependent: boolean;
-}
+>;

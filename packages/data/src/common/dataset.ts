@@ -133,11 +133,12 @@ export interface Dataset extends Omit<DatasetInfo, 'sha256'> {
    * which cannot tell when their data changes.
    */
   readonly stamp: string | undefined;
-  /**
-   * The legacy rule by which a resumed run reads these files, such as 'true as 1', where a new run
-   * would get other samples and the stored SHA-256 does not show that. `sha256ToCompare` includes it.
-   */
-  readonly formerReading?: string;
+  /** The order that its classes were given, as JSON. Only `sha256ToCompare` covers it. */
+  readonly classOrder?: string;
+  /** What `distinguished` began with, and the variants that it has added to the SHA-256, in order. */
+  readonly undistinguished?: Pick<Dataset, 'stamp' | 'computeSha256'> & {
+    readonly variants: readonly string[];
+  };
   /** The `--picture-size` that was chosen for images of several sizes. */
   readonly pictureSize?: string;
   /**
@@ -187,23 +188,27 @@ export function* idsInPortions(count: number, size: number): Generator<Uint32Arr
  * Returns a data set with another stamp and SHA-256, since its files are read in another way, which
  * `variant` names.
  */
-export function distinguished<T extends Pick<Dataset, 'stamp' | 'computeSha256'>>(
-  dataset: T,
-  variant: string,
-): T {
+export function distinguished<
+  T extends Pick<Dataset, 'stamp' | 'computeSha256' | 'undistinguished'>,
+>(dataset: T, variant: string): T {
   const { stamp, computeSha256 } = dataset;
+  const plain = dataset.undistinguished ?? { stamp, computeSha256, variants: [] };
   return {
     ...dataset,
     stamp: stamp === undefined ? undefined : `${stamp}\n${variant}`,
-    computeSha256: (logLine) => sha256(`${computeSha256(logLine)} ${variant}`),
+    computeSha256: (logLine) => withVariant(computeSha256(logLine), variant),
+    undistinguished: { ...plain, variants: [...plain.variants, variant] },
   };
 }
+
+export const withVariant = (ofData: string, variant: string): string =>
+  sha256(`${ofData} ${variant}`);
 
 /**
  * Returns the value that the coordinator and a worker with `--data` compare: the SHA-256 of the
  * data, and how it is read.
  */
 export const sha256ToCompare = (
-  { formerReading }: Pick<Dataset, 'formerReading'>,
+  { classOrder }: Pick<Dataset, 'classOrder'>,
   ofData: string,
-): string => (formerReading === undefined ? ofData : sha256(`${ofData} ${formerReading}`));
+): string => (classOrder === undefined ? ofData : withVariant(ofData, classOrder));

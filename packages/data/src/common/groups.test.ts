@@ -1,7 +1,5 @@
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
-import { formerGroupBy } from '../legacy/stored-data.ts';
-import { newestReading } from '../legacy/former-rules.ts';
 import { heldOutGroups } from './groups.ts';
 
 const keysOf = (groups: number, sizeOf: (group: number) => number): string[] =>
@@ -53,13 +51,5 @@ describe('grouped hold-out', () => {
         heldOutGroups([added, ...keys], 0.3, { isIndependent: true }).slice(1),
         before,
       );
-  });
-
-  test('keeps the grouping of older runs, and none for 0.8.0', () => {
-    const decisions = [{ topic: 'groups', summary: '', value: 'fold' }];
-    const flags = { groupBy: 'user' };
-    assert.equal(formerGroupBy({ reading: newestReading, decisions: [] }, flags), 'user');
-    assert.equal(formerGroupBy({ reading: newestReading, decisions }, flags), 'fold');
-    assert.equal(formerGroupBy({ reading: 6, decisions: [] }, flags), 'none');
   });
 });

@@ -5,10 +5,6 @@
 import { hash } from 'node:crypto';
 import type { Decision } from './understanding.ts';
 
-/**
- * A private run stores this decision. One without it began when samples were held out by position,
- * and keeps that reading.
- */
 export const independentReading: Decision = {
   topic: 'independent samples',
   summary: 'Each sample is read and split independently of the others.',

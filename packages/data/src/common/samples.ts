@@ -11,10 +11,17 @@ import {
   sampleBlocks,
   sampleBytes,
 } from '@lockstep/shared';
-import { type Dataset, type Field, idsInPortions } from './dataset.ts';
+import { type Dataset, type Field, idsInPortions, withVariant } from './dataset.ts';
 import { textField } from './data-kind.ts';
 import { labelsTopic } from './label-values.ts';
-import { isConverted, isOneHot, isSameOrder, numbersIn, readAs } from './reading.ts';
+import {
+  isBlackAndWhite,
+  isConverted,
+  isOneHot,
+  isSameOrder,
+  numbersIn,
+  readAs,
+} from './reading.ts';
 import { refuseData, refuseForRecipe, shortList } from './refuse-data.ts';
 
 interface SampleReader {
@@ -112,6 +119,19 @@ export function fieldOf(
   return (
     images.find(fits) ?? fields.find((field) => field.shape.length > 0 && fits(field)) ?? images[0]
   );
+}
+
+/** The SHA-256 that a run stores: that of its data, and whether `inputs` read booleans as pixels. */
+export function sha256AsRead(
+  ofData: string,
+  dataset: Pick<Dataset, 'fields'>,
+  inputs: readonly DataInput[],
+): string {
+  const hasWhite = inputs.some((input) => {
+    const field = fieldOf(input, dataset);
+    return field !== undefined && isBlackAndWhite(field, input);
+  });
+  return hasWhite ? withVariant(ofData, 'with white for true') : ofData;
 }
 
 const isSameShape = (one: readonly number[], other: readonly number[] | undefined): boolean =>

@@ -97,7 +97,7 @@ export function withHeldOut(
   return {
     ...distinguished(
       selectSamples(dataset, splits[split]),
-      `without ${share}${isChosen ? ` in groups ${sha256(splits.test.join())}` : ''}`,
+      heldOutVariant(share) + (isChosen ? ` in groups ${sha256(splits.test.join())}` : ''),
     ),
     groups: undefined,
     isLatest: undefined,
@@ -108,6 +108,9 @@ export function withHeldOut(
       }),
   };
 }
+
+/** What a held-out share adds to the data's SHA-256, if its samples are chosen one by one. */
+export const heldOutVariant = (share: number): string => `without ${share}`;
 
 /** Returns a data set of the samples with the ids `chosen`. */
 export function selectSamples(dataset: Dataset, chosen: Uint32Array): Dataset {

@@ -20,15 +20,6 @@ export interface Decision {
   readonly value?: unknown;
 }
 
-export interface DataDecisions {
-  /**
-   * The version of the rules for reading data with which the run began. `legacy/former-rules.ts`
-   * interprets it.
-   */
-  readonly reading: number;
-  readonly decisions: readonly Decision[];
-}
-
 /** A decision as a line of the log. */
 export const sentenceOf = ({ summary, option }: Decision): string =>
   option === undefined ? summary : `${summary.replace(/\.$/, '')} (${option}).`;

@@ -4,9 +4,8 @@ import { grouped, type ListedFile } from '../common/file-list.ts';
 import type { Listings } from '../common/listings.ts';
 import { collecting } from '../common/unusable-files.ts';
 import type { SampleSet } from '../layouts/sample-set.ts';
-import type { ImagesSpec } from '../specs/images.ts';
 import type { Extent } from './formats/format.ts';
-import { type FileHeader, isAnimated, imageHeader, storedHeader, wholeHeader } from './images.ts';
+import { type FileHeader, isAnimated, imageHeader, wholeHeader } from './images.ts';
 
 /** The facts about all images that a reader needs before it decodes one. Plain JSON. */
 export interface HeaderSummary {
@@ -44,11 +43,7 @@ export function readHeaders(
   return files.flatMap((file) => collecting(problems, () => readOnce(file)) ?? []);
 }
 
-export function summarizeHeaders(
-  upright: readonly ImageFile[],
-  { adjustsPixels }: ImagesSpec,
-): HeaderSummary {
-  const headers = adjustsPixels ? upright : upright.map(storedHeader);
+export function summarizeHeaders(headers: readonly ImageFile[]): HeaderSummary {
   const bySize = [...grouped(headers, ({ width, height }) => `${width}x${height}`).values()];
   return {
     sizes: bySize.map((all) => ({

@@ -41,7 +41,7 @@ export function selectImages(spec: ImagesSpec, all: SampleSets, listings: Listin
   const problems = new Map<string, string>();
   const headers = readHeaders(sets.train, problems, listings);
   checkStillUsable(problems, sets.train, spec.unusable, 'image');
-  return { ...sets, trainingHeaders: summarizeHeaders(headers, spec) };
+  return { ...sets, trainingHeaders: summarizeHeaders(headers) };
 }
 
 /**
@@ -49,10 +49,7 @@ export function selectImages(spec: ImagesSpec, all: SampleSets, listings: Listin
  * files give other pixels than before.
  */
 const decoding = 'reading 2';
-/**
- * Text added to what is hashed for each image that is turned upright or laid over white, since
- * earlier versions did neither.
- */
+/** Text added to what is hashed for each image that is turned upright or laid over white. */
 const adjusted = 'upright, on white\n';
 
 /**
@@ -68,17 +65,16 @@ export async function openImages(
 ): Promise<Dataset> {
   const { directory, files } = set;
   const classes = set.labels?.classes;
-  const headers = set === train ? trainingHeaders : testHeadersOf(set, spec, excluded);
+  const headers = set === train ? trainingHeaders : testHeadersOf(set, excluded);
   const isGrey = trainingHeaders.areGrey && headers.areGrey;
   const { image, isCropped, variant, notes } = scalingOf(spec, headers, isGrey);
-  const decode = await createDecoder(headers.formats.map(formatWithEnding), !spec.adjustsPixels);
+  const decode = await createDecoder(headers.formats.map(formatWithEnding));
   const cache = await createPixelCache({
     count: files.length,
     filePixels: headers.sizes.reduce((sum, each) => sum + each.count * each.width * each.height, 0),
     bytes: files.length * fieldBytes(image),
   });
-  const reading = spec.adjustsPixels ? decoding : 'as stored';
-  const { read, decodeAnew } = createImageReader(set, { image, isCropped, reading }, decode, cache);
+  const { read, decodeAnew } = createImageReader(set, { image, isCropped }, decode, cache);
   const images: Dataset = {
     source: `images in ${directory}${classes === undefined ? '' : ` (${classes.length} classes: ${shortList(classes)})`}`,
     decisions: describeUnusable(spec.unusable, 'image'),
@@ -94,7 +90,7 @@ export async function openImages(
     isResident: false,
     nameOf: (id) => set.prefix + files[id]!.name,
     stamp: [
-      reading,
+      decoding,
       directory,
       image.shape.join(),
       ...variant,
@@ -114,15 +110,11 @@ export async function openImages(
 }
 
 /** Throws `data-invalid`, naming all images that cannot be used. */
-function testHeadersOf(
-  set: SampleSet,
-  spec: ImagesSpec,
-  excluded: string | undefined,
-): HeaderSummary {
+function testHeadersOf(set: SampleSet, excluded: string | undefined): HeaderSummary {
   const problems = new Map<string, string>();
   const headers = readHeaders(set, problems);
   refuseUnusable(problems, set, 'image', excluded);
-  return summarizeHeaders(headers, spec);
+  return summarizeHeaders(headers);
 }
 
 interface Scaling {
@@ -194,16 +186,12 @@ interface ImageReader {
 
 function createImageReader(
   { files }: SampleSet,
-  {
-    image,
-    isCropped,
-    reading,
-  }: Pick<Scaling, 'image' | 'isCropped'> & { readonly reading: string },
+  { image, isCropped }: Pick<Scaling, 'image' | 'isCropped'>,
   decode: DecodeImage,
   cache: PixelCache,
 ): ImageReader {
   const [height, width, channels] = image.shape as [number, number, number];
-  const variant = JSON.stringify([reading, image.shape, isCropped]);
+  const variant = JSON.stringify([decoding, image.shape, isCropped]);
   /** The image that `decodeAnew` holds. The cache keeps its callbacks, which must not hold one. */
   let current: DecodedImage | undefined;
   const decoderOf =

@@ -105,13 +105,8 @@ export interface DecodedImage extends RasterImage {
 /** Decodes the bytes of a file. Throws `data-invalid`, naming `path`. */
 export type DecodeImage = (path: string, bytes: Uint8Array) => DecodedImage;
 
-/**
- * Loads the decoders of some formats. `asStored`: images are neither turned nor laid over white.
- */
-export async function createDecoder(
-  needed: Iterable<ImageFormat>,
-  asStored = false,
-): Promise<DecodeImage> {
+/** Loads the decoders of some formats. */
+export async function createDecoder(needed: Iterable<ImageFormat>): Promise<DecodeImage> {
   const decoders = new Map<ImageFormat, Decode>();
   for (const format of new Set(needed)) decoders.set(format, await format.load());
   return (path, bytes) => {
@@ -120,7 +115,6 @@ export async function createDecoder(
     if (decode === undefined)
       throw new UnusableFile(path, 'it has changed its format since the data was opened');
     try {
-      if (asStored) return { ...decode(asBuffer(bytes), storedHeader(header)), isAdjusted: false };
       const image = decode(asBuffer(bytes), header);
       return { ...image, isAdjusted: layOverWhite(image.rgba) || header.orientation > 1 };
     } catch (cause) {

@@ -19,7 +19,7 @@ export async function inferImages(
 ): Promise<ImagesSpec> {
   const splits = test === undefined ? [train] : [train, test];
   const { unusable, usable } = await findUsable(splits, request, listings);
-  return { kind: 'images', ...inferSize(usable, request), adjustsPixels: true, unusable };
+  return { kind: 'images', ...inferSize(usable, request), unusable };
 }
 
 /**

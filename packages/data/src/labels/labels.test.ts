@@ -156,7 +156,7 @@ describe('labels of arrays', () => {
     assert.match(said(dataset), /2 samples are left out, whose classes are not trained: 1, 5\./);
   });
 
-  test('keeps raw label values for other recipes, private runs and older runs', async (t) => {
+  test('keeps raw label values for other recipes, private runs and specs without labels', async (t) => {
     const request = await requestFor(t, beside({ y_train: integers(...digits) }));
     const stored = storedOf(await planData({ ...request, findsClasses: false }));
     const found = await loadDataset({ ...request, stored: storedOf(await planData(request)) });

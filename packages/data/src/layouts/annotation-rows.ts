@@ -23,7 +23,7 @@ const maximumJsonBytes = 2 ** 28;
 const isRow = (value: unknown): value is Row =>
   typeof value === 'object' && value !== null && !Array.isArray(value);
 
-/** Throws `data-invalid`. `endings`: those of the samples, if they count beside those of images. */
+/** Throws `data-invalid`. `endings`: those of the samples. */
 export async function* rowsOf(
   file: ListedFile,
   dialect: Dialect,
@@ -38,7 +38,7 @@ export async function* rowsOf(
 export type DialectOf = (
   file: ListedFile,
   isSample: (cell: string) => boolean,
-  endings: ReadonlySet<string> | undefined,
+  endings: ReadonlySet<string>,
 ) => Promise<Dialect | undefined>;
 
 /** JSON and Parquet say themselves how they become rows. */

@@ -8,7 +8,7 @@ import { isAbout, isImage } from '../common/file-kinds.ts';
 import { baseOf, folderOf, grouped, type ListedFile, withoutEnding } from '../common/file-list.ts';
 import { asRefusal } from '../common/refuse-data.ts';
 import { partIn } from '../common/split-names.ts';
-import type { Columns, Conventions } from '../specs/layouts.ts';
+import type { Columns } from '../specs/layouts.ts';
 import {
   type DialectOf,
   hasDialect,
@@ -58,7 +58,6 @@ const mayBeTable = (name: string): boolean =>
 export async function findAnnotations(
   samples: readonly ListedFile[],
   others: readonly ListedFile[],
-  conventions: Conventions,
   dialectOf: DialectOf,
 ): Promise<Annotations> {
   const found: Annotation[] = [];
@@ -75,10 +74,8 @@ export async function findAnnotations(
       damaged.set(name, asRefusal(error));
     }
   };
-  const match = createMatcher(samples, conventions);
-  const endings = conventions.matchesMediaNames
-    ? new Set(samples.map(({ name }) => extname(name).toLowerCase()).filter(Boolean))
-    : undefined;
+  const match = createMatcher(samples);
+  const endings = new Set(samples.map(({ name }) => extname(name).toLowerCase()).filter(Boolean));
   const sampleOf = new Map(
     candidates.map((file) => [
       file,
@@ -236,12 +233,12 @@ const columnsOf = (rows: readonly Row[]): string[] => [
 
 /**
  * Undefined if no column names files. Of other tables, only the first rows are read. `endings`:
- * those of the samples, or undefined if only those of images count.
+ * those of the samples.
  */
 async function readTable(
   file: ListedFile,
   match: MatchFile,
-  endings: ReadonlySet<string> | undefined,
+  endings: ReadonlySet<string>,
   dialectOf: DialectOf,
 ): Promise<Annotation | undefined> {
   const sampleIn = (cell: unknown): ListedFile | undefined =>
@@ -253,7 +250,7 @@ async function readTable(
   const first: Row[] = [];
   for (let next = await reading.next(); next.done !== true; next = await reading.next())
     if (first.push(next.value) === sampledRows) break;
-  const key = keyColumn(first, sampleIn, [namingColumn, ...(endings ? [namingMediaColumn] : [])]);
+  const key = keyColumn(first, sampleIn, [namingColumn, namingMediaColumn]);
   if (key === undefined) return void (await reading.return(undefined));
   const rows: [ListedFile, Row][] = [];
   const add = (row: Row): void => {

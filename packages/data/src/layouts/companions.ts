@@ -11,57 +11,48 @@ import {
   type ListedFile,
   withoutEnding,
 } from '../common/file-list.ts';
-import type { CompanionNames, Conventions } from '../specs/layouts.ts';
 import type { SampleKind } from './sample-kind.ts';
 
 /** Matches any further name after the key of a sample in WebDataset: `1.seg`. */
 const further = /^(.+?)\.[a-z]\w*$/i;
 
-interface Patterns {
-  /** Matches `1_mask` and `1-masklabel`, and what `further` matches. */
-  readonly suffixed: RegExp;
-  /** Matches the end of `1.rf.abc_mask`, as Roboflow names masks. */
-  readonly lastSuffix: RegExp;
-  readonly companionFolder: RegExp;
-  readonly sureFolder: RegExp;
-  readonly mainFolder: RegExp;
-}
+/** The words that mark a file (`1_mask`) or a folder (`train_masks`), as alternatives. */
+const words =
+  'masks?|masklabel|condlabel|seg|segmentations?|trimaps?|depth|alpha|matte|thumb(?:nail)?s?|gt|annotations?';
+/** Further names of their folders. */
+const furtherFolders =
+  '(?:^|[ _-])(?:labels|ground[ _-]?truth)(?:[.]zip)?$|^(?:segmentation|conditioning|source$)';
+const suffix = `[ _-](?:${words})(?:[ _-]?\\d+)?`;
 
-function compilePatterns({ words, folders, sureFolders, mainFolders }: CompanionNames): Patterns {
-  const suffix = `[ _-](?:${words})(?:[ _-]?\\d+)?`;
-  return {
-    suffixed: new RegExp(`^(.+?)(?:${suffix}|\\.[a-z]\\w*)$`, 'i'),
-    lastSuffix: new RegExp(`${suffix}$`, 'i'),
-    companionFolder: new RegExp(`(?:^|[ _-])(?:${words})(?:\\.zip)?$|${folders}`, 'i'),
-    sureFolder: new RegExp(sureFolders, 'i'),
-    mainFolder: new RegExp(mainFolders, 'i'),
-  };
-}
+/** Matches `1_mask` and `1-masklabel`, and what `further` matches. */
+const suffixed = new RegExp(`^(.+?)(?:${suffix}|\\.[a-z]\\w*)$`, 'i');
+/** Matches the end of `1.rf.abc_mask`, as Roboflow names masks. */
+const lastSuffix = new RegExp(`${suffix}$`, 'i');
+const companionFolder = new RegExp(`(?:^|[ _-])(?:${words})(?:\\.zip)?$|${furtherFolders}`, 'i');
+/**
+ * Matches the names of companions' folders that cannot be classes. Others (`with_mask`, `alpha`)
+ * count only if the images that they belong to are in a `mainFolder`.
+ */
+const sureFolder = /masks|trimaps|annotations|labels|segmentation|truth|thumbnails|conditioning/i;
+const mainFolder = /im(?:a?ge?s?)|photos|frames|target/i;
 
 /** The files that are no samples, by the reason for it. */
 export function findCompanions(
   files: readonly ListedFile[],
   { hasMasks, preferredFormats }: SampleKind,
-  conventions: Conventions,
 ): Map<string, ListedFile[]> {
-  const patterns = compilePatterns(conventions.companionNames);
-  const { suffixed, lastSuffix } = patterns;
   const byStem = grouped(files, ({ name }) => withoutEnding(name));
   const masks = new Set(
-    hasMasks
-      ? [...inCompanionFolders(files, patterns), ...pngsBesideJpegs(byStem, files.length)]
-      : [],
+    hasMasks ? [...inCompanionFolders(files), ...pngsBesideJpegs(byStem, files.length)] : [],
   );
-  const copies = inCopiedFolders(files, conventions);
+  const copies = inCopiedFolders(files);
   const rankOf = ({ name }: ListedFile): number =>
     [...preferredFormats, /$/].findIndex((format) => format.test(name));
   const reasonOf = (file: ListedFile): string | undefined => {
     const stem = withoutEnding(file.name);
     const mains = [
       (hasMasks ? suffixed : further).exec(baseOf(stem))?.[1],
-      hasMasks && conventions.findsMasksAfterDots
-        ? baseOf(stem).replace(lastSuffix, '')
-        : undefined,
+      hasMasks ? baseOf(stem).replace(lastSuffix, '') : undefined,
     ];
     const hasMain = mains.some(
       (main) => main !== undefined && main !== baseOf(stem) && byStem.has(folderOf(stem) + main),
@@ -94,10 +85,7 @@ function pngsBesideJpegs(
 }
 
 /** The files of folders such as `masks/`, if most of them have the names of images elsewhere. */
-function inCompanionFolders(
-  files: readonly ListedFile[],
-  { suffixed, companionFolder, sureFolder, mainFolder }: Patterns,
-): Set<ListedFile> {
+function inCompanionFolders(files: readonly ListedFile[]): Set<ListedFile> {
   const byFolder = grouped(files, ({ name }) =>
     name
       .split('/')
@@ -130,10 +118,7 @@ function inCompanionFolders(
  * The files of a folder that repeats the one around it, as many downloads have one:
  * `xray/xray/train` beside `xray/train`.
  */
-function inCopiedFolders(
-  files: readonly ListedFile[],
-  { comparesCopies }: Conventions,
-): Set<ListedFile> {
+function inCopiedFolders(files: readonly ListedFile[]): Set<ListedFile> {
   const byName = new Map(files.map((file) => [file.name, file]));
   const copies = new Set<ListedFile>();
   for (const depth of [0, 1, 2]) {
@@ -147,8 +132,7 @@ function inCopiedFolders(
       // Uncompressed files of one length have one size, whatever they hold.
       const isEqual = (file: ListedFile): boolean =>
         middleOf(file).equals(middleOf(outerOf(file)!));
-      if (!comparesCopies || [own[0]!, own.at(-1)!].every(isEqual))
-        for (const file of own) copies.add(file);
+      if ([own[0]!, own.at(-1)!].every(isEqual)) for (const file of own) copies.add(file);
     }
   }
   return copies;

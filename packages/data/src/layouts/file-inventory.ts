@@ -1,6 +1,5 @@
 /** Sorts the files of a folder into samples, what belongs to them, and what describes them. */
 import { type FileList, filesOf, type ListedFile } from '../common/file-list.ts';
-import type { Conventions } from '../specs/layouts.ts';
 import { type Annotations, findAnnotations } from './annotations.ts';
 import type { DialectOf } from './annotation-rows.ts';
 import { findCompanions } from './companions.ts';
@@ -21,17 +20,17 @@ export async function surveyOf(
   list: FileList,
   candidates: readonly ListedFile[],
   kind: SampleKind,
-  conventions: Conventions,
+  skipsCompanions: boolean,
   dialectOf: DialectOf,
 ): Promise<FileInventory> {
-  const companions = conventions.skipsCompanions
-    ? findCompanions(candidates, kind, conventions)
+  const companions = skipsCompanions
+    ? findCompanions(candidates, kind)
     : new Map<string, ListedFile[]>();
   const leftOut = new Set([...companions.values()].flat());
   const own = new Set(filesOf(candidates));
   const samples = candidates.filter((file) => !leftOut.has(file));
   const others = list.files.filter((file) => !own.has(file));
-  const annotations = await findAnnotations(samples, others, conventions, dialectOf);
+  const annotations = await findAnnotations(samples, others, dialectOf);
   const all = {
     path: list.path,
     kind,

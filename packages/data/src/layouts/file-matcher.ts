@@ -6,7 +6,6 @@ import { posix } from 'node:path';
 import { isImage } from '../common/file-kinds.ts';
 import { baseOf, folderOf, grouped, type ListedFile, withoutEnding } from '../common/file-list.ts';
 import { partIn } from '../common/split-names.ts';
-import type { Conventions } from '../specs/layouts.ts';
 
 /**
  * `table`: the name of the file that has the cell. Undefined unless exactly one sample fits best.
@@ -34,16 +33,13 @@ function idsOf(stem: string): string[] {
   return ids.filter((id) => id !== undefined);
 }
 
-export function createMatcher(
-  samples: readonly ListedFile[],
-  { matchesMediaNames }: Conventions,
-): MatchFile {
+export function createMatcher(samples: readonly ListedFile[]): MatchFile {
   const endings = new Set(samples.map(({ name }) => endingOf(name).toLowerCase()));
   // A table may name what the samples were converted from, such as sounds.
   const stemOf = (path: string): string =>
     isImage(path) ||
     endings.has(endingOf(path)) ||
-    (matchesMediaNames && mediaEnding.test(path)) ||
+    mediaEnding.test(path) ||
     /\.(npy|ppm|pgm|dcm|wav|mp3|ogg|flac)$/.test(path)
       ? withoutEnding(path)
       : path;
@@ -55,7 +51,7 @@ export function createMatcher(
   const byLastTwo = index(lastTwo);
   const byBase = index(baseOf);
   const byId = new Map<string, ListedFile[]>();
-  for (const file of matchesMediaNames ? samples : [])
+  for (const file of samples)
     for (const id of idsOf(baseOf(stems.get(file)!))) byId.set(id, byId.has(id) ? [] : [file]);
   const folders = [...new Set(samples.map(({ name }) => folderOf(name)))];
   const lastFolders = new Set(folders.map((folder) => baseOf(normalizePath(folder).slice(0, -1))));

@@ -14,7 +14,7 @@ import { rowOfLine } from './annotation-rows.ts';
 export async function inferDialect(
   { name, path }: ListedFile,
   isSample: (cell: string) => boolean,
-  endings: ReadonlySet<string> | undefined,
+  endings: ReadonlySet<string>,
 ): Promise<Dialect> {
   if (/\.xlsx$/i.test(name)) return inferRecordFormat(path);
   const [first = '', second = '', third = ''] = (await startOfText(path))
@@ -22,7 +22,7 @@ export async function inferDialect(
     .split('\n', 3);
   const namesSample = (line: string): boolean => {
     const cell = rowOfLine(line, [], endings).file_name;
-    if (endings?.has(extname(cell).toLowerCase()) === true) return true;
+    if (endings.has(extname(cell).toLowerCase())) return true;
     // A small number may count the rows.
     return isImage(cell.replace(/#\d+$/, '')) || (/\D|\d{5}/.test(cell) && isSample(cell));
   };

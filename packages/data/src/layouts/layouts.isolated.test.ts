@@ -9,24 +9,13 @@ import { join } from 'node:path';
 import { afterEach, beforeEach, describe, test } from 'node:test';
 import { PNG } from 'pngjs';
 import { createIdStream } from '@lockstep/shared';
-import { newestReading } from '../legacy/former-rules.ts';
 import { createListings } from '../common/listings.ts';
 import type { Decision } from '../common/understanding.ts';
-import { fromStored } from '../legacy/stored-data.ts';
 import { findFiles } from '../loading/find-files.ts';
 import { inferFilesAt } from '../loading/infer-spec.ts';
 import { storedBy, testedKinds } from '../loading/testing.ts';
 import { loadDataset, type PlanRequest } from '../plan-data.ts';
-import {
-  npy,
-  readText,
-  refused,
-  said,
-  samplesOf,
-  valuesOf,
-  warnings,
-  writeFiles,
-} from '../testing.ts';
+import { npy, refused, said, samplesOf, valuesOf, warnings, writeFiles } from '../testing.ts';
 import type { SampleSet } from './sample-set.ts';
 
 let directory: string;
@@ -725,25 +714,5 @@ describe('data set layouts', () => {
     const after = await open({ stored });
     assert.equal(after.computeSha256(), before.computeSha256());
     assert.notEqual((await open()).computeSha256(), before.computeSha256());
-  });
-
-  test('runs of earlier versions keep their original layout', async () => {
-    const [of042, of062] = ['0.4.2', '0.6.2'].map((lockstepVersion) => ({
-      stored: fromStored({ lockstepVersion }),
-    }));
-    await write(['a/1.png', 'a/1_mask.png'], {
-      'a/captions.txt': 'image,caption\n1.png,first\n1.png,last\n',
-    });
-    assert.deepEqual(samplesOf(await open({ ...of062, path: join(directory, 'a') })), [
-      '1.png: last',
-      '1_mask.png: ',
-    ]);
-    await write([], { 'b/README.md': 'One<|endoftext|>Two\n', 'b/data/train.parquet': 'PAR1' });
-    assert.equal(await readText(join(directory, 'b'), of062), 'One\0Two\n\0');
-    assert.equal(await readText(join(directory, 'b'), of042), 'One<|endoftext|>Two\n');
-    assert.throws(
-      () => fromStored({ data: { reading: newestReading + 1, decisions: [] } }),
-      /written by a later version/,
-    );
   });
 });

@@ -19,11 +19,11 @@ export function renamed(
 
 /** Renames fields, and takes the plan's split if a share is held out. */
 export function selected(dataset: Dataset, { spec, split, recipe }: DataPlan): Dataset {
-  const { holdOut, groupBy, isPrivate, isIndependent } = spec;
+  const { holdOut, groupBy, isPrivate } = spec;
   const named = withGroupsOfField(
     renamed(dataset, spec),
     holdOut === undefined ? undefined : groupBy,
   );
   const read = isPrivate && recipe !== undefined ? withNamedCategories(named, recipe) : named;
-  return holdOut === undefined ? read : withHeldOut(read, holdOut, split, isIndependent);
+  return holdOut === undefined ? read : withHeldOut(read, holdOut, split, isPrivate);
 }

@@ -179,7 +179,7 @@ describe('public data set downloads', () => {
     assert.match(said(dataset), /Classes: 2, from the column 'ClassId'/);
   });
 
-  test('older runs keep ignoring PGM files that they did not start with', async () => {
+  test('a resumed run ignores PGM files that it did not start with', async () => {
     const colourPng = await readFile(
       new URL('../../../../test/fixtures/data/formats/ref.png', import.meta.url),
     );

@@ -30,8 +30,6 @@ export async function findFiles(
     }
     case 'pairs':
       return (await readers['image-pairs']()).findFiles(files, path, holdOut, listings);
-    case 'listed':
-      return (await import('./find-samples.ts')).findListed(files.train, files.test, path);
   }
 }
 

@@ -1,14 +1,12 @@
 /** Finds the files of a spec with a file for each sample, with their labels and captions. */
-import { join } from 'node:path';
-import { filesOf, listedFile } from '../common/file-list.ts';
+import { filesOf } from '../common/file-list.ts';
 import type { Listings } from '../common/listings.ts';
 import { describeLayout, usedAnnotations } from '../layouts/describe-layout.ts';
 import { readLayout } from '../layouts/layout.ts';
-import type { SampleSet } from '../layouts/sample-set.ts';
 import { describeFiles } from './describe-files.ts';
 import type { FoundSamples } from './found.ts';
 import { surveyBySpec } from './list-data.ts';
-import type { ListedSplit, SampleFiles } from './spec.ts';
+import type { SampleFiles } from './spec.ts';
 
 export async function findSamples(
   files: SampleFiles,
@@ -31,23 +29,4 @@ export async function findSamples(
     ];
     return { kind: 'samples', train: train.set, test: test?.set, decisions };
   });
-}
-
-export function findListed(
-  train: ListedSplit,
-  test: ListedSplit | undefined,
-  path: string,
-): FoundSamples {
-  const setOf = ({ folder, names, labels, captions }: ListedSplit): SampleSet => {
-    const directory = folder === '' ? path : join(path, folder);
-    return {
-      directory,
-      prefix: '',
-      files: names.map((name) => listedFile(name, join(directory, name))),
-      labels: labels && { ...labels, areFolders: true },
-      captions: captions?.map((text) => [text]),
-      notes: [],
-    };
-  };
-  return { kind: 'samples', train: setOf(train), test: test && setOf(test), decisions: [] };
 }

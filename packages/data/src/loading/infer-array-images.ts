@@ -19,13 +19,13 @@ export async function withArrayImages(
   request: DataRequest,
   listings: Listings,
 ): Promise<DatasetSpec> {
-  const { files, reader, fields, isPrivate, isIndependent } = spec;
+  const { files, reader, fields, isPrivate } = spec;
   const inputs = inputsOf(request);
   // In a private run, one sample of a new class must not change the indices of all others.
   const findsLabels = request.findsClasses === true && found.kind === 'splits' && !isPrivate;
   if (!holdsArrays(spec) || !(findsLabels || inputs.some((input) => 'range' in input.spec)))
     return spec;
-  const whole = { files, reader, fields, isPrivate, isIndependent };
+  const whole = { files, reader, fields, isPrivate };
   const { path, recipe, labels } = request;
   const key = ['array images', path, whole, inputs, recipe === undefined, findsLabels, labels];
   return {

@@ -30,7 +30,6 @@ import { partIn, partOfFolder } from '../common/split-names.ts';
 import { someFiles } from '../common/wording.ts';
 import { readsCaptions } from '../images/caption-field.ts';
 import type { FileInventory } from '../layouts/file-inventory.ts';
-import { allConventions } from '../layouts/infer-conventions.ts';
 import { inferLayout } from '../layouts/infer-layout.ts';
 import { checkNoMedia, guessMedium } from '../media/infer-medium.ts';
 import { mediumNamed } from '../media/recipe-medium.ts';
@@ -91,15 +90,13 @@ async function inferAny(search: Search): Promise<GuessedFiles> {
   const selection = await inferSelection(search);
   const list = await listData(path, selection, listings);
   const isOneFile = await isPlainFile(path, selection.unpacksParquet);
-  const conventions = { ...allConventions, skipsCompanions: search.include === undefined };
-  const surveyAs: SurveyAs = (candidates) =>
-    inferSurvey(path, { selection, candidates, conventions }, listings);
+  const surveyAs: SurveyAs = (candidates) => inferSurvey(path, { selection, candidates }, listings);
   const candidates =
     (await guessMedia(list, search, surveyAs)) ??
     (isOneFile ? undefined : await guessSamples(list, search, selection, surveyAs));
   if (candidates !== undefined) {
     const survey = await surveyAs(candidates);
-    const files = { selection, candidates, conventions, dialects: survey.dialects };
+    const files = { selection, candidates, dialects: survey.dialects };
     return {
       files: { kind: 'samples', ...files, layout: inferLayoutOf(survey, candidates, search) },
     };
@@ -108,15 +105,19 @@ async function inferAny(search: Search): Promise<GuessedFiles> {
     await checkNoMedia(path, list.files);
     return inferOneFile(search);
   }
-  if (search.rules.refusesOtherFormats) checkNoOtherImages(list.files, path);
+  checkNoOtherImages(list.files, path);
   return inferSplits(search, selection);
 }
 
-/** Decides which archives are opened. `isOpened`: replaces the guess at the outer ones. */
-export async function inferSelection(
-  { path, include, exclude, wanted, medium, listings }: Search,
-  isOpened?: (name: string) => boolean,
-): Promise<Selection> {
+/** Decides which archives are opened. */
+export async function inferSelection({
+  path,
+  include,
+  exclude,
+  wanted,
+  medium,
+  listings,
+}: Search): Promise<Selection> {
   const wantsMedia = medium !== undefined;
   const file = listedFile(basename(path), path);
   const unpacksParquet =
@@ -129,18 +130,11 @@ export async function inferSelection(
   // `--include` may name archives, or files in them.
   const isIncluded = matching(include ?? '*');
   const included = files.filter(({ name }) => isIncluded(name));
-  const archives =
-    isOpened === undefined
-      ? await archivesToOpen(included.length > 0 ? included : files, wanted, wantsMedia)
-      : files.filter(({ name }) => isOpened(name));
+  const archives = await archivesToOpen(included.length > 0 ? included : files, wanted, wantsMedia);
   return { ...selection, archives: await withInnerArchives(archives, wantsMedia, listings) };
 }
 
-export function inferLayoutOf(
-  survey: FileInventory,
-  candidates: Candidates,
-  search: Search,
-): LayoutSpec {
+function inferLayoutOf(survey: FileInventory, candidates: Candidates, search: Search): LayoutSpec {
   // Tokens are continued whatever their class, so their folders are mere albums.
   const areTokens =
     candidates.format === 'media' && mediumNamed(candidates.medium).tokensOf !== undefined;

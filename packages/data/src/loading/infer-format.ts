@@ -52,9 +52,9 @@ export async function findTexts(search: Search): Promise<GuessedSplit | undefine
  * Whether a file holds text, by its name or its content: `book.txt`, `text8`, `wiki.train.raw`,
  * `posts.csv`.
  */
-async function holdsText({ path, wanted, table, rules }: Search): Promise<boolean> {
+async function holdsText({ path, wanted, table }: Search): Promise<boolean> {
   if (isText(path))
-    return wanted === 'text' || wanted === 'pictures' || !(await isTableInText(path, rules.tables));
+    return wanted === 'text' || wanted === 'pictures' || !(await isTableInText(path));
   if (
     wanted === 'pictures' ||
     wanted === 'numbers' ||
@@ -62,16 +62,9 @@ async function holdsText({ path, wanted, table, rules }: Search): Promise<boolea
     /\.(?<!json\.)gz$/i.test(path)
   )
     return false;
-  if (isTable(path))
-    return wanted === 'text' || (table?.isPreferred !== true && holdsTexts(path, rules.tables));
+  if (isTable(path)) return wanted === 'text' || (table?.isPreferred !== true && holdsTexts(path));
   if (!isTextual(await startOfText(path))) return false;
-  return (
-    wanted === 'text' ||
-    !(
-      (isOtherFormat(path) && rules.refusesOtherFormats) ||
-      (await isTableInText(path, rules.tables))
-    )
-  );
+  return wanted === 'text' || !(isOtherFormat(path) || (await isTableInText(path)));
 }
 
 const arraysIn = (
@@ -88,13 +81,13 @@ const arraysIn = (
 
 /** Guesses the format of the file that `--data` names. Throws `data-invalid` if it is no data. */
 export async function guessFormat(search: Search): Promise<Format> {
-  const { path, rules } = search;
+  const { path } = search;
   const isFile = (await stat(path)).isFile();
   if (isFile && (await holdsText(search))) return 'text';
   const format = arrayFormatOf(path);
   if (format !== undefined) return format;
   if (isTable(path) || isText(path)) return 'table';
-  if (isFile && !isOtherFormat(path) && (await isTableInText(path, rules.tables))) return 'table';
+  if (isFile && !isOtherFormat(path) && (await isTableInText(path))) return 'table';
   return refuseData(`${path}: this file is not a data set. ${adviceOn(path)}.`);
 }
 

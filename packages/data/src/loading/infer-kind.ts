@@ -8,7 +8,7 @@ import { counted } from '../common/wording.ts';
 import { findAlikeImages } from '../pixels/infer-class-arrays.ts';
 import { findImages, findImageShaped, inputsOfImages } from '../pixels/infer-pixels.ts';
 import { planOf } from './find-files.ts';
-import { findGuessed, inferFilesAt, inferReader, specOfFlags } from './infer-spec.ts';
+import { findGuessed, inferFilesAt, inferReader } from './infer-spec.ts';
 import { openDataset } from './open-dataset.ts';
 import type { Candidates } from './spec.ts';
 
@@ -42,11 +42,10 @@ export async function describeData(
     return describeSamples(files.candidates, found.train.files);
   // The fields as the files have them, in all samples.
   const reader = await inferReader(guessed, found, request, listings);
-  const { isPrivate, isIndependent } = specOfFlags(request);
-  const spec = { files, reader, isPrivate, isIndependent };
+  const spec = { files, reader, isPrivate: request.isPrivate === true };
   const dataset = await openDataset(planOf(spec, found, request, listings));
   try {
-    return describeFields(dataset, isPrivate || choices?.table?.target !== undefined);
+    return describeFields(dataset, spec.isPrivate || choices?.table?.target !== undefined);
   } finally {
     dataset.close();
   }

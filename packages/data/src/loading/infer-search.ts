@@ -5,33 +5,13 @@ import type { DataRequest } from '../common/data-request.ts';
 import type { ListedFile } from '../common/file-list.ts';
 import type { Folder } from '../common/folder.ts';
 import type { Listings } from '../common/listings.ts';
-import { currentTableRules, type TableRules } from '../rows/infer-rules.ts';
 import type { SplitFiles } from './found.ts';
 import type { NamedSplits } from './spec.ts';
-
-/** Rules that the guesses follow. A new run has all of them. */
-export interface SearchRules {
-  /** Whether a file called .json may hold lines of JSON. */
-  readonly findsLinesInJson: boolean;
-  /** Whether a word anywhere in the paths of texts may tell their split: `main/train.jsonl`. */
-  readonly findsSplitsBelow: boolean;
-  /** Whether data of a format that is not read, such as ARFF, is refused and not taken for text. */
-  readonly refusesOtherFormats: boolean;
-  readonly tables: TableRules;
-}
-
-const currentSearchRules: SearchRules = {
-  findsLinesInJson: true,
-  findsSplitsBelow: true,
-  refusesOtherFormats: true,
-  tables: currentTableRules,
-};
 
 export interface Search extends DataRequest {
   readonly path: string;
   /** The kind of data that the recipe reads. Undefined while there is none. */
   readonly wanted: DataKind | undefined;
-  readonly rules: SearchRules;
   readonly listings: Listings;
   /** Whether a file in a folder may be read, by its path. */
   readonly isVisible?: ((path: string) => boolean) | undefined;
@@ -45,18 +25,13 @@ export interface GuessedSplit extends SplitFiles {
 }
 
 /** Adds to a request what its recipe wants. Media are searched as images are. */
-export function searchFor(
-  request: DataRequest,
-  path: string,
-  listings: Listings,
-  rules = currentSearchRules,
-): Search {
+export function searchFor(request: DataRequest, path: string, listings: Listings): Search {
   const format = request.recipe && mediumFormatOf(request.recipe);
   const medium = format === undefined ? request.medium : { kind: format.kind };
   const ofFields =
     medium?.kind === undefined ? kindReadBy(request.recipe, request.fields) : 'pictures';
   const wanted = isPacked(request) ? 'text' : ofFields;
-  return { ...request, path, split: 'train', medium, wanted, rules, listings };
+  return { ...request, path, split: 'train', medium, wanted, listings };
 }
 
 /** Narrows a search to some files. */

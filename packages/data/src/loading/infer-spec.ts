@@ -5,17 +5,19 @@
 import type { DataRequest } from '../common/data-request.ts';
 import type { Listings } from '../common/listings.ts';
 import { asRefusal, refuseData } from '../common/refuse-data.ts';
-import type { TableRules } from '../rows/infer-rules.ts';
 import { findFiles } from './find-files.ts';
 import type { DataPlan, Found } from './found.ts';
 import { withArrayImages } from './infer-array-images.ts';
 import { searchFor } from './infer-search.ts';
-import type { GuessedFiles } from './reader.ts';
+import type { GuessedFiles, InferenceRequest } from './reader.ts';
 import { loadReader, readerKindOf } from './readers.ts';
 import type { DatasetSpec, ReaderSpec } from './spec.ts';
 
 /** Throws `data-invalid` if the training split cannot be read, or `disk`. */
-export async function inferSpec(request: DataRequest, listings: Listings): Promise<DatasetSpec> {
+export async function inferSpec(
+  request: InferenceRequest,
+  listings: Listings,
+): Promise<DatasetSpec> {
   const guessed = await inferFilesAt(request, listings);
   const found = await findGuessed(guessed, request, listings);
   const reader = await inferReader(guessed, found, request, listings);
@@ -50,15 +52,15 @@ export async function findGuessed(
 }
 
 /** The fields of a spec that flags give. */
-export function specOfFlags(request: DataRequest): Omit<DatasetSpec, 'files' | 'reader'> {
+function specOfFlags(request: DataRequest): Omit<DatasetSpec, 'files' | 'reader'> {
   const { fields, holdOut, groupBy, classOrder, isPrivate = false } = request;
-  return { fields, holdOut, groupBy, classOrder, isPrivate, isIndependent: isPrivate };
+  return { fields, holdOut, groupBy, classOrder, isPrivate };
 }
 
 export async function inferReader(
   guessed: GuessedFiles,
   found: Found,
-  request: DataRequest,
+  request: InferenceRequest,
   listings: Listings,
 ): Promise<ReaderSpec> {
   const reader = await loadReader(readerKindOf(guessed.files, request));
@@ -72,13 +74,12 @@ export async function inferReader(
 export async function withTestFiles(
   plan: DataPlan,
   request: Pick<DataRequest, 'table'>,
-  rules: TableRules,
 ): Promise<DataPlan> {
   const { spec, found } = plan;
   if (found.kind !== 'splits' || 'refusal' in found.test || spec.holdOut !== undefined) return plan;
   try {
     const reader = await loadReader(spec.reader.kind);
-    const withTest = await reader.withTestSplit?.(spec.reader, plan, request, rules);
+    const withTest = await reader.withTestSplit?.(spec.reader, plan, request);
     return { ...plan, spec: { ...spec, reader: withTest ?? spec.reader } };
   } catch (error) {
     return { ...plan, found: { ...found, test: { refusal: asRefusal(error).message } } };

@@ -45,19 +45,15 @@ export async function inferOneFile(search: Search): Promise<GuessedFiles> {
   return { files, testsBeside: 'paths' in test ? test.paths : [] };
 }
 
-/** `isCandidate`: whether a file may be data, by its name. Throws `data-invalid`. */
-export async function inferSplits(
-  search: Search,
-  opened: Selection,
-  isCandidate: (name: string) => boolean = () => true,
-): Promise<GuessedFiles> {
+/** Throws `data-invalid`. */
+export async function inferSplits(search: Search, opened: Selection): Promise<GuessedFiles> {
   const { path, listings } = search;
   const selection = await withOneArchive(search, opened);
   const list = await listData(path, selection, listings);
   const [archive] = selection.archives;
   const prefix = archive === undefined ? '' : `${archive}/`;
   const files = list.files
-    .filter(({ name }) => name.startsWith(prefix) && isCandidate(name))
+    .filter(({ name }) => name.startsWith(prefix))
     .map((file) => ({ ...file, name: file.name.slice(prefix.length) }));
   const folder = await pathOfName(archive ?? '', list.path, selection.archives, listings);
   const guessSplit = await createSplitGuess({ ...search, path: folder }, files);
@@ -81,14 +77,14 @@ async function withOneArchive(search: Search, selection: Selection): Promise<Sel
   );
 }
 
-export type GuessSplit = (split: Split) => Promise<GuessedSplit>;
+type GuessSplit = (split: Split) => Promise<GuessedSplit>;
 
 /** Guesses both splits, and names their files. `within`: the folder that was searched, and its name. */
-export async function nameSplits(
+async function nameSplits(
   guessSplit: GuessSplit,
   selection: Selection,
   list: FileList,
-  within = { folder: list.path, prefix: '' },
+  within: { readonly folder: string; readonly prefix: string },
 ): Promise<GuessedFiles> {
   const listed = new Map(list.files.map(({ path, name }) => [path, name]));
   const nameOf = (path: string): string =>
@@ -193,13 +189,13 @@ function refuseUnread(path: string, files: readonly ListedFile[], more = ''): ne
  * another format merely describe it.
  */
 async function tableByContent(
-  { path, rules }: Search,
+  { path }: Search,
   files: readonly ListedFile[],
 ): Promise<string | undefined> {
   const unread = files.filter(({ name }) => isOtherFormat(name));
   const others = files.filter(({ name }) => !isOtherFormat(name));
-  const tables = (await tablesAmong(others, rules.tables)).map((file) => file.path);
-  if (tables.length === 0 && rules.refusesOtherFormats && bytesOf(unread) > bytesOf(others))
+  const tables = (await tablesAmong(others)).map((file) => file.path);
+  if (tables.length === 0 && bytesOf(unread) > bytesOf(others))
     refuseUnread(
       path,
       unread,

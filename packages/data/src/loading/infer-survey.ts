@@ -15,8 +15,8 @@ export function inferSurvey(
   files: Surveyed,
   listings: Listings,
 ): Promise<FileInventory & Pick<SampleFiles, 'dialects'>> {
-  const { selection, candidates, conventions } = files;
-  return listings.once(['inferred survey', path, selection, candidates, conventions], async () => {
+  const { selection, candidates } = files;
+  return listings.once(['inferred survey', path, selection, candidates], async () => {
     const guessed = new Map<ListedFile, Dialect>();
     const guess: DialectOf = async (file, isSample, endings) => {
       guessed.set(file, await inferDialect(file, isSample, endings));

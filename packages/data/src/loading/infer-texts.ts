@@ -39,7 +39,7 @@ export async function textsInFolder(
  * lists of JSON, or files without a usual name.
  */
 async function textsAmong(
-  { path, wanted, rules }: Search,
+  { path, wanted }: Search,
   all: readonly string[],
 ): Promise<readonly string[]> {
   const names = new Set(all);
@@ -57,8 +57,7 @@ async function textsAmong(
     const start = await startOfText(join(path, name));
     if (!isTextual(start)) continue;
     if (!isJson(name)) unnamed.push(name);
-    else if (start.trimStart().startsWith('[') || (areLinesOfJson(start) && rules.findsLinesInJson))
-      lists.push(name);
+    else if (start.trimStart().startsWith('[') || areLinesOfJson(start)) lists.push(name);
   }
   return [lists, unnamed].find(({ length }) => length > 0) ?? plain;
 }
@@ -79,10 +78,7 @@ const splitsOf = (texts: readonly PlacedText[]): (Part | undefined)[] =>
   );
 
 /** Finds the split of each text. Undefined unless there are both. */
-function withSplits(
-  { folders, rules }: Search,
-  texts: readonly string[],
-): PlacedText[] | undefined {
+function withSplits({ folders }: Search, texts: readonly string[]): PlacedText[] | undefined {
   if (folders === 'classes' || folders === 'none') return undefined;
   // Splits are files or folders in the deepest folder that holds all texts, such as
   // data/train.jsonl.
@@ -100,9 +96,7 @@ function withSplits(
     part: partIn(name.slice(common.length)),
   }));
   const areMost = 2 * byWords.filter(({ part }) => part !== undefined).length > texts.length;
-  return areMost && !splitsOf(byWords).includes(undefined) && rules.findsSplitsBelow
-    ? byWords
-    : undefined;
+  return areMost && !splitsOf(byWords).includes(undefined) ? byWords : undefined;
 }
 
 /** The most entries that a spec keeps for the log, which shows fewer. */

@@ -66,25 +66,27 @@ function only(list: FileList, include: string | undefined, path: string): FileLi
 }
 
 /** The part of a spec that says which files are surveyed. */
-export type Surveyed = Pick<SampleFiles, 'selection' | 'candidates' | 'conventions'>;
+export type Surveyed = Pick<SampleFiles, 'selection' | 'candidates'>;
 
 /** Sorts the selected files into samples, their companions and annotations. */
 export async function surveyData(
   path: string,
-  { selection, candidates, conventions }: Surveyed,
+  { selection, candidates }: Surveyed,
   dialectOf: DialectOf,
   listings: Listings,
 ): Promise<FileInventory> {
   const list = await listData(path, selection, listings);
+  // `--include` names all that is wanted.
+  const skipsCompanions = selection.include === undefined;
   if (candidates.format === 'media') {
     const medium = mediumNamed(candidates.medium);
-    const sources = await sourcesOf(medium, list.files, candidates.isAsked, conventions);
-    return surveyOf(list, sources, sampleKindOf(medium, conventions), conventions, dialectOf);
+    const sources = await sourcesOf(medium, list.files, candidates.isAsked);
+    return surveyOf(list, sources, sampleKindOf(medium), skipsCompanions, dialectOf);
   }
   const isSample =
     candidates.format === 'sample-arrays' ? isNpy : candidates.hasNetpbm ? isAnyImage : isImage;
   const files = list.files.filter(({ name }) => isSample(name));
-  return surveyOf(list, files, imageKind, conventions, dialectOf);
+  return surveyOf(list, files, imageKind, skipsCompanions, dialectOf);
 }
 
 /** Surveys the files as a spec says. `known`: the survey from which the spec has just been made. */
@@ -94,9 +96,9 @@ export function surveyBySpec(
   listings: Listings,
   known?: FileInventory,
 ): Promise<FileInventory> {
-  const { selection, candidates, conventions, dialects } = files;
+  const { selection, candidates, dialects } = files;
   return listings.once(
-    ['survey', path, selection, candidates, conventions, dialects],
+    ['survey', path, selection, candidates, dialects],
     async () => known ?? surveyData(path, files, async ({ name }) => dialects[name], listings),
   );
 }

@@ -2,10 +2,14 @@
 import type { Dataset } from '../common/dataset.ts';
 import { checkGroupBy } from '../common/groups.ts';
 import { independentReading } from '../common/private-reading.ts';
-import { asRefusal } from '../common/refuse-data.ts';
+import { asRefusal, refuseData } from '../common/refuse-data.ts';
 import type { OpenOptions } from '../text/token-file.ts';
 import type { DataPlan } from './found.ts';
 import { loadReader } from './readers.ts';
+
+/** Why a run whose spec `hasLearnedTest` has no held-out scores. */
+export const learnedTestRefusal =
+  'Lockstep now splits the data differently than when this run began, so the model has trained on samples that are now held out, and scores on them would be too good. For held-out scores, start a new run without --init-from, or give coordinator evaluate other samples with --data.';
 
 /**
  * Opens the split `plan.split`. Throws `data-invalid`, or `disk` if text has too many tokens for
@@ -13,14 +17,15 @@ import { loadReader } from './readers.ts';
  */
 export async function openDataset(plan: DataPlan, opening: OpenOptions = {}): Promise<Dataset> {
   const { spec, found } = plan;
+  if (spec.hasLearnedTest && plan.split === 'test') refuseData(learnedTestRefusal);
   const dataset = await (await loadReader(spec.reader.kind)).open(spec.reader, plan, opening);
   const decisions = [
     ...found.decisions,
     ...(dataset.decisions ?? []),
-    ...(spec.isIndependent ? [independentReading] : []),
+    ...(spec.isPrivate ? [independentReading] : []),
   ];
   if (plan.split === 'train') checkGroupBy(spec, { ...dataset, decisions });
-  return { ...dataset, decisions };
+  return { ...dataset, decisions, ...(spec.hasLearnedTest && { hasTestSplit: false }) };
 }
 
 /**
@@ -29,6 +34,7 @@ export async function openDataset(plan: DataPlan, opening: OpenOptions = {}): Pr
  */
 export async function hasTestSplit(plan: DataPlan): Promise<boolean> {
   const { spec, found } = plan;
+  if (spec.hasLearnedTest) return false;
   if (spec.holdOut !== undefined || (await loadReader(spec.reader.kind)).holdsOutByDefault)
     return true;
   if (found.kind !== 'splits') return found.test !== undefined;

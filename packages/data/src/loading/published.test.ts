@@ -9,8 +9,7 @@ import { join } from 'node:path';
 import { afterEach, beforeEach, describe, test } from 'node:test';
 import { gzipSync } from 'node:zlib';
 import type { Dataset, Split } from '../common/dataset.ts';
-import { newestReading } from '../legacy/former-rules.ts';
-import type { StoredData } from '../legacy/stored-data.ts';
+import type { StoredData } from './stored-data.ts';
 import { loadDataset } from '../plan-data.ts';
 import { idx, refused, valuesOf, writeFiles } from '../testing.ts';
 import { storedBy } from './testing.ts';
@@ -66,13 +65,6 @@ describe('published data sets', () => {
     assert.deepEqual(
       valuesOf(await resume(await storedBy({ path: directory, split: 'train' })), 'image'),
       upright,
-    );
-    // A run of 0.9.0 has no decision on it.
-    const former = await resume({ reading: newestReading, decisions: [] });
-    assert.deepEqual(valuesOf(former, 'image'), [1, 2, 3, 4, 5, 6, 7, 8]);
-    assert.notEqual(
-      former.computeSha256(() => {}),
-      dataset.computeSha256(() => {}),
     );
     assert.equal((await open('.', 'test')).count, 2);
     await writeFiles(directory, files('digits', 7));

@@ -2,7 +2,7 @@
 import type { Dataset } from '../common/dataset.ts';
 import type { DataRequest, ReadOptions } from '../common/data-request.ts';
 import type { Listings } from '../common/listings.ts';
-import type { TableRules } from '../rows/infer-rules.ts';
+import type { KnownTable } from '../specs/tables.ts';
 import type { OpenOptions } from '../text/token-file.ts';
 import type { DataPlan, Found } from './found.ts';
 import type { FilesSpec, ReaderSpec } from './spec.ts';
@@ -14,12 +14,17 @@ export interface GuessedFiles {
   readonly testsBeside?: readonly string[] | undefined;
 }
 
+export interface InferenceRequest extends DataRequest {
+  /** For a model that has been trained already: what is known of its table, whose columns it keeps. */
+  readonly trainedTable?: KnownTable | undefined;
+}
+
 /** Every method throws `data-invalid` for data that it cannot read. */
 export interface Reader<Spec extends ReaderSpec = ReaderSpec, Files extends Found = Found> {
   /** Guesses how the files of a new run become samples. */
   infer(
     found: Files,
-    request: DataRequest,
+    request: InferenceRequest,
     listings: Listings,
     guessed: GuessedFiles,
   ): Promise<Spec>;
@@ -31,7 +36,6 @@ export interface Reader<Spec extends ReaderSpec = ReaderSpec, Files extends Foun
     spec: Spec,
     plan: DataPlan<Files>,
     request: Pick<DataRequest, 'table'>,
-    rules: TableRules,
   ): Promise<Spec>;
   /** Opens the split `plan.split` as the spec says, without any guess. */
   open(spec: Spec, plan: DataPlan<Files>, opening: OpenOptions): Promise<Dataset>;
@@ -47,6 +51,6 @@ export function readOptionsOf({
   tokenizer,
   packing,
 }: DataPlan): ReadOptions {
-  const { fields, holdOut, isPrivate, isIndependent } = spec;
-  return { path, split, recipe, tokenizer, packing, fields, holdOut, isPrivate, isIndependent };
+  const { fields, holdOut, isPrivate } = spec;
+  return { path, split, recipe, tokenizer, packing, fields, holdOut, isPrivate };
 }

@@ -26,7 +26,6 @@ export const loadReader = (kind: ReaderSpec['kind']): Promise<Reader> => readers
 /** The reader that some files need. */
 export function readerKindOf(files: FilesSpec, request: DataRequest): ReaderSpec['kind'] {
   if (files.kind === 'mnist') return 'arrays';
-  if (files.kind === 'listed') return 'images';
   if (files.kind === 'pairs') return 'image-pairs';
   if (files.kind === 'samples') return files.candidates.format;
   const { format } = files.kind === 'file' ? files : files.train;

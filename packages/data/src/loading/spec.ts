@@ -7,7 +7,7 @@ import { arraysSpecSchema } from '../specs/arrays.ts';
 import { chatsSpecSchema } from '../specs/chats.ts';
 import { imagesSpecSchema } from '../specs/images.ts';
 import { labelsSpecSchema } from '../specs/labels.ts';
-import { conventionsSchema, dialectsSchema, layoutSpecSchema } from '../specs/layouts.ts';
+import { dialectsSchema, layoutSpecSchema } from '../specs/layouts.ts';
 import { mediaSpecSchema } from '../specs/media.ts';
 import { pairLayoutSchema, pairsSpecSchema } from '../specs/pairs.ts';
 import { pixelsSpecSchema } from '../specs/pixels.ts';
@@ -42,7 +42,6 @@ const sampleFilesSchema = z.object({
   kind: z.literal('samples'),
   selection: selectionSchema,
   candidates: candidatesSchema,
-  conventions: conventionsSchema,
   dialects: dialectsSchema,
   layout: layoutSpecSchema,
 });
@@ -91,29 +90,11 @@ const oneFileSchema = z.object({
 });
 export type OneFile = z.infer<typeof oneFileSchema>;
 
-const listedSplitSchema = z.object({
-  folder: nameSchema,
-  names: z.array(nameSchema),
-  labels: z
-    .object({ classes: z.array(z.string()).readonly(), numbers: z.array(z.int()) })
-    .optional(),
-  captions: z.array(z.string()).optional(),
-});
-export type ListedSplit = z.infer<typeof listedSplitSchema>;
-
-/** Images that are named one by one, with their classes and captions. */
-const listedFilesSchema = z.object({
-  kind: z.literal('listed'),
-  train: listedSplitSchema,
-  test: listedSplitSchema.optional(),
-});
-
 const filesSchema = z.discriminatedUnion('kind', [
   z.object({ kind: z.literal('mnist') }),
   oneFileSchema,
   splitFilesSchema,
   sampleFilesSchema,
-  listedFilesSchema,
   pairFilesSchema,
 ]);
 export type FilesSpec = z.infer<typeof filesSchema>;
@@ -145,10 +126,13 @@ export const datasetSpecSchema = z.object({
   labels: labelsSpecSchema.optional(),
   /** The names of classes in the order of an earlier run, by field. */
   classOrder: z.record(z.string(), z.array(z.string()).readonly()).optional(),
-  /** For differential privacy: chats are not packed, and the recipe numbers categories. */
+  /**
+   * For differential privacy: each sample is read and split independently of the others, chats are
+   * not packed, and the recipe numbers categories.
+   */
   isPrivate: z.boolean(),
-  /** Whether each sample is read and split independently of the others. */
-  isIndependent: z.boolean(),
+  /** Whether the model has trained on samples of the test split, which therefore cannot be opened. */
+  hasLearnedTest: z.literal(true).optional(),
 });
 export type DatasetSpec = z.infer<typeof datasetSpecSchema>;
 

@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { after } from 'node:test';
 import type { DataRequest } from '../common/data-request.ts';
 import type { Dataset } from '../common/dataset.ts';
-import type { StoredData } from '../legacy/stored-data.ts';
+import type { StoredData } from './stored-data.ts';
 import { melodyFile } from '../media/music/testing.ts';
 import { tone } from '../media/sound/testing.ts';
 import { png } from '../media/video/testing.ts';

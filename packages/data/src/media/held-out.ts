@@ -5,7 +5,6 @@
 
 import { heldOutGroups } from '../common/groups.ts';
 import type { SampleSet } from '../layouts/sample-set.ts';
-import type { MediaSpec } from '../specs/media.ts';
 
 /** The share that is held out of media without a test split. */
 export const defaultHoldOut = 0.1;
@@ -27,7 +26,6 @@ export function holdOut(
   counts: readonly number[],
   { files, labels, groups }: Pick<SampleSet, 'files' | 'labels' | 'groups'>,
   share: number,
-  { holdsOutAcrossClasses }: Pick<MediaSpec, 'holdsOutAcrossClasses'>,
 ): HeldOut {
   // Sources without records have no say, so that deleting a damaged file changes nothing.
   const sources = [...counts.keys()].filter((source) => counts[source]! > 0);
@@ -38,7 +36,7 @@ export function holdOut(
       sizes: sources.map((source) => counts[source]!),
     });
   let isHeldOut = groups ? byKeys((source) => groups[source]!) : atEqualDistances(classes, share);
-  const canSpare = sources.length >= fewestWhole && holdsOutAcrossClasses;
+  const canSpare = sources.length >= fewestWhole;
   if (groups === undefined && canSpare && !isHeldOut.includes(true))
     isHeldOut = byKeys((source) => files[source]!.name);
   const whole = new Set(sources.filter((_, index) => isHeldOut[index]));

@@ -48,11 +48,11 @@ export async function inferMedia(
     for (const [path, problem] of problemsIn(records, set)) problems.set(path, problem);
   }
   const unusable = inferUnusable(problems, splits, noun, request);
-  return { kind: 'media', ...chosen, holdsOutAcrossClasses: true, unusable };
+  return { kind: 'media', ...chosen, unusable };
 }
 
 /** A recipe has the format in its field. For a recipe function that has yet to be called, chooses one. */
-export async function inferFormat(
+async function inferFormat(
   medium: Medium,
   { files, directory }: SampleSet,
   { recipe, medium: needed }: DataRequest,

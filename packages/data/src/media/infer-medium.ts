@@ -13,7 +13,6 @@ import { counted, sized } from '../common/wording.ts';
 import { findAnnotations } from '../layouts/annotations.ts';
 import { areThumbnails, belongingTo } from '../layouts/belongings.ts';
 import { inferDialect } from '../layouts/infer-dialect.ts';
-import { allConventions } from '../layouts/infer-conventions.ts';
 import { media } from './kinds.ts';
 import type { Medium, Source } from './medium.ts';
 import { sourcesOf } from './survey-media.ts';
@@ -105,7 +104,7 @@ async function mediaAmong(files: readonly ListedFile[]): Promise<MediumSources[]
   const all: MediumSources[] = [];
   for (const medium of media)
     if (files.some(({ name }) => medium.reads(name)))
-      all.push({ medium, sources: await sourcesOf(medium, files, false, allConventions) });
+      all.push({ medium, sources: await sourcesOf(medium, files, false) });
   const scores = all.flatMap(({ medium, sources }) => (medium.isScore === true ? sources : []));
   const bytesIn = ({ medium, sources }: MediumSources): number => {
     const performances = belongingTo(medium.isScore === true ? [] : scores, sources);
@@ -130,7 +129,7 @@ async function withoutAnnotations(
   sources: readonly Source[],
   files: readonly ListedFile[],
 ): Promise<ListedFile[]> {
-  const { found } = await findAnnotations(sources, files, allConventions, inferDialect);
+  const { found } = await findAnnotations(sources, files, inferDialect);
   const naming = new Set(found.flatMap((each) => (each.rows.length > 0 ? each.files : [])));
   return files.filter((file) => !naming.has(file));
 }

@@ -105,10 +105,9 @@ describe('media data sets', () => {
 
   test('holds out the end of each file if there are few files', async () => {
     const plain = { files: [], labels: undefined };
-    const spec = { holdsOutAcrossClasses: true };
-    assert.deepEqual(holdOut([30, 0, 9], plain, 0.1, spec), { counts: [3, 0, 0], areWhole: false });
+    assert.deepEqual(holdOut([30, 0, 9], plain, 0.1), { counts: [3, 0, 0], areWhole: false });
     assert.equal(
-      holdOut(Array<number>(100).fill(1), plain, 0.29, spec).counts.filter(Boolean).length,
+      holdOut(Array<number>(100).fill(1), plain, 0.29).counts.filter(Boolean).length,
       29,
     );
     const path = await folder({ 'long.beads': Array.from({ length: 20 }, (_, at) => at) });

@@ -39,7 +39,7 @@ export async function openMedia(
   );
   try {
     checkStillUsable(problemsIn(records, set), set, spec.unusable, noun);
-    const held = share === undefined ? undefined : holdOut(records.counts, set, share, spec);
+    const held = share === undefined ? undefined : holdOut(records.counts, set, share);
     const chosen = recordsOf(records, held, split);
     checkHasSamples(records, set, chosen.ids.length, share, noun);
     const field: Field = { ...medium.fieldOf(format), medium: format };

@@ -6,7 +6,6 @@ import type { MediumFormat, Settings, TextRequest } from '@lockstep/shared';
 import type { Field } from '../common/dataset.ts';
 import type { ListedFile } from '../common/file-list.ts';
 import type { SampleKind } from '../layouts/sample-kind.ts';
-import type { Conventions } from '../specs/layouts.ts';
 
 /**
  * The numbers of one sample: tokens, with those that it began with and its end, or levels from 0 to
@@ -59,8 +58,6 @@ export interface Medium<Format extends MediumFormat = MediumFormat> {
   readonly settings: Settings;
   /** Whether a file may be of this kind, by its name. */
   reads(name: string): boolean;
-  /** Whether such a file has a format that is only recognised, to say how it is converted. */
-  needsConversion?(name: string): boolean;
   /**
    * The endings of its formats, each with a pattern of the first 64 bytes of a file, as Latin-1.
    * They tell what the cells of a Parquet file hold.
@@ -120,11 +117,7 @@ export interface MediumReader<Format extends MediumFormat = MediumFormat> {
    * may be something else count, such as images that are frames. Default: those that the medium
    * `reads`.
    */
-  sourcesAmong?(
-    files: readonly ListedFile[],
-    isAsked: boolean,
-    conventions: Conventions,
-  ): Promise<readonly Source[]>;
+  sourcesAmong?(files: readonly ListedFile[], isAsked: boolean): Promise<readonly Source[]>;
   /**
    * Decodes a source, in bounded memory, to records of `recordBytes`. The same bits on every
    * system. Throws `UnusableSource`.

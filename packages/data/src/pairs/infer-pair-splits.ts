@@ -3,7 +3,6 @@ import type { FileList, ListedFile } from '../common/file-list.ts';
 import { toPixels } from '../images/pixels.ts';
 import { readImageFile } from '../images/read-image.ts';
 import { createFoldersOf } from '../layouts/folder-names.ts';
-import { allConventions } from '../layouts/infer-conventions.ts';
 import { inferDialect } from '../layouts/infer-dialect.ts';
 import { splitsNamed } from '../layouts/infer-splits.ts';
 import type { PairSet } from '../layouts/pair-set.ts';
@@ -27,16 +26,14 @@ export async function inferPairSplits(
   const set = matchSides(images, sides, isPaired);
   const named = option ?? nameEvaluationFolder(set.files[0]);
   if (named === undefined) return {};
-  const conventions = { ...allConventions, skipsCompanions: false };
   const dialects: Record<string, Dialect> = {};
   const all = await surveyPairs(
     list,
     set,
-    conventions,
     async (file, ...rest) => (dialects[file.name] = await inferDialect(file, ...rest)),
   );
   const { train, heldOut } = splitsNamed(all, named);
-  return { splits: { train, heldOut, conventions, dialects } };
+  return { splits: { train, heldOut, dialects } };
 }
 
 /** Returns the `--splits` that holds out a folder such as `eval15`, if there is one beside others. */

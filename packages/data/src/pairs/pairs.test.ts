@@ -6,7 +6,7 @@ import { loadDataset, planData, type PlanRequest } from '../plan-data.ts';
 import type { Dataset } from '../common/dataset.ts';
 import { createFolders } from '../loading/testing.ts';
 import { datasetSpecSchema } from '../loading/spec.ts';
-import { newestReading } from '../legacy/former-rules.ts';
+import { newestReading } from '../loading/stored-data.ts';
 import { asOnLinux, refused } from '../testing.ts';
 
 const folderWith = await createFolders();

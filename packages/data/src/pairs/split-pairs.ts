@@ -6,7 +6,6 @@ import { surveyOf } from '../layouts/file-inventory.ts';
 import type { Both, PairSet } from '../layouts/pair-set.ts';
 import { imageKind } from '../layouts/sample-kind.ts';
 import { type Samples, samplesIn, trainingSplitOf } from '../layouts/splits.ts';
-import type { Conventions } from '../specs/layouts.ts';
 import type { PairLayout } from '../specs/pairs.ts';
 import { mapBoth, matchSides, splitFiles } from './match-pairs.ts';
 
@@ -14,12 +13,11 @@ import { mapBoth, matchSides, splitFiles } from './match-pairs.ts';
 export async function surveyPairs(
   list: FileList,
   { files, isPaired }: PairSet,
-  conventions: Conventions,
   dialectOf: DialectOf,
 ): Promise<Samples> {
   const others = { ...list, files: list.files.filter(({ name }) => !isAnyImage(name)) };
   const samples = isPaired ? files[0] : [...new Set(files.flat())];
-  return (await surveyOf(others, samples, imageKind, conventions, dialectOf)).all;
+  return (await surveyOf(others, samples, imageKind, false, dialectOf)).all;
 }
 
 /** Returns the `images` of the training and of the test split. */
@@ -34,9 +32,9 @@ export async function splitImages(
   }: Pick<PairLayout, 'sides' | 'isPaired' | 'splits' | 'testPart'>,
 ): Promise<Both<readonly ListedFile[]>> {
   if (splits === undefined) return splitFiles(images, testPart);
-  const { train, heldOut, conventions, dialects } = splits;
+  const { train, heldOut, dialects } = splits;
   const set = matchSides(images, sides, isPaired);
-  const all = await surveyPairs(list, set, conventions, async ({ name }) => dialects[name]);
+  const all = await surveyPairs(list, set, async ({ name }) => dialects[name]);
   const testing = heldOut[0] === undefined ? [] : samplesIn(all, heldOut[0]);
   return mapBoth([trainingSplitOf(all, train, heldOut).samples, testing], (samples) => {
     const chosen = new Set(samples);

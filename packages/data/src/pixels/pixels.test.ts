@@ -7,7 +7,7 @@ import { describe, test, type TestContext } from 'node:test';
 import { dataInputs, type DataSpecs, elementCount } from '@lockstep/shared';
 import type { Dataset } from '../common/dataset.ts';
 import { sampleSourceFor } from '../inputs/sample-source.ts';
-import { knownTableOf } from '../legacy/known-data.ts';
+import { knownTableOf } from '../loading/stored-data.ts';
 import { describeData } from '../loading/infer-kind.ts';
 import { loadDataset, planData, type PlanRequest } from '../plan-data.ts';
 import {

@@ -4,10 +4,9 @@ import { statFile } from '../common/data-file.ts';
 import { isJson, isJsonLines, isParquet, isTextTable, isWorkbook } from '../common/file-kinds.ts';
 import { refuseData } from '../common/refuse-data.ts';
 import { defaultStartBytes, startOfText } from '../common/text-reader.ts';
-import type { RecordFormat, TableLayout } from '../specs/rows.ts';
+import type { TableFormat, TableLayout } from '../specs/rows.ts';
 import { csvTable, loadCsv } from './csv-table.ts';
 import { inferSheetLayout, inferTextLayout, sampledRows } from './infer-layout.ts';
-import { currentTableRules, type TableRules } from './infer-rules.ts';
 import { readParquetTable } from './parquet-table.ts';
 import { recordOf, recordsOf } from './records.ts';
 import { refuseTable, type Table } from './table.ts';
@@ -22,11 +21,7 @@ const layoutCharacters = 2 ** 24;
  * Opens a table by a guessed format. `paths`: its file, or its shards of Parquet. Without `sheet`,
  * a workbook's largest is read. Throws `data-invalid`.
  */
-export async function sniffTable(
-  paths: readonly string[],
-  sheet?: string,
-  rules: TableRules = currentTableRules,
-): Promise<Table> {
+export async function sniffTable(paths: readonly string[], sheet?: string): Promise<Table> {
   const path = paths[0]!;
   if (isParquet(path)) return readParquetTable(paths);
   if (isWorkbook(path)) return sniffWorkbook(path, sheet);
@@ -41,7 +36,7 @@ export async function sniffTable(
     start += piece;
     if (start.length > layoutCharacters) break;
   }
-  return csvTable(text, inferTextLayout(path, start, rules) ?? refuseTable(path, 'it has no rows'));
+  return csvTable(text, inferTextLayout(path, start) ?? refuseTable(path, 'it has no rows'));
 }
 
 async function sniffWorkbook(path: string, sheet: string | undefined): Promise<Table> {
@@ -51,7 +46,7 @@ async function sniffWorkbook(path: string, sheet: string | undefined): Promise<T
       ? sheets.toSorted((left, right) => right.cellCount - left.cellCount)[0]
       : sheetCalled(path, sheets, sheet);
   if (chosen === undefined || chosen.cellCount === 0) refuseTable(path, 'it has no rows');
-  return sheetTable(path, sheets, chosen.name, inferSheetLayout(chosen.rows, currentTableRules));
+  return sheetTable(path, sheets, chosen.name, inferSheetLayout(chosen.rows));
 }
 
 /** The call with which pandas reads a table as it is read here. */
@@ -82,24 +77,21 @@ interface TableStart {
  * Finds the columns of a table in a file of text, and reads its first rows. Undefined without any.
  * Reads on until a row of data is whole, unless the file may be a text of one long line.
  */
-export async function startOfTable(
-  path: string,
-  rules: TableRules = currentTableRules,
-): Promise<TableStart | undefined> {
-  const mostBytes = rules.findsLongRows && isTextTable(path) ? maximumRow : defaultStartBytes;
+export async function startOfTable(path: string): Promise<TableStart | undefined> {
+  const mostBytes = isTextTable(path) ? maximumRow : defaultStartBytes;
   for (let bytes = defaultStartBytes; ; bytes *= 8) {
-    const table = tableInStart(path, await startOfText(path, bytes), rules);
+    const table = tableInStart(path, await startOfText(path, bytes));
     if (table?.rows[0] || bytes >= mostBytes || bytes >= (await statFile(path)).size) return table;
   }
 }
 
-function tableInStart(path: string, start: string, rules: TableRules): TableStart | undefined {
+function tableInStart(path: string, start: string): TableStart | undefined {
   const zero = start.indexOf('\0');
   if (zero >= 0)
     refuseData(
       `${path}: this is not a table, despite its name: line ${start.slice(0, zero).split('\n').length} has a NUL byte. Save it as CSV, or remove such bytes${unixAdvice(`: tr -d '\\000' < ${shellWord(path)} > table.csv`, '.')}`,
     );
-  const layout = inferTextLayout(path, start, rules);
+  const layout = inferTextLayout(path, start);
   if (layout === undefined) return undefined;
   const all = [...createRowReader(path, { ...layout, firstLine: 1 }).read(start)];
   const rows = all.filter(({ line }) => line >= layout.firstLine);
@@ -107,23 +99,17 @@ function tableInStart(path: string, start: string, rules: TableRules): TableStar
 }
 
 /** Guesses the format by which `recordsOf` reads a file. Throws `data-invalid`. */
-export async function inferRecordFormat(
-  path: string,
-  rules: TableRules = currentTableRules,
-): Promise<RecordFormat> {
+export async function inferRecordFormat(path: string): Promise<TableFormat> {
   if (isJsonLines(path) || isJson(path) || isParquet(path)) return {};
   if (isWorkbook(path)) return (await sniffTable([path])).format;
-  const { layout } = (await startOfTable(path, rules)) ?? {};
-  return { layout, ...(!rules.keepsRowsWhole && { cutsRows: true }) };
+  const { layout } = (await startOfTable(path)) ?? {};
+  return { layout };
 }
 
 /** The first rows of a table in any format, by the names of their columns. */
-export async function firstRecords(
-  path: string,
-  rules?: TableRules,
-): Promise<Readonly<Record<string, unknown>>[]> {
+export async function firstRecords(path: string): Promise<Readonly<Record<string, unknown>>[]> {
   if (!isParquet(path) && !isWorkbook(path)) {
-    const start = await startOfTable(path, rules);
+    const start = await startOfTable(path);
     if (start === undefined) return [];
     // Without a whole row, the names are known all the same.
     return (start.rows.length === 0 ? [{ cells: [] }] : start.rows).map(({ cells }) =>

@@ -1,6 +1,5 @@
 /** Guesses the separator of a table, and where its names and its rows are, from its first rows. */
 import type { TableLayout } from '../specs/rows.ts';
-import type { TableRules } from './infer-rules.ts';
 import { missingNumber } from './table-numbers.ts';
 import { createRowReader, filled, type Row } from './table-rows.ts';
 
@@ -20,11 +19,7 @@ const saysSeparator = /^sep=(.)\n/i;
 const beyondAllLines = Number.MAX_SAFE_INTEGER;
 
 /** Guesses the layout of a file of text from its `start`. Undefined without rows. */
-export function inferTextLayout(
-  path: string,
-  start: string,
-  rules: TableRules,
-): TableLayout | undefined {
+export function inferTextLayout(path: string, start: string): TableLayout | undefined {
   const said = saysSeparator.exec(start)?.[1];
   const candidates = (said === undefined ? separators : [said]).map((separator) =>
     candidateFor(path, start, separator),
@@ -33,7 +28,7 @@ export function inferTextLayout(
   // Rows of text have spaces too, but not the same number in each. A last column of names may
   // follow a tab.
   const isWorse = ({ width, rows }: Candidate): boolean =>
-    width === 1 || (rules.findsSpaces && rows.every(hasListOfNumbers));
+    width === 1 || rows.every(hasListOfNumbers);
   // Tables that were aligned by hand have two tabs here and there.
   const isAligned =
     start.includes('\t\t') &&
@@ -44,19 +39,19 @@ export function inferTextLayout(
   const fewest = Math.min(...candidates.map(({ others }) => others));
   const { separator, width, rows } = candidates.find(({ others }) => others === fewest)!;
   const own = rows.filter(({ line }) => said === undefined || line > 1);
-  const layout = inferHeader(own, width, rules);
+  const layout = inferHeader(own, width);
   return layout && { separator, ...layout };
 }
 
 /** Guesses the layout of a sheet that is not empty. */
-export function inferSheetLayout(rows: readonly Row[], rules: TableRules): TableLayout {
+export function inferSheetLayout(rows: readonly Row[]): TableLayout {
   const start = rows.slice(0, sampledRows);
   // Titles above the names, and remarks beside the table, fill fewer rows than the table does.
   const width = Math.max(
     ...start.map(({ cells }) => filled(cells)).filter((count, _, all) => isCommon(count, all)),
   );
   const narrow = start.map(({ line, cells }) => ({ line, cells: cells.slice(0, width) }));
-  return inferHeader(narrow, width, rules)!;
+  return inferHeader(narrow, width)!;
 }
 
 /**
@@ -74,26 +69,16 @@ function isCommon(count: number, counts: readonly number[]): boolean {
  * Finds the names of `width` columns in the first rows of a table. Rows with fewer cells above the
  * names are titles. Undefined if no row has that many cells.
  */
-function inferHeader(
-  rows: readonly Row[],
-  width: number,
-  rules: TableRules,
-): TableLayout | undefined {
+function inferHeader(rows: readonly Row[], width: number): TableLayout | undefined {
   const at = rows.findIndex(({ cells }) => filled(cells) === width);
   const first = rows[at];
   if (first === undefined) return undefined;
   const cells = first.cells.slice(0, width);
   const below = rows.slice(at + 1);
-  const areNumbered =
-    rules.findsNumberedNames && isMostlyNumeric(cells) && areNumberedNames(cells, below);
-  const beginsLikeNames =
-    rules.findsRepeatedWords && areNames(cells, below) && areWordsRepeated(cells, below);
+  const areNumbered = isMostlyNumeric(cells) && areNumberedNames(cells, below);
+  const beginsLikeNames = areNames(cells, below) && areWordsRepeated(cells, below);
   const hasNames = areNumbered || (areNames(cells, below) && !beginsLikeNames);
-  const hasUnits =
-    rules.findsNumberedNames &&
-    hasNames &&
-    below.length > 1 &&
-    areUnits(below[0]!, below.slice(1), rules);
+  const hasUnits = hasNames && below.length > 1 && areUnits(below[0]!, below.slice(1));
   const firstLine = hasNames ? (below[hasUnits ? 1 : 0]?.line ?? beyondAllLines) : first.line;
   return {
     width,
@@ -167,9 +152,8 @@ function areNumberedNames(cells: readonly string[], below: readonly Row[]): bool
 }
 
 /** Whether a row has words only where all others have numbers. */
-function areUnits({ cells }: Row, below: readonly Row[], rules: TableRules): boolean {
-  const noUnit = rules.findsSparseUnits ? missingNumber : /^$/;
-  const columns = cells.flatMap((cell, column) => (noUnit.test(cell) ? [] : [column]));
+function areUnits({ cells }: Row, below: readonly Row[]): boolean {
+  const columns = cells.flatMap((cell, column) => (missingNumber.test(cell) ? [] : [column]));
   const isNumber = (cell = ''): boolean => isNumeric(cell) || missingNumber.test(cell);
   const areNumbers = (column: number): boolean =>
     below.every((row) => isNumber(row.cells[column])) && isNumeric(below[0]!.cells[column]!);

@@ -7,31 +7,22 @@ import { bytesOf, type ListedFile } from '../common/file-list.ts';
 import { isTextual, startOfText } from '../common/text-reader.ts';
 import { startOfTable } from './infer-format.ts';
 import { isNumeric } from './infer-layout.ts';
-import { currentTableRules, type TableRules } from './infer-rules.ts';
 import { filled } from './table-rows.ts';
 
 /** Whether a file is a table of mostly numbers, by its first rows. */
-export async function isTableInText(
-  path: string,
-  rules: TableRules = currentTableRules,
-): Promise<boolean> {
+export async function isTableInText(path: string): Promise<boolean> {
   if (hasRecords(path) || /\.(md|gz)$/i.test(path) || !isTextual(await startOfText(path)))
     return false;
   const table = await startOfTable(path);
   if (table === undefined) return false;
   const { names, layout } = table;
-  const { hasNames, separator } = layout;
+  const { separator } = layout;
   const rows = table.rows.map(({ cells }) => cells);
-  const isRegular = !rules.findsTablesInText
-    ? /\.txt$/i.test(path) &&
-      hasNames &&
-      separator === '\t' &&
-      rows.every(({ length }) => length === names.length)
-    : names.length > 1 &&
-      2 *
-        rows.filter((cells) => cells.length >= names.length && filled(cells) <= names.length)
-          .length >
-        rows.length;
+  const isRegular =
+    names.length > 1 &&
+    2 *
+      rows.filter((cells) => cells.length >= names.length && filled(cells) <= names.length).length >
+      rows.length;
   // Lines of text have spaces too: `1 + 2 = 3`.
   const share = separator === ' ' ? 0.75 : 0.5;
   return (
@@ -45,11 +36,8 @@ export async function isTableInText(
 const mostFiles = 64;
 
 /** The files of a folder that are such tables, if they outweigh its texts. */
-export async function tablesAmong(
-  files: readonly ListedFile[],
-  rules: TableRules = currentTableRules,
-): Promise<ListedFile[]> {
-  if (files.length > mostFiles || !rules.findsTablesInText) return [];
+export async function tablesAmong(files: readonly ListedFile[]): Promise<ListedFile[]> {
+  if (files.length > mostFiles) return [];
   const tables: ListedFile[] = [];
   const texts: ListedFile[] = [];
   // Pipes and broken links have no size.

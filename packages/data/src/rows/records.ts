@@ -5,7 +5,7 @@ import { shellWord, unixAdvice } from '@lockstep/shared';
 import { isJson, isJsonLines, isParquet } from '../common/file-kinds.ts';
 import { refuseData } from '../common/refuse-data.ts';
 import { areLinesOfJson, readText, startOfText } from '../common/text-reader.ts';
-import type { RecordFormat } from '../specs/rows.ts';
+import type { TableFormat } from '../specs/rows.ts';
 import { openParquet, type ParquetValue } from './parquet.ts';
 import { readTable } from './read-table.ts';
 import { refuseChangedTable } from './table.ts';
@@ -34,7 +34,7 @@ interface ValueReaders {
 /** Reads the records of a file, whose name decides the format. Throws `data-invalid`. */
 export function recordsOf(
   path: string,
-  format: RecordFormat,
+  format: TableFormat,
   { parse = JSON.parse, parquetValue }: ValueReaders = {},
 ): AsyncGenerator<FileRecord> {
   if (isJsonLines(path)) return valuesOfLines(path, parse);
@@ -121,7 +121,7 @@ function parsed(parse: Parse, json: string, subject: string, advice: string): un
   }
 }
 
-async function* rowsOfSheet(path: string, format: RecordFormat): AsyncGenerator<FileRecord> {
+async function* rowsOfSheet(path: string, format: TableFormat): AsyncGenerator<FileRecord> {
   const table = await readTable([path], format);
   for await (const rows of table.portions())
     for (const { line, cells } of rows)
@@ -129,12 +129,9 @@ async function* rowsOfSheet(path: string, format: RecordFormat): AsyncGenerator<
 }
 
 /** Unlike a table of columns, the file is not loaded whole, and its rows may lack cells. */
-async function* rowsOfText(
-  path: string,
-  { layout, cutsRows }: RecordFormat,
-): AsyncGenerator<FileRecord> {
+async function* rowsOfText(path: string, { layout }: TableFormat): AsyncGenerator<FileRecord> {
   if (layout === undefined) return;
-  const reader = createRowReader(path, { ...layout, firstLine: layout.topLine }, cutsRows);
+  const reader = createRowReader(path, { ...layout, firstLine: layout.topLine });
   let names: readonly string[] | undefined;
   for await (const piece of readText(path))
     for (const { line, cells } of reader.read(piece)) {
@@ -142,7 +139,7 @@ async function* rowsOfText(
       if (line < layout.firstLine) continue;
       const location = `${path}: line ${line}`;
       const count = filled(cells);
-      if (count > names.length && !cutsRows)
+      if (count > names.length)
         refuseData(
           `${location} has ${count} columns, but the first row has ${names.length}. If a text in it contains '${layout.separator}', put the text into quotation marks.`,
         );

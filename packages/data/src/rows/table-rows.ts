@@ -35,11 +35,10 @@ interface RowReader {
 /** The most characters of a row. A longer one is a mistake: a quotation mark that is not closed. */
 export const maximumRow = 2 ** 27;
 
-/** Splits a table's text into rows. `path` is for messages. `cutsRows`: see `recordFormat`. */
+/** Splits a table's text into rows. `path` is for messages. */
 export function createRowReader(
   path: string,
   { separator = ',', firstLine }: Pick<TableLayout, 'separator' | 'firstLine'>,
-  cutsRows = false,
 ): RowReader {
   let waiting = '';
   let line = 1;
@@ -51,7 +50,7 @@ export function createRowReader(
     *read(piece) {
       waiting += separator === ' ' ? piece.replaceAll('\t', ' ') : piece;
       let start = 0;
-      for (let row; (row = rowAt(waiting, start, separator, cutsRows)) !== undefined;) {
+      for (let row; (row = rowAt(waiting, start, separator)) !== undefined;) {
         if (line >= firstLine && row.cells.some((cell) => cell !== '' && cell !== endOfFile))
           yield { line, cells: row.cells };
         line += row.lines;
@@ -77,12 +76,7 @@ interface FoundRow {
 }
 
 /** Reads the row that begins at `start`. Undefined if the text ends before the row does. */
-function rowAt(
-  text: string,
-  start: number,
-  separator: string,
-  cutsRows: boolean,
-): FoundRow | undefined {
+function rowAt(text: string, start: number, separator: string): FoundRow | undefined {
   const newline = text.indexOf('\n', start);
   if (newline < 0) return undefined;
   const line = text.slice(start, newline);
@@ -108,7 +102,7 @@ function rowAt(
     }
     const rest = at;
     while (at < text.length && text[at] !== separator && text[at] !== '\n') at += 1;
-    if (at === text.length && !cutsRows) return undefined;
+    if (at === text.length) return undefined;
     cells.push(cell + text.slice(rest, at).trim());
     if (text[at] !== separator) return { cells, end: at + 1, lines };
   }

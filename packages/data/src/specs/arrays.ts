@@ -9,15 +9,6 @@ export const arraysSpecSchema = z.object({
   kind: z.literal('arrays'),
   /** Whether IDX files store their images column by column. */
   isTransposed: z.boolean(),
-  /**
-   * Whether the name of an array may tell its split. Otherwise only archives have splits, and only
-   * if they have arrays that end in `_train` or `_test`.
-   */
-  findsSplitsInNames: z.boolean(),
-  /** Whether `true` is white as a pixel, and not the level 1. */
-  readsTrueAsWhite: z.boolean(),
-  /** Whether arrays in Fortran order are read. Otherwise they are unusable. */
-  readsFortranOrder: z.boolean().optional(),
   /** With these, the arrays are joined into the fields `image` and `label`. */
   classArrays: classArraysSchema.optional(),
   /** For the log: the array whose images are read, if others like it are left out. */

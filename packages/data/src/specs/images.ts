@@ -18,8 +18,6 @@ export const imagesSpecSchema = z.object({
   size: imageSizeSchema.optional(),
   /** Whether neither a flag nor the recipe gave that size. */
   isSizeChosen: z.boolean().optional(),
-  /** Whether images are turned upright by EXIF's orientation, and laid over white. */
-  adjustsPixels: z.boolean(),
   unusable: unusableSchema,
 });
 export type ImagesSpec = z.infer<typeof imagesSpecSchema>;

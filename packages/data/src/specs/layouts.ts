@@ -1,6 +1,6 @@
 /** The part of a spec that says where the splits, classes and captions of sample files are. */
 import { z } from 'zod';
-import { recordFormat } from './rows.ts';
+import { tableFormat } from './rows.ts';
 
 const columnsSchema = z.object({
   tables: z.array(z.string()).readonly(),
@@ -55,7 +55,7 @@ export const layoutSpecSchema = z.object({
 });
 export type LayoutSpec = z.infer<typeof layoutSpecSchema>;
 
-export const dialectSchema = recordFormat.extend({
+export const dialectSchema = tableFormat.extend({
   /** For a list, whose lines begin with a sample's name. `names`: those of its last columns. */
   list: z.object({ names: z.array(z.string()).optional() }).optional(),
 });
@@ -65,59 +65,3 @@ export type Dialect = z.infer<typeof dialectSchema>;
 /** The dialect of each such file by its name, with the SHA-256 of the file that it is of. */
 export const dialectsSchema = z.record(z.string(), dialectSchema.extend({ sha256: z.string() }));
 export type Dialects = z.infer<typeof dialectsSchema>;
-
-/** A regular expression, which is matched in either case. */
-const patternSchema = z.string().refine((source) => {
-  try {
-    return Boolean(new RegExp(source));
-  } catch {
-    return false;
-  }
-}, 'is not a regular expression');
-
-/** The names by which masks, thumbnails and the like are told from samples. */
-const companionNamesSchema = z.object({
-  /** The words that mark a file (`1_mask`) or a folder (`train_masks`), as alternatives. */
-  words: patternSchema,
-  /** Further names of their folders. */
-  folders: patternSchema,
-  /**
-   * The names of companions' folders that cannot be classes. Others (`with_mask`, `alpha`) count only if the
-   * images that they belong to are in `mainFolders`.
-   */
-  sureFolders: patternSchema,
-  mainFolders: patternSchema,
-});
-export type CompanionNames = z.infer<typeof companionNamesSchema>;
-
-/** The names for stored runs whose spec has none. They must not change. */
-export const firstCompanionNames: CompanionNames = {
-  words:
-    'masks?|masklabel|condlabel|seg|segmentations?|trimaps?|depth|alpha|matte|thumb(?:nail)?s?|gt|annotations?',
-  folders:
-    '(?:^|[ _-])(?:labels|ground[ _-]?truth)(?:[.]zip)?$|^(?:segmentation|conditioning|source$)',
-  sureFolders: 'masks|trimaps|annotations|labels|segmentation|truth|thumbnails|conditioning',
-  mainFolders: 'im(?:a?ge?s?)|photos|frames|target',
-};
-
-/**
- * The conventions that sort the files of a folder. They apply to each file, so a spec names them
- * and not their result. A change that sorts any file otherwise needs another value, or a new field.
- */
-export const conventionsSchema = z.object({
-  /** Whether masks, thumbnails and copies of samples are left out. */
-  skipsCompanions: z.boolean(),
-  companionNames: companionNamesSchema.default(firstCompanionNames),
-  /** Whether `1.rf.abc_mask.png` is a mask of `1.rf.abc.png`. */
-  findsMasksAfterDots: z.boolean(),
-  /** Whether a folder is a copy of another only if bytes agree, beside names and sizes. */
-  comparesCopies: z.boolean(),
-  /** Whether tables may name samples by the columns, endings and excerpt ids of media. */
-  matchesMediaNames: z.boolean(),
-  /**
-   * Whether media have container folders of their own (`wavs`), thumbnails are no frames, and
-   * formats that need conversion are sources.
-   */
-  knowsMediaLayouts: z.boolean(),
-});
-export type Conventions = z.infer<typeof conventionsSchema>;

@@ -9,11 +9,6 @@ export const mediaSpecSchema = z.object({
   format: z.custom<MediumFormat>((value) => typeof Object(value).kind === 'string'),
   /** A sentence for the log, if the format was chosen from the files. */
   formatSummary: z.string().optional(),
-  /**
-   * Whether whole files are held out also if each class has too few for its share. Otherwise the
-   * end of each file is.
-   */
-  holdsOutAcrossClasses: z.boolean(),
   unusable: unusableSchema,
 });
 export type MediaSpec = z.infer<typeof mediaSpecSchema>;

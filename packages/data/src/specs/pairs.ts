@@ -2,7 +2,7 @@
 import { z } from 'zod';
 import { unusableSchema } from '../common/unusable-files.ts';
 import { imageSizeSchema } from './images.ts';
-import { conventionsSchema, dialectSchema, splitSourceSchema } from './layouts.ts';
+import { dialectSchema, splitSourceSchema } from './layouts.ts';
 
 const folderSide = z.object({
   /**
@@ -47,7 +47,6 @@ export const pairLayoutSchema = z.object({
       train: splitSourceSchema,
       /** The first is the test split. None of them is trained on. */
       heldOut: z.array(splitSourceSchema).readonly(),
-      conventions: conventionsSchema,
       dialects: z.record(z.string(), dialectSchema),
     })
     .optional(),

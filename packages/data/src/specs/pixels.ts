@@ -1,7 +1,7 @@
 /** The part of a spec that says how arrays become images of bytes, with their channels last. */
 import { z } from 'zod';
 
-const pixelReadingSchema = z.object({
+export const pixelReadingSchema = z.object({
   field: z.string(),
   /** The shape of the field that recipes get. */
   shape: z.array(z.int().min(1)).readonly(),

@@ -22,19 +22,12 @@ export const tableLayout = z.object({
   beginsLikeNames: z.boolean(),
 });
 
-/** How a file becomes rows of cells. Empty for Parquet, which says so itself. */
+/** How a file becomes rows of cells, or records. Empty for JSON and Parquet, which say so themselves. */
 export const tableFormat = z.object({
   /** The sheet of a workbook. */
   sheet: z.string().optional(),
   layout: tableLayout.optional(),
 });
 
-/** How a file becomes records. Empty for JSON and Parquet. */
-export const recordFormat = tableFormat.extend({
-  /** Whether a row with a line break in quotes ends where a piece of the file does. */
-  cutsRows: z.literal(true).optional(),
-});
-
 export type TableLayout = z.infer<typeof tableLayout>;
 export type TableFormat = z.infer<typeof tableFormat>;
-export type RecordFormat = z.infer<typeof recordFormat>;

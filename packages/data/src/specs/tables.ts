@@ -1,8 +1,8 @@
 /** How a table is read, as plain JSON. `infer-table.ts` makes it, and `openTable` follows it. */
 import { z } from 'zod';
-import type { PixelReading } from './pixels.ts';
-import { type TableFormat, tableFormat } from './rows.ts';
-import { columnSchema, type TableSchema, tableSchema } from './table-schema.ts';
+import { pixelReadingSchema } from './pixels.ts';
+import { tableFormat } from './rows.ts';
+import { columnSchema, tableSchema } from './table-schema.ts';
 
 /** The test split may be replaced during a run, so its part of a spec names its files. */
 const testFormat = tableFormat.extend({ sha256: z.string() });
@@ -33,7 +33,7 @@ const pixelTableSpec = tableFormat.extend({
   furtherColumns,
   /** Whether the label is the last column, unless one is called so. Otherwise it is the first. */
   isLabelLast: z.boolean(),
-  /** Absent in a run that reads pixels by position, also those of tests and predictions. */
+  /** Absent if the model takes pixels by position, also those of tests and predictions. */
   pixelColumns: pixelColumns.optional(),
   /** With this, the other fields describe the table whose cells have been unpacked into columns. */
   packed: packedPixels.optional(),
@@ -102,13 +102,14 @@ export type ColumnTableSpec = z.infer<typeof columnTableSpec> & {
 export type TableSpec = ColumnTableSpec | PixelTableSpec;
 
 /** What commands know of a run's table without its files. A `TableSpec` is one. */
-export interface KnownTable extends TableFormat {
-  readonly schema?: TableSchema | undefined;
-  readonly isLabelLast?: boolean | undefined;
-  readonly pixelColumns?: PixelColumns | undefined;
+export const knownTableSchema = tableFormat.extend({
+  schema: tableSchema.optional(),
+  isLabelLast: z.boolean().optional(),
+  pixelColumns: pixelColumns.optional(),
   /** How the run has converted the rows of a table of pixels. */
-  readonly pixels?: PixelReading | undefined;
-}
+  pixels: pixelReadingSchema.optional(),
+});
+export type KnownTable = Readonly<z.infer<typeof knownTableSchema>>;
 
 /** The files of a table: one for each split, or shards of Parquet. */
 export interface TableFiles {

@@ -1,9 +1,9 @@
 /** How texts are read, as plain JSON. `infer-text.ts` makes it, and `openText` follows it. */
 import { z } from 'zod';
 import type { ReadOptions } from '../common/data-request.ts';
-import { recordFormat } from './rows.ts';
+import { tableFormat } from './rows.ts';
 
-const fileFormat = recordFormat.extend({
+const fileFormat = tableFormat.extend({
   /** The column of a table that holds its texts. */
   column: z.string().optional(),
 });
@@ -20,8 +20,6 @@ export const textFormats = z.object({
 
 export const textSpecSchema = textFormats.extend({
   kind: z.literal('text'),
-  /** Whether <|endoftext|> ends a text, also if the tokenizer would read it as letters. */
-  endsTextAtMark: z.boolean(),
 });
 
 export type FileFormat = z.infer<typeof fileFormat>;

@@ -1,5 +1,5 @@
 /** `@lockstep/data/tables`: the columns of a table, and their exact or private distributions. */
-export { choicesAsIn } from './earlier-table.ts';
+export { choicesAsIn, schemaOfFields } from './earlier-table.ts';
 export { exportedSchemaOf } from './exported-schema.ts';
 export { findColumns } from './table-schema.ts';
 export { describeColumns, type DescribedColumns } from './columns/describe-columns.ts';

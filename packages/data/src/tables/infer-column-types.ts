@@ -1,6 +1,5 @@
 /** Guesses the type of a column from its cells, and whether a model can learn from it. */
 import type { TableChoices } from '../common/data-request.ts';
-import type { TableRules } from '../rows/infer-rules.ts';
 import { quoted, type Table } from '../rows/table.ts';
 import { orderByMark } from '../rows/table-dates.ts';
 import type { ColumnSchema } from '../specs/table-schema.ts';
@@ -24,7 +23,7 @@ export const ignoredByOption = {
 } as const;
 
 export function columnOf(
-  { table, rules }: Evidence,
+  { table }: Evidence,
   profile: ColumnProfile,
   chosen: ChosenType | undefined,
   choices: TableChoices,
@@ -33,7 +32,7 @@ export function columnOf(
     profile;
   const type =
     chosen === undefined || chosen === 'ignore'
-      ? typeOf(profile, choices, rules)
+      ? typeOf(profile, choices)
       : (chosen.split('-')[0] as ColumnSchema['type']);
   if (type === 'text') return { name, type, role: 'ignored', why: whyUnreadable(table, profile) };
   if (chosen === 'ignore') return { name, type, ...ignoredByOption };
@@ -95,7 +94,6 @@ function areCodes(profile: ColumnProfile, isGenerated: boolean): boolean {
 function typeOf(
   profile: ColumnProfile,
   { hasTarget = false, isGenerated = false }: TableChoices,
-  rules: TableRules,
 ): ColumnSchema['type'] {
   const {
     name,
@@ -116,7 +114,7 @@ function typeOf(
       /date|datum/i.test(name) && profile.areWhole && least >= 1900_01_01 && greatest <= 2099_12_31;
     if (!hasTarget && !isGenerated) return 'number';
     if (areDays || (/\bdat(e|um)\b/.test(wordsOf(name)) && areSerialDates(profile))) return 'date';
-    return rules.findsCodes && areCodes(profile, isGenerated) ? 'category' : 'number';
+    return areCodes(profile, isGenerated) ? 'category' : 'number';
   }
   if (!hasTarget && areFewWords(profile)) return 'category';
   if (areDates) return 'date';

@@ -1,6 +1,5 @@
 /** What the guesses about a table's columns look at, and how options and people name columns. */
 import { refuseData, shortList } from '../common/refuse-data.ts';
-import type { TableRules } from '../rows/infer-rules.ts';
 import { quoted, type Table } from '../rows/table.ts';
 import type { ColumnProfile } from './column-profile.ts';
 import { fieldNames, findColumns } from './table-schema.ts';
@@ -14,7 +13,6 @@ export interface Evidence {
   readonly answerNames?: readonly string[] | undefined;
   /** `--fields`: options may call columns by these new names. */
   readonly renames?: string | undefined;
-  readonly rules: TableRules;
 }
 
 export type ChosenType = 'number' | 'category' | 'date' | 'date-dmy' | 'date-mdy' | 'ignore';

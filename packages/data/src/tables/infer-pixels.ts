@@ -1,7 +1,7 @@
 /** Guesses whether the rows of a table are images, and which of its columns are no pixels. */
 import type { DataKind } from '../common/data-kind.ts';
+import type { TableChoices } from '../common/data-request.ts';
 import { partIn } from '../common/split-names.ts';
-import type { TableRules } from '../rows/infer-rules.ts';
 import { firstRowOf, forEachRow, type Table } from '../rows/table.ts';
 import type { Row } from '../rows/table-rows.ts';
 import type { PackedPixels, PixelColumns, PixelTableSpec } from '../specs/tables.ts';
@@ -19,16 +19,15 @@ import {
 export async function holdsPixels(
   table: Table,
   further: readonly number[],
-  rules: TableRules,
   wanted: DataKind | undefined,
-  hasTarget = false,
+  { hasTarget = false, target }: TableChoices = {},
 ): Promise<boolean> {
   const narrow = withoutColumns(table, further);
-  const hasNames = table.hasNames && rules.checksPixelNames;
   const row = await firstRowOf(narrow);
   return (
-    isPixelTable({ ...narrow, hasNames }, row, wanted, hasTarget) ||
-    (rules.readsPixelNames && wanted !== 'numbers' && hasBytesBesideLabel(narrow, row))
+    isPixelTable(narrow, row, wanted, hasTarget) ||
+    // A table with --target is one of columns, unless it is one of pixels by position too.
+    (target === undefined && wanted !== 'numbers' && hasBytesBesideLabel(narrow, row))
   );
 }
 

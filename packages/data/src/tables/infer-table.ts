@@ -4,11 +4,17 @@ import type { DataRequest, TableChoices } from '../common/data-request.ts';
 import { isParquet } from '../common/file-kinds.ts';
 import { asRefusal } from '../common/refuse-data.ts';
 import { sniffTable } from '../rows/infer-format.ts';
-import { currentTableRules, type TableRules } from '../rows/infer-rules.ts';
 import { maximumCells, refuseLargeTable, type Table, withoutLine } from '../rows/table.ts';
-import type { ColumnTableSpec, PixelTableSpec, TableFiles, TableSpec } from '../specs/tables.ts';
+import type {
+  ColumnTableSpec,
+  KnownTable,
+  PixelTableSpec,
+  TableFiles,
+  TableSpec,
+} from '../specs/tables.ts';
 import type { TableSchema } from '../specs/table-schema.ts';
 import { type ColumnProfile, profileColumns } from './column-profile.ts';
+import { withTypesOf } from './earlier-table.ts';
 import { areFewWithUnit, hasRaggedZeros } from './infer-column-types.ts';
 import { decimalMarksOf } from './infer-decimal-marks.ts';
 import type { Evidence } from './infer-evidence.ts';
@@ -30,14 +36,19 @@ import { targetOf } from './table-schema.ts';
 
 export interface TableRequest extends Pick<
   DataRequest,
-  'table' | 'fields' | 'isPrivate' | 'holdOut' | 'groupBy'
+  'table' | 'fields' | 'isPrivate' | 'holdOut' | 'groupBy' | 'recipe'
 > {
   readonly wanted?: DataKind | undefined;
+  readonly trainedTable?: KnownTable | undefined;
 }
 
 /** Of the test split, only the names are looked at: `inferTestTable` adds it. Throws `data-invalid`. */
 export async function inferTable(files: TableFiles, request: TableRequest): Promise<TableSpec> {
-  const table = await sniffTable(files.train, request.table?.sheet);
+  const table = await sniffTable(
+    files.train,
+    request.trainedTable?.schema?.sheet ?? request.table?.sheet,
+  );
+  if (request.trainedTable?.schema !== undefined) return inferColumns(table, files, request);
   // Whoever asks for numbers, or names a target, has a use for further columns.
   const usesAll = request.wanted === 'numbers' || request.table?.target !== undefined;
   const form = usesAll ? undefined : await inferOtherForm(table);
@@ -48,68 +59,61 @@ export async function inferTable(files: TableFiles, request: TableRequest): Prom
 }
 
 /** Undefined unless the table holds images beside its `furtherColumns`. */
-export async function inferPixels(
+async function inferPixels(
   table: Table,
   furtherColumns: number[],
   { wanted, table: choices }: TableRequest,
-  rules: TableRules = currentTableRules,
 ): Promise<PixelTableSpec | undefined> {
-  // A table with --target is one of columns, unless it is one of pixels by position too.
-  const asked = choices?.target === undefined ? rules : { ...rules, readsPixelNames: false };
-  if (!(await holdsPixels(table, furtherColumns, asked, wanted, choices?.hasTarget)))
-    return undefined;
-  const isLabelLast = rules.findsLastLabel && (await endsWithLabel(table));
-  const byName = rules.readsPixelNames && {
-    pixelColumns: inferPixelColumns(withoutColumns(table, furtherColumns), isLabelLast),
-  };
-  return { kind: 'pixel-table', ...table.format, furtherColumns, isLabelLast, ...byName };
+  if (!(await holdsPixels(table, furtherColumns, wanted, choices))) return undefined;
+  const isLabelLast = await endsWithLabel(table);
+  const pixelColumns = inferPixelColumns(withoutColumns(table, furtherColumns), isLabelLast);
+  return { kind: 'pixel-table', ...table.format, furtherColumns, isLabelLast, pixelColumns };
 }
 
 /** The columns that were inferred last: a run asks before it has a recipe, and after. */
 let latest: { readonly key: string; readonly spec: ColumnTableSpec } | undefined;
 
-/** Infers how the columns of a table are read. A `known` schema is kept. */
-export async function inferColumns(
+/** Infers how the columns of a table are read. Those of a trained model keep their types. */
+async function inferColumns(
   table: Table,
   files: TableFiles,
   request: TableRequest,
-  rules: TableRules = currentTableRules,
-  known?: TableSchema,
 ): Promise<ColumnTableSpec> {
   const { table: { isPreferred: _, ...choices } = {}, fields, isPrivate, holdOut } = request;
   const options = [choices, fields, isPrivate, holdOut !== undefined && [request.groupBy]];
-  const key = JSON.stringify([table.stamp, table.format, files, options, rules, known]);
-  if (latest?.key !== key)
-    latest = { key, spec: await examineColumns(table, files, request, rules, known) };
+  const trained = request.trainedTable && [request.trainedTable.schema, request.recipe];
+  const key = JSON.stringify([table.stamp, table.format, files, options, trained]);
+  if (latest?.key !== key) latest = { key, spec: await examineColumns(table, files, request) };
   return latest.spec;
 }
 
 async function examineColumns(
   whole: Table,
   files: TableFiles,
-  { table: choices = {}, fields: renames, isPrivate = false, holdOut, groupBy }: TableRequest,
-  rules: TableRules,
-  known: TableSchema | undefined,
+  request: TableRequest,
 ): Promise<ColumnTableSpec> {
+  const { table: choices = {}, fields: renames, isPrivate = false, holdOut, groupBy } = request;
+  const { trainedTable, recipe } = request;
+  const known =
+    trainedTable?.schema?.columns.length === whole.names.length ? trainedTable.schema : undefined;
   const ofWhole = await profilesOf(whole, choices);
   const line = lineOfTotals(ofWhole);
   // In a private run, other rows may not decide whether a row is read.
-  const isLeftOut = line !== undefined && rules.dropsTotals && !isPrivate;
+  const isLeftOut = line !== undefined && !isPrivate;
   const table = isLeftOut ? withoutLine(whole, line) : whole;
   const profiles = isLeftOut ? await profilesOf(table, choices) : ofWhole;
   const contest = known === undefined && choices.hasTarget && (await namesBeside(table, files));
-  const evidence = { table, profiles, ...contest, renames, rules };
+  const evidence = { table, profiles, ...contest, renames };
   const votes =
     isPrivate && known === undefined ? await privateRulesFor(table, choices) : undefined;
-  const isGenerated = choices.isGenerated === true && rules.findsCodes;
-  const typed = known ?? inferSchema(evidence, { ...choices, isGenerated }, votes);
-  const schema = rules.stripsUnits ? typed : withUnitsAsCategories(typed, profiles);
+  const typed = known ?? inferSchema(evidence, choices, votes);
+  const schema = trainedTable && !known ? withTypesOf(typed, recipe?.data ?? {}, renames) : typed;
   const groupColumn =
     holdOut === undefined
       ? undefined
       : await inferGroupColumn(evidence, schema, groupBy, isPrivate);
   // Other rows may not decide a private row's split. Synthetic rows are compared with a random sample.
-  const mayBeSeries = rules.holdsOutLatest && !isPrivate && choices.isGenerated !== true;
+  const mayBeSeries = !isPrivate && choices.isGenerated !== true;
   const timeOrder =
     holdOut !== undefined && groupBy === undefined && mayBeSeries
       ? await inferTimeOrder(evidence, schema, groupColumn !== undefined)
@@ -160,18 +164,9 @@ async function namesBeside(
   };
 }
 
-function withUnitsAsCategories(schema: TableSchema, profiles: Evidence['profiles']): TableSchema {
-  const columns = schema.columns.map((column, index) =>
-    areFewWithUnit(profiles[index]!)
-      ? { ...column, type: 'category' as const, unit: undefined }
-      : column,
-  );
-  return { ...schema, columns };
-}
-
 /** Finds what the SHA-256 must cover: the schema, unless the files alone lead to it. */
 function alsoHashed(
-  { profiles, rules }: Evidence,
+  { profiles }: Evidence,
   schema: TableSchema,
   choices: TableChoices,
   isPrivate: boolean,
@@ -186,7 +181,9 @@ function alsoHashed(
   );
   const chosen = [targetOf(schema), choices.columns, choices.decimal, schema.sheet];
   if (isRetyped || chosen.some((each) => each !== undefined)) return 'schema';
-  return rules.stripsUnits && profiles.some(areFewWithUnit) ? 'units' : undefined;
+  const losesUnit = (profile: ColumnProfile, index: number): boolean =>
+    areFewWithUnit(profile) && (isPrivate || schema.columns[index]!.type !== 'category');
+  return profiles.some(losesUnit) ? 'units' : undefined;
 }
 
 function doubtsAbout(

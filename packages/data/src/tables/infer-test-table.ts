@@ -5,7 +5,6 @@
 import { sha256OfFiles } from '../common/file-identity.ts';
 import { refuseData, shortList } from '../common/refuse-data.ts';
 import { sniffTable } from '../rows/infer-format.ts';
-import { currentTableRules, type TableRules } from '../rows/infer-rules.ts';
 import { firstRowOf } from '../rows/table.ts';
 import type { TableFiles, TableSpec } from '../specs/tables.ts';
 import { profileColumns } from './column-profile.ts';
@@ -27,9 +26,8 @@ export async function inferTestTable(
   spec: TableSpec,
   { train, test: paths = [] }: TableFiles,
   request: Pick<TableRequest, 'table'>,
-  rules: TableRules = currentTableRules,
 ): Promise<TableSpec> {
-  const table = await sniffTable(paths, request.table?.sheet, rules);
+  const table = await sniffTable(paths, request.table?.sheet);
   await firstRowOf(table);
   const file = { ...table.format, sha256: await sha256OfFiles(paths) };
   const training = ['the training table', ...train.slice(0, 1)].join(' ');
@@ -37,7 +35,7 @@ export async function inferTestTable(
     const form = await inferOtherForm(table, true);
     if (form !== undefined) return { ...spec, test: { ...file, ...form } };
     const furtherColumns = inferFurtherColumns(table);
-    if (!(await holdsPixels(table, furtherColumns, rules, 'pictures')))
+    if (!(await holdsPixels(table, furtherColumns, 'pictures')))
       refuseData(`${table.path} does not hold pixels, but ${training} does.`);
     const byName = spec.pixelColumns && {
       pixelColumns: inferPixelColumns(withoutColumns(table, furtherColumns), spec.isLabelLast),
@@ -48,8 +46,7 @@ export async function inferTestTable(
   const indexes = findColumns(namesOf(schema.columns), namesBy(schema, table));
   if (indexes[schema.columns.findIndex(({ role }) => role === 'target')] === -1)
     refuseUnanswered(table, schema, 'has no column');
-  const separator = rules.findsCodes ? layout?.separator : undefined;
-  const marked = await withMarksOf(table, schema.columns, indexes, separator);
+  const marked = await withMarksOf(table, schema.columns, indexes, layout?.separator);
   if (marked.every(({ role }, at) => role === 'ignored' || indexes[at] === -1))
     refuseData(
       `${table.path} has none of the columns of ${training}. Its columns are ${shortList(table.names)}.`,
@@ -59,8 +56,6 @@ export async function inferTestTable(
     isCertain: true,
   }));
   const columns = marked.map(({ decimal }, at) => ({ index: indexes[at]!, decimal }));
-  const totalsLine = rules.dropsTotals
-    ? lineOfTotals(await profileColumns(table, marks))
-    : undefined;
+  const totalsLine = lineOfTotals(await profileColumns(table, marks));
   return { ...spec, test: { ...file, columns, totalsLine } };
 }

@@ -3,9 +3,7 @@ import { join } from 'node:path';
 import { describe, test } from 'node:test';
 import { type DataInput, LockstepError } from '@lockstep/shared';
 import { sampleSourceFor } from '../inputs/sample-source.ts';
-import { newestReading } from '../legacy/former-rules.ts';
-import { knownTableOf } from '../legacy/known-data.ts';
-import type { StoredData } from '../legacy/stored-data.ts';
+import { knownTableOf, type StoredData } from '../loading/stored-data.ts';
 import { createFolders, storedBy } from '../loading/testing.ts';
 import { loadDataset } from '../plan-data.ts';
 import { refused, valuesOf } from '../testing.ts';
@@ -122,7 +120,6 @@ describe('pixel tables', () => {
     const byPosition = JSON.parse(JSON.stringify(byName), (key, value: unknown) =>
       key === 'pixelColumns' ? undefined : value,
     ) as StoredData;
-    const withoutSpec: StoredData = { reading: newestReading, decisions: [] };
     const inputs = [
       { name: 'real', field: 'image', spec: { shape: [11, 11, 1], range: [0, 255] } },
     ] as unknown as DataInput[];
@@ -130,7 +127,6 @@ describe('pixel tables', () => {
     for (const [stored, expected] of [
       [byName, image],
       [byPosition, alphabetical],
-      [withoutSpec, alphabetical],
     ] as const) {
       for (const split of ['train', 'test'] as const)
         assert.deepEqual(valuesOf(await loadDataset({ path, split, stored }), 'image'), [
@@ -144,9 +140,6 @@ describe('pixel tables', () => {
         assert.deepEqual(Array.from(sample.values[0]!, Math.round), expected);
       }
     }
-    assert.deepEqual(
-      hashes.map((hash) => hash === hashes[2]),
-      [false, true, true],
-    );
+    assert.notEqual(hashes[0], hashes[1]);
   });
 });

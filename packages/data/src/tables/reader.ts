@@ -18,14 +18,14 @@ import { hasOwnTestRows, openTable } from './table-dataset.ts';
 
 export const tableReader: Reader<TableSpec, FoundSplits> = {
   infer: async (found, request, listings, { testsBeside }) =>
-    inferTable(
-      await tableFilesOf(found, testsBeside, listings),
-      searchFor(request, request.path!, listings),
-    ),
-  async withTestSplit(spec, { found }, request, rules) {
+    inferTable(await tableFilesOf(found, testsBeside, listings), {
+      ...request,
+      ...searchFor(request, request.path!, listings),
+    }),
+  async withTestSplit(spec, { found }, request) {
     const { format, paths } = filesOfSplit(found, 'test');
     if (format !== 'table' || spec.test?.sha256 === (await sha256OfFiles(paths))) return spec;
-    return inferTestTable(spec, { train: found.train.paths, test: paths }, request, rules);
+    return inferTestTable(spec, { train: found.train.paths, test: paths }, request);
   },
   async open(spec, plan) {
     const { found } = plan;
@@ -40,7 +40,7 @@ export const tableReader: Reader<TableSpec, FoundSplits> = {
 };
 
 /** The tables from which a target is guessed. A contest has an example of answers beside its test split. */
-export async function tableFilesOf(
+async function tableFilesOf(
   found: FoundSplits,
   test: readonly string[] = [],
   listings: Listings,

@@ -8,11 +8,8 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, describe, test } from 'node:test';
 import { gzipSync } from 'node:zlib';
-import { type Recipe, sha256 } from '@lockstep/shared';
+import { type Recipe } from '@lockstep/shared';
 import type { Dataset } from '../common/dataset.ts';
-import { newestReading } from '../legacy/former-rules.ts';
-import { knownTableOf } from '../legacy/known-data.ts';
-import { fromStored } from '../legacy/stored-data.ts';
 import { describeData } from '../loading/infer-kind.ts';
 import { loadDataset, planData, type PlanRequest } from '../plan-data.ts';
 import { loadAsRun, refused, valuesOf, writeFiles } from '../testing.ts';
@@ -311,49 +308,13 @@ describe('table data sets', () => {
     );
   });
 
-  test('keeps categories unchanged for recipes without a target and for older runs', async () => {
+  test('keeps categories unchanged for recipes without a target', async () => {
     const content = 'month,day,weight\nMay 2020,2020-01-02,5 kg\nJune 2020,NA,7 kg\n';
     const namesOf = async (more: Partial<PlanRequest>): Promise<unknown[]> =>
       (await open(content, 'a.csv', more)).fields.map(({ names }) => names);
     const months = ['June 2020', 'May 2020'];
     const days = ['2020-01-02', 'NA'];
     assert.deepEqual(await namesOf({}), [months, days, undefined]);
-    const stored = fromStored({ lockstepVersion: '0.6.1' });
-    assert.deepEqual(await namesOf({ stored }), [months, days, ['5 kg', '7 kg']]);
-    assert.equal((await open(content, 'a.csv', { stored })).computeSha256(), sha256(content));
-  });
-
-  test('a run of 0.9.0 keeps its stored layout instead of inferring another', async () => {
-    const layout = {
-      separator: ';',
-      width: 3,
-      topLine: 2,
-      firstLine: 3,
-      hasNames: true,
-      areNumbered: false,
-      hasUnits: false,
-      beginsLikeNames: false,
-    };
-    const content = `Cars of 1970\n${german}`;
-    await writeFiles(directory, { 'titled.csv': content });
-    const first = await loadAsRun({ path: join(directory, 'titled.csv'), split: 'train' });
-    const known = knownTableOf(first.stored);
-    assert.deepEqual(known.layout, layout);
-    const resumed = (text: string, changes: object): Promise<Dataset> =>
-      open(text, 'cars.csv', {
-        stored: {
-          reading: newestReading,
-          decisions: [
-            { topic: 'table layout', summary: '', value: { ...layout, ...changes } },
-            { topic: 'columns', summary: '', value: known.schema },
-          ],
-        },
-      });
-    assert.deepEqual(read(await resumed(content, {})), wanted);
-    const withUnits = await resumed(content, { hasUnits: true, firstLine: 4 });
-    assert.deepEqual(valuesOf(withUnits, 'mpg'), [24, 30.25]);
-    // It is another file, as its SHA-256 will show.
-    assert.equal((await resumed(`${german}1;2;usa\n`.replaceAll(';', '\t'), {})).count, 4);
   });
 
   test('rejects a table that no longer fits the stored spec, but re-infers a replaced test split', async () => {

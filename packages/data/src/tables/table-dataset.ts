@@ -36,7 +36,7 @@ import {
   type TimedRows,
 } from './time-order.ts';
 
-type TableOptions = Pick<ReadOptions, 'split' | 'holdOut' | 'isIndependent' | 'recipe' | 'fields'>;
+type TableOptions = Pick<ReadOptions, 'split' | 'holdOut' | 'isPrivate' | 'recipe' | 'fields'>;
 
 /** `timed`: the rows of a time series, which a later table continues. */
 type TrainingTable = Dataset & { readonly timed?: TimedRows | undefined };
@@ -95,12 +95,12 @@ async function openTraining(
   options: TableOptions,
 ): Promise<TrainingTable> {
   const { stamp } = await identityOf(paths);
-  const key = [stamp, { ...spec, test: undefined }, options.holdOut, options.isIndependent];
+  const key = [stamp, { ...spec, test: undefined }, options.holdOut, options.isPrivate];
   return latestTraining(key, async () => {
     const table = await readTable(paths, spec);
     // With named classes, one row of a private run could change the numbers of all others.
     const dataset = await (spec.kind === 'pixel-table'
-      ? pixelDataset(table, spec, options.isIndependent ? 'bytes' : 'any', 'train')
+      ? pixelDataset(table, spec, options.isPrivate ? 'bytes' : 'any', 'train')
       : columnDataset(table, spec, options));
     return { ...dataset, decisions: [...decisionsOnLayout(table), ...dataset.decisions!] };
   });
@@ -138,7 +138,7 @@ async function pixelDataset(
 async function columnDataset(
   whole: Table,
   spec: ColumnTableSpec,
-  { holdOut, isIndependent }: TableOptions,
+  { holdOut, isPrivate: isIndependent = false }: TableOptions,
 ): Promise<TrainingTable> {
   const { schema, totals, groupColumn, timeOrder } = spec;
   if (schema.columns.length !== whole.names.length) refuseChangedTable(whole.path);

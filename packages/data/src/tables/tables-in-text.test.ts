@@ -9,8 +9,7 @@ import { join } from 'node:path';
 import { after, describe, test } from 'node:test';
 import { type DataInput, LockstepError } from '@lockstep/shared';
 import { sampleSourceFor } from '../inputs/sample-source.ts';
-import { newestReading } from '../legacy/former-rules.ts';
-import { knownTableOf } from '../legacy/known-data.ts';
+import { knownTableOf } from '../loading/stored-data.ts';
 import { describeData } from '../loading/infer-kind.ts';
 import { loadDataset } from '../plan-data.ts';
 import { loadAsRun, refused, valuesOf, writeFiles } from '../testing.ts';
@@ -50,7 +49,7 @@ describe('tables in text files', () => {
         assert.equal((await describeData(path)).kind, 'numbers');
         const dataset = await loadDataset({ path, split: 'train', table });
         assert.deepEqual([dataset.count, dataset.fields.length], [12, 3]);
-        const stored = { reading: newestReading, decisions: dataset.decisions! };
+        const { stored } = await loadAsRun({ path, split: 'train', table });
         assert.equal(
           (await loadDataset({ path, split: 'train', table, stored })).computeSha256(),
           dataset.computeSha256(),

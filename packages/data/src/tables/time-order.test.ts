@@ -5,7 +5,6 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, describe, test } from 'node:test';
 import type { Recipe } from '@lockstep/shared';
-import { newestReading } from '../legacy/former-rules.ts';
 import { loadDataset, type PlanRequest } from '../plan-data.ts';
 import { loadAsRun, said, valuesOf, writeFiles } from '../testing.ts';
 
@@ -114,8 +113,7 @@ describe('a table that a date orders', () => {
     const random = await heldOutDays(text, { groupBy: 'none' });
     assert.notDeepEqual(random, lastFifth);
     const withSpec = { ...stored, spec: { ...stored.spec!, groupBy: undefined } };
-    for (const run of [withSpec, { reading: newestReading, decisions: [] }])
-      assert.deepEqual(await heldOutDays(text, { stored: run }), random);
+    assert.deepEqual(await heldOutDays(text, { stored: withSpec }), random);
   });
 
   test('has another SHA-256 than with a random split', async () => {

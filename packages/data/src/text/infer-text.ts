@@ -6,7 +6,6 @@ import { isTextTable } from '../common/file-kinds.ts';
 import { refuseData } from '../common/refuse-data.ts';
 import { firstRecords, inferRecordFormat } from '../rows/infer-format.ts';
 import { isNumeric } from '../rows/infer-layout.ts';
-import { currentTableRules, type TableRules } from '../rows/infer-rules.ts';
 import { cellOf } from '../rows/table.ts';
 import type { FileFormat, TextFiles, TextSpec } from '../specs/text.ts';
 import { defaultTextField, textOf, textOfRecord, type TextRecord } from './texts-of-files.ts';
@@ -16,21 +15,19 @@ import { fieldIn } from './text-dataset.ts';
 export async function inferText(
   files: TextFiles,
   { fields }: Pick<DataRequest, 'fields'>,
-  rules?: TableRules,
 ): Promise<TextSpec> {
-  const formats = await inferFormats(files.paths, fieldIn(files, fields).from, rules);
-  return { kind: 'text', formats, endsTextAtMark: true };
+  const formats = await inferFormats(files.paths, fieldIn(files, fields).from);
+  return { kind: 'text', formats };
 }
 
 /** Guesses the format of each table among `paths` and, with a `field`, its column of texts. */
 export async function inferFormats(
   paths: readonly string[],
   field?: string,
-  rules: TableRules = currentTableRules,
 ): Promise<FileFormat[]> {
   const ofTable = async (path: string): Promise<FileFormat> => ({
-    column: field === undefined ? undefined : await inferColumn(path, field, rules),
-    ...(await inferRecordFormat(path, rules)),
+    column: field === undefined ? undefined : await inferColumn(path, field),
+    ...(await inferRecordFormat(path)),
   });
   const formats: FileFormat[] = [];
   for (const path of paths) formats.push(isTextTable(path) ? await ofTable(path) : {});
@@ -38,8 +35,8 @@ export async function inferFormats(
   return formats.slice(0, formats.findLastIndex((each) => !isDeepStrictEqual(each, last)) + 2);
 }
 
-async function inferColumn(path: string, field: string, rules: TableRules): Promise<string> {
-  const records = await firstRecords(path, rules);
+async function inferColumn(path: string, field: string): Promise<string> {
+  const records = await firstRecords(path);
   if (records.length === 0)
     refuseData(
       `${path}: this is not a table, despite its name: its first rows do not form columns. Save it as CSV.`,
@@ -59,8 +56,8 @@ async function inferColumn(path: string, field: string, rules: TableRules): Prom
 /**
  * Whether a table holds texts rather than numbers: columns called input and output may hold either.
  */
-export async function holdsTexts(path: string, { findsLongRows }: TableRules): Promise<boolean> {
-  const records = await firstRecords(path, { ...currentTableRules, findsLongRows });
+export async function holdsTexts(path: string): Promise<boolean> {
+  const records = await firstRecords(path);
   const column = textColumn(records, defaultTextField);
   if (column === undefined || (column !== defaultTextField && areMeasurements(records)))
     return false;

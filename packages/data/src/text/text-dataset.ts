@@ -46,7 +46,7 @@ export async function openText(
     recipe === undefined ? shortestSample : lengthOf(recipe, { source, field }, stored);
   const texts = { files: withFormats(spec, files, options), field: from };
   const tokens = await openTokens(
-    { ...texts, endsTextAtMark: spec.endsTextAtMark, tokenizer, tokenizerSha256: stored?.sha256 },
+    { ...texts, tokenizer, tokenizerSha256: stored?.sha256 },
     opening,
   );
   const byDefault = isOfSplit ? undefined : defaultTestSplit;

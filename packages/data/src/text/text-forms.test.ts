@@ -8,7 +8,6 @@ import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, describe, test } from 'node:test';
-import { fromStored } from '../legacy/stored-data.ts';
 import { describeData } from '../loading/infer-kind.ts';
 import { loadDataset } from '../plan-data.ts';
 import {
@@ -250,14 +249,5 @@ describe('text file formats', () => {
       assert.equal(await read(path, { fields }), `${long}\0short\0`);
       assert.equal((await describeData(path)).kind, 'text');
     }
-  });
-
-  test('a run of 0.9.0 keeps ignoring a table with an overlong first row', async () => {
-    const path = await place({
-      'a.csv': `text\n${'word '.repeat(60_000)}\n`,
-      'b.csv': 'text\nshort\n',
-    });
-    const stored = fromStored({ data: { reading: 7, decisions: [] } });
-    assert.equal(await read(path, { stored }), 'short');
   });
 });

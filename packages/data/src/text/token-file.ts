@@ -9,10 +9,9 @@ import { cacheFolder } from '../common/cache.ts';
 import { createWriter, openCached } from '../common/cached-file.ts';
 import { type DataFile, openByPosition, residentFile } from '../common/data-file.ts';
 import { checkPath } from '../common/refuse-data.ts';
-import type { TextSpec } from '../specs/text.ts';
 import { type TextSource, textsOf } from './texts-of-files.ts';
 
-interface Texts extends TextSource, Pick<TextSpec, 'endsTextAtMark'> {
+interface Texts extends TextSource {
   readonly tokenizer: Tokenizer;
   /** SHA-256 of the tokenizer. Undefined for the tokenizer of bytes. */
   readonly tokenizerSha256: string | undefined;
@@ -65,13 +64,7 @@ export async function openTokens(
   const files = facts.map(
     ({ size, mtimeMs }, index) => `${JSON.stringify(texts.files[index])} ${size} ${mtimeMs}`,
   );
-  const stamp = [
-    conversion,
-    texts.endsTextAtMark,
-    texts.field,
-    texts.tokenizerSha256,
-    ...files,
-  ].join('\n');
+  const stamp = [conversion, texts.field, texts.tokenizerSha256, ...files].join('\n');
   const path = join(cacheFolder('tokens'), sha256(stamp));
   const opened = latest?.stamp === stamp ? latest.file.deref() : undefined;
   let file = recompute ? undefined : (opened ?? openCached(path, stamp));
@@ -105,14 +98,14 @@ async function convert(texts: Texts, path: string, stamp: string): Promise<DataF
  * token that ends a text.
  */
 async function* tokensOf(texts: Texts): AsyncGenerator<Uint8Array> {
-  const { tokenizer, endsTextAtMark } = texts;
+  const { tokenizer } = texts;
   const Tokens = arrayFor(tokenizer);
   const bytesOf = (tokens: readonly number[]): Uint8Array =>
     new Uint8Array(Tokens.from(tokens).buffer);
   const encoder = new TextEncoder();
   const end = bytesOf(tokenizer.endOfText === undefined ? [] : [tokenizer.endOfText]);
   // Other tokenizers than GPT-2's would read the mark as letters.
-  const isToken = !endsTextAtMark || tokenizer.encode(mark).length === 1;
+  const isToken = tokenizer.encode(mark).length === 1;
   let count = 0;
   let isMarked = false;
   for await (const text of textsOf(texts)) {

@@ -179,12 +179,16 @@ async function readRealImages(
 
 function withoutTestSplit(
   error: unknown,
-  { dataRequest }: TrainedModel,
+  { dataRequest, dataDecisions }: TrainedModel,
   isNeeded: boolean,
   log: Logger,
 ): undefined {
-  if (!(error instanceof LockstepError) || dataRequest.holdOut !== undefined) throw error;
-  const sentence = `${error.message} A run keeps the samples that it began with, so --hold-out needs a new run.`;
+  if (!(error instanceof LockstepError)) throw error;
+  const isLearned = dataDecisions?.spec?.hasLearnedTest === true;
+  if (dataRequest.holdOut !== undefined && !isLearned) throw error;
+  const sentence = isLearned
+    ? error.message
+    : `${error.message} A run keeps the samples that it began with, so --hold-out needs a new run.`;
   if (isNeeded) throw new LockstepError(error.code, sentence, { cause: error });
   log.info(`${sentence} The scores that need a test split are left out.`);
 }

@@ -40,7 +40,11 @@ export async function evaluateMedia(
   const read = (split: 'train' | 'test'): Promise<Samples> =>
     withSplit(model, split, (dataset) => readSpacedSamples(dataset, media, mostReal));
   log.info(`Reading the samples to compare with: ${model.dataset.source}.`);
-  const references = { training: await read('train'), heldOut: await read('test') };
+  const training = await read('train');
+  const hasHeldOut = model.dataDecisions.spec?.hasLearnedTest !== true;
+  if (!hasHeldOut)
+    log.info('The training samples stand in for the held-out ones, which are no longer unseen.');
+  const references = { training, heldOut: hasHeldOut ? await read('test') : training };
   const { backend, ...generated } = await generateSet(context, media, flags.count);
   log.info('Measuring the generated samples, the held-out ones and a baseline.');
   const baseline = scores.baseline(references, media.format);
@@ -51,20 +55,28 @@ export async function evaluateMedia(
     const [heldOut, ofBaseline] = others.map(
       (all) => all.find(({ name }) => name === measure.name)?.value,
     );
-    return { ...measure, generated: value, heldOut, baseline: ofBaseline };
+    return {
+      ...measure,
+      generated: value,
+      heldOut: hasHeldOut ? heldOut : undefined,
+      baseline: ofBaseline,
+    };
   });
   log.info('Looking for copies of the training data.');
   const notice = await findCopies(generated.samples, media, model);
   const samples = generated.samples.length;
   const facts = [
     ['Recipe', `${model.recipe.name}, step ${model.step}`],
-    ['Data', `${model.dataset.source}, ${references.heldOut.samples.length} held-out samples`],
+    [
+      'Data',
+      `${model.dataset.source}, ${hasHeldOut ? references.heldOut.samples.length : 'no'} held-out samples`,
+    ],
     ['Samples', `${samples}, seed ${seed}, generated on ${backend}`],
     ['Baseline', baseline.name],
   ] as const;
   const sets = Object.entries({
     'Generated, not chosen': generated,
-    'Held out': references.heldOut,
+    [hasHeldOut ? 'Held out' : 'Training']: references.heldOut,
     Baseline: baseline,
   });
   const sections = [

@@ -2,6 +2,7 @@
 import {
   counted,
   hasTestSplit,
+  learnedTestRefusal,
   loadDataset,
   planData,
   planOtherData,
@@ -90,7 +91,9 @@ async function findOwnSplits(
   );
   const ofTraining = all.filter(([, { split }]) => split === 'train');
   if (ofTraining.length === all.length || (await opensTestSplit(plan.request))) return all;
-  const sentence = `The run's data has no test split for the evaluations of the recipe '${recipe.name}'. Give --data other samples to score, or train with --hold-out 0.1.`;
+  const sentence = plan.dataDecisions.spec?.hasLearnedTest
+    ? learnedTestRefusal
+    : `The run's data has no test split for the evaluations of the recipe '${recipe.name}'. Give --data other samples to score, or train with --hold-out 0.1.`;
   if (isAlone && ofTraining.length === 0) throw new LockstepError('data-invalid', sentence);
   log.info(sentence);
   return ofTraining;

@@ -21,7 +21,6 @@ import {
   type PlanRequest,
   type Dataset,
   type Decision,
-  formerRulesOf,
   labelsTopic,
   loadDataset,
   sentenceOf,
@@ -144,9 +143,8 @@ export async function inspect(argv: readonly string[]): Promise<number> {
     for (const decision of mergeDecisions(about?.data, [
       ...(dataset.decisions ?? []),
       ...model.description.decisions,
-    ]).decisions)
+    ]))
       printDecision(withClassSizes(decision, model));
-    printFormerRules(about);
     for (const note of dataset.notes ?? []) print(note);
     const inputs = dataInputs(model.recipe);
     print(
@@ -204,12 +202,6 @@ function printRecipe(
   if (about?.hasNoEpsilon) print(noGuarantee);
   else if (about?.privacy !== undefined)
     print(`Privacy: epsilon ${about.privacy.epsilon}, delta ${about.privacy.delta}`);
-}
-
-function printFormerRules(about: RunMetadata | undefined): void {
-  const rules = formerRulesOf(about?.data);
-  if (rules.length > 0) print('The run keeps these rules of the release with which it began:');
-  for (const rule of rules) print(`    ${rule}`);
 }
 
 /** Lists the classes as the model has them, below the decision on where they come from. */

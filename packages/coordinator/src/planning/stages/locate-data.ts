@@ -2,6 +2,7 @@
 import { type Listings, planData, type PlanRequest } from '@lockstep/data/core';
 import type { NumberSpec, Recipe, RecipeArguments } from '@lockstep/shared';
 import { type DataFlags, requestOf, tableChoicesOf } from '../../training/data/open-data.ts';
+import { findChangedReading, logChangedReading } from '../changed-reading.ts';
 import { firstNamedBase } from '../initial-weights/bases.ts';
 import { locateModel } from '../initial-weights/source.ts';
 import type { ConfiguredModel, LocatedData, PlanContext } from '../plan.ts';
@@ -34,9 +35,14 @@ export async function locateData(
       given !== undefined && needsClasses(needs, given.settings) && !hasOwnClasses(recipe, given),
   };
   // A command that reads no samples must work when the files are gone.
-  if (open !== undefined) return { request, spec: stored?.data?.spec, tokenizer };
+  if (open !== undefined) return { request, spec: undefined, tokenizer };
   const plan = await planData(request, listings);
-  return { request: plan, spec: plan.spec, tokenizer };
+  const changed = stored && (await findChangedReading(plan, recipe, stored, listings));
+  if (changed === undefined) return { request: plan, spec: plan.spec, tokenizer };
+  const { spec, change } = changed;
+  logChangedReading(change, spec.hasLearnedTest === true, log);
+  const reread = { ...plan, spec };
+  return { request: reread, spec, change, tokenizer };
 }
 
 /** Whether a recipe sets a number of classes itself, and so expects the labels of the files. */

@@ -8,6 +8,7 @@ import { ResumeRefusal } from '../../options/resume-refusal.ts';
 import { openHeldOut } from '../../training/data/held-out.ts';
 import { openData } from '../../training/data/open-data.ts';
 import { type Batch, type BatchFlags, checkBatchMemory, chooseBatch } from '../batch.ts';
+import { checkClasses, refuseChangedReading } from '../changed-reading.ts';
 import type { ConfiguredModel, LocatedData, PlanContext, TrainingData } from '../plan.ts';
 
 type Flags = BatchFlags & Pick<Options, 'data' | 'seed' | 'verifyData' | 'epsilon'>;
@@ -28,6 +29,8 @@ export async function openTrainingData(
   const mostSamples = ({ batchSize }: Batch): number =>
     flags.epsilon === undefined ? batchSize : largestBatch(batchSize);
   const rethrow = (error: unknown): never => {
+    if (located.change !== undefined && error instanceof UnfitDataError)
+      throw refuseChangedReading(error.message, error);
     const isForBuiltIn = file === undefined && error instanceof UnfitDataError;
     throw isForBuiltIn ? withAdvice(error, recipe.name, stored && flags.data) : error;
   };
@@ -46,6 +49,12 @@ export async function openTrainingData(
   const batchSizeFor = (samples: number): number =>
     mostSamples((batch = checkedBatch(flags, samples)));
   const dataset = await open({ ...reading, batchSizeFor }).catch(rethrow);
+  try {
+    if (located.change !== undefined) checkClasses(recipe, dataset, stored!.data!);
+  } catch (error) {
+    await dataset.close();
+    throw error;
+  }
   for (const decision of description.decisions)
     if (decision.isObvious !== true)
       log[decision.isWarning === true ? 'warn' : 'info'](sentenceOf(decision));

@@ -33,7 +33,7 @@ const mostStepsBetweenScores = 1000;
 export function planSchedule(
   flags: Flags,
   { recipe }: ConfiguredModel,
-  { dataset, batch }: TrainingData,
+  { dataset, batch, spec, change }: TrainingData,
   { stored }: Pick<PlanContext, 'stored'>,
 ): ExplainedSchedule {
   const phases = planPhases(recipe);
@@ -42,7 +42,9 @@ export function planSchedule(
   // A change of length moves no evaluation, so that --config repeats them all.
   const { plannedSteps = totalSteps } = flags;
   const stepSamples = meanStepSamples(phases, batch.batchSize, plannedSteps);
-  const epochSteps = Math.max(1, Math.round(dataset.count / stepSamples));
+  // Nor does a change of the samples: a learning rate may follow the evaluations.
+  const firstCount = (stored?.data?.changes?.[0] ?? change)?.before.samples ?? dataset.count;
+  const epochSteps = Math.max(1, Math.round(firstCount / stepSamples));
   const fewestSteps = Math.max(betweenScores.steps, Math.ceil(betweenScores.samples / stepSamples));
   // A recipe's other evaluations come with the scores, and may cost far more than these.
   const isLongEnough =
@@ -51,17 +53,23 @@ export function planSchedule(
       : plannedSteps >= 10 * fewestSteps;
   // A resumed run has the number of images in its config.json, or began without these scores.
   const suitsScores = stored === undefined && isLongEnough;
-  const qualityImages = countQualityImages(flags, recipe, dataset.count, suitsScores);
+  const withholdsScores =
+    spec?.hasLearnedTest === true &&
+    (recipe.evaluations ?? []).some(({ split }) => split !== 'train');
+  const qualityImages = withholdsScores
+    ? 0
+    : countQualityImages(flags, recipe, dataset.count, suitsScores);
   const standardInterval =
     qualityImages > 0
       ? Math.max(fewestSteps, Math.min(mostStepsBetweenScores, Math.ceil(plannedSteps / 10)))
       : defaultInterval(dataset, epochSteps, plannedSteps);
-  const interval = flags.evaluateEvery ?? standardInterval;
+  const interval = withholdsScores ? undefined : (flags.evaluateEvery ?? standardInterval);
   const schedule = {
     phases,
     totalSteps,
     defaultSteps: length.defaultSteps,
     evaluates: interval !== undefined && (recipe.evaluations !== undefined || qualityImages > 0),
+    withholdsScores,
     qualityImages,
     evaluateEvery: interval === 'epoch' ? epochSteps : (interval ?? 0),
     scheduleSteps: spansRun(recipe) ? (flags.scheduleSteps ?? totalSteps) : undefined,

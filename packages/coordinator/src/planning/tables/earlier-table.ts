@@ -1,5 +1,5 @@
 import { type Dataset, type DatasetSpec, knownTableOf } from '@lockstep/data/core';
-import { choicesAsIn } from '@lockstep/data/tables';
+import { choicesAsIn, schemaOfFields } from '@lockstep/data/tables';
 import { type DataFlags, tableChoicesOf } from '../../training/data/open-data.ts';
 import type { EarlierRun } from '../fine-tuning/earlier-run.ts';
 
@@ -8,7 +8,7 @@ import type { EarlierRun } from '../fine-tuning/earlier-run.ts';
  * that flags give.
  */
 export function tableOptionsAsIn(
-  { about }: EarlierRun,
+  { about, options: { fields } }: EarlierRun,
   table: Dataset,
   { reader }: DatasetSpec,
   options: DataFlags,
@@ -19,7 +19,9 @@ export function tableOptionsAsIn(
     table.fields.find(({ isTarget }) => isTarget)?.name !== about.given?.target?.field
   )
     return {};
-  const { target, columns } = choicesAsIn(knownTableOf(about.data), reader);
+  const { schema = about.given && schemaOfFields(reader.schema, about.given.data, fields) } =
+    knownTableOf(about.data);
+  const { target, columns } = choicesAsIn({ schema }, reader);
   // In a private run, how a row is read may not depend on the other rows.
   const keepsTypes =
     columns !== undefined && options.columns === undefined && options.epsilon === undefined;

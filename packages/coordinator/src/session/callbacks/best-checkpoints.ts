@@ -84,7 +84,7 @@ export async function openJudges(
     qualityImages > 0 ? qualityName : (recipe.evaluations?.at(-1)?.name ?? qualityName);
   return {
     best:
-      metric === undefined
+      metric === undefined || plan.withholdsScores
         ? undefined
         : createBest(
             { metric, patience, totalSteps, lastEvaluation, formerEnds, isLost, log },

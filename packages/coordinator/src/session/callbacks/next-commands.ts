@@ -22,7 +22,8 @@ export function suggestNextCommands(
   return {
     async onEnd(completed) {
       if (completed === undefined) return;
-      if (!completed.wasComplete && !plan.evaluates && (recipe.evaluations ?? []).length > 0)
+      const couldEvaluate = !plan.withholdsScores && (recipe.evaluations ?? []).length > 0;
+      if (!completed.wasComplete && !plan.evaluates && couldEvaluate)
         log.info(
           (await hasTestSplit(await planData(plan.request)))
             ? `To evaluate the model on held-out data: ${commandFor('coordinator')} --resume --evaluate-every 0 --run-dir ${shellWord(shortPath(directory.path))}`

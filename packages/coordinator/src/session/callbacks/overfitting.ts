@@ -109,7 +109,7 @@ export function warnOfOverfitting(training: Watched, log: Logger): Callback {
   const mayChoose = planned.options.keepBest === undefined && planned.options.epsilon === undefined;
   return {
     async onEnd(completed) {
-      if (completed === undefined || completed.wasComplete) return;
+      if (completed === undefined || completed.wasComplete || planned.plan.withholdsScores) return;
       // The last checkpoint has followed the history to the end of the run.
       const course = courseOf(history.past().evaluations);
       const ignored = occasionalPhases(planned.plan.phases);

@@ -1,5 +1,6 @@
 /** Judges a stored run by its files, as its coordinator did while it trained. */
 import { join } from 'node:path';
+import { storedDataSchema } from '@lockstep/data/core';
 import { judgedMetric, LockstepError, type Logger } from '@lockstep/shared';
 import { parseCheckpointName, stepName } from '../checkpoint/name.ts';
 import { checkpointNames } from '../checkpoint/read.ts';
@@ -68,7 +69,9 @@ export async function reviewRun(
   info?: HistoryOptions['info'],
 ): Promise<{ readonly history: History; readonly judges: Judges }> {
   const config = (await readRunConfig(directory).catch(() => undefined)) ?? {};
-  const { keepBest, qualityImages, steps, epsilon } = config as Readonly<Record<string, unknown>>;
+  const { keepBest, qualityImages, steps, epsilon, about } = config as Readonly<
+    Record<string, unknown>
+  >;
   const totalSteps = typeof steps === 'number' ? steps : step;
   const history = await readHistory(directory, step, { totalSteps, info });
   // Epsilon would not cover the choice of a checkpoint.
@@ -77,6 +80,11 @@ export async function reviewRun(
   const scores = qualityImages === undefined ? 'never' : qualityImages === 0 ? 'off' : 'on';
   const watch = createCollapseWatch({ scores, totalSteps }, past);
   const hasBest = typeof keepBest === 'string' && judgedMetric(keepBest) !== undefined;
-  const best = hasBest ? { metric: keepBest, evaluations: past.evaluations } : undefined;
+  // Scores on samples that the model has trained on choose no checkpoint.
+  const { spec } = storedDataSchema.safeParse(Object(about).data).data ?? {};
+  const best =
+    hasBest && !spec?.hasLearnedTest
+      ? { metric: keepBest, evaluations: past.evaluations }
+      : undefined;
   return { history, judges: { watch, best } };
 }

@@ -8,7 +8,6 @@ import {
   dataInputsOf,
   LockstepError,
   type Recipe,
-  sha256,
   type Logger,
 } from '@lockstep/shared';
 import {
@@ -21,9 +20,8 @@ import {
   type Dataset,
   type DatasetInfo,
   type Decision,
-  fieldOf,
-  isBlackAndWhite,
   mediumFormatOf,
+  sha256AsRead,
   sha256ToCompare,
   loadDataset,
   readsPackedRows,
@@ -323,11 +321,6 @@ function infoOf(
   inputs: readonly DataInput[],
 ): DatasetInfo & Pick<OpenData, 'filesSha256' | 'decisions' | 'chats' | 'hasTestSplit'> {
   const { source, count, expectedCount, fields, decisions, chats, hasTestSplit } = dataset;
-  // Earlier versions read `true` as 1 of 255, which was other data.
-  const isOther = inputs.some((input) => {
-    const field = fieldOf(input, { fields });
-    return field !== undefined && isBlackAndWhite(field, input);
-  });
   return {
     source,
     count,
@@ -337,7 +330,7 @@ function infoOf(
     chats,
     hasTestSplit,
     filesSha256: sha256ToCompare(dataset, filesSha256),
-    sha256: isOther ? sha256(`${filesSha256} with white for true`) : filesSha256,
+    sha256: sha256AsRead(filesSha256, dataset, inputs),
   };
 }
 

@@ -2,6 +2,7 @@
 import type { Medium } from '../medium.ts';
 import type { SoundFormat } from './format.ts';
 
+/** Whether a file has a format that is only recognised, to say how it is converted. */
 const needsConversion = (name: string): boolean =>
   /\.(m4a|m4b|aac|aif[cf]?|caf|wma|au|amr|ape|wv|sph)$/i.test(name);
 
@@ -11,7 +12,6 @@ export const sound: Medium<SoundFormat> = {
   defaultRecipe: 'sound',
   settings: { seconds: 0, rate: 0 },
   reads: (name) => /\.(wave?|flac|mp3|ogg|oga|opus)$/i.test(name) || needsConversion(name),
-  needsConversion,
   signatures: {
     wav: /^(RIFF|RIFX|RF64|BW64).{4}WAVE/s,
     flac: /^fLaC/,

@@ -4,7 +4,6 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, describe, test } from 'node:test';
 import { listFiles } from '../../common/file-list.ts';
-import { allConventions } from '../../layouts/infer-conventions.ts';
 import { loadDataset } from '../../plan-data.ts';
 import { writeFiles } from '../../testing.ts';
 import type { Source } from '../medium.ts';
@@ -27,7 +26,7 @@ const sourcesIn = async (
   files: Readonly<Record<string, Uint8Array | string>>,
   isAsked: boolean,
 ): Promise<readonly Source[]> =>
-  reader.sourcesAmong!((await listFiles(await folderOf(files))).files, isAsked, allConventions);
+  reader.sourcesAmong!((await listFiles(await folderOf(files))).files, isAsked);
 const namesOf = (sources: readonly Source[]): string[] => sources.map(({ name }) => name);
 
 const white = [255, 255, 255];

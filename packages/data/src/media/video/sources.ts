@@ -14,7 +14,6 @@ import {
 import { readStart } from '../../images/headers.ts';
 import { isAnimated } from '../../images/images.ts';
 import { areThumbnails, belongingTo } from '../../layouts/belongings.ts';
-import type { Conventions } from '../../specs/layouts.ts';
 import { type Source, UnusableSource } from '../medium.ts';
 import { evenlySpaced } from './evenly-spaced.ts';
 import { isFilm, mayBeAnimated } from './names.ts';
@@ -32,7 +31,6 @@ const mostDecoded = 4;
 export async function sourcesAmong(
   files: readonly ListedFile[],
   isAsked: boolean,
-  { knowsMediaLayouts }: Conventions,
 ): Promise<readonly Source[]> {
   const images = files.filter(({ name }) => isAnyImage(name) || mayBeAnimated(name));
   const candidates = files.filter(({ name }) => mayBeAnimated(name));
@@ -48,7 +46,7 @@ export async function sourcesAmong(
   const stills = images.filter((file) => !animated.has(file));
   if (!isAsked) return withoutLivePhotos(moving, stills);
   // Thumbnails have the names of their videos. Numbered ones would pass for frames.
-  const thumbnails = belongingTo(knowsMediaLayouts ? moving : [], stills);
+  const thumbnails = belongingTo(moving, stills);
   const others = sequencesOf(stills).filter(
     (sequence) => !filesOf([sequence]).every((file) => thumbnails.has(file)),
   );

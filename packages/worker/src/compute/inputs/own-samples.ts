@@ -21,11 +21,11 @@ import {
   createSampleReader,
   type Dataset,
   datasetSpecSchema,
-  fromStored,
   loadDataset,
   newestReading,
   type PlanRequest,
   sha256ToCompare,
+  storedDataSchema,
 } from '@lockstep/data/core';
 import type { Run } from '../../core/events.ts';
 import type { Compute } from '../compute-interface.ts';
@@ -53,13 +53,13 @@ export async function prepareOwnData(
   if (runConfig === undefined) return request;
   try {
     const config = JSON.parse(await readFile(runConfig, 'utf8')) as Partial<PlanRequest> & {
-      readonly about: Parameters<typeof fromStored>[0];
+      readonly about: { readonly data?: unknown };
     };
     const { pictureSize, fields, holdOut, folders, include, exclude, about } = config;
     const flags = { pictureSize, fields, holdOut, folders, include, exclude };
-    return { ...request, ...flags, stored: fromStored(about) };
+    // A resume writes the file in this release's form. Until then, its flags say how data is read.
+    return { ...request, ...flags, stored: storedDataSchema.safeParse(about.data).data };
   } catch (cause) {
-    if (cause instanceof LockstepError) throw cause;
     throw new LockstepError(
       'config-invalid',
       `--run-config ${runConfig} cannot be read as the config.json of a run: ${(cause as Error).message}.`,

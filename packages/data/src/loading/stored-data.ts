@@ -1,0 +1,99 @@
+/** `about.data` in a run's config.json: how the run reads its data. */
+import { LockstepError } from '@lockstep/shared';
+import { z } from 'zod';
+import type { Decision } from '../common/understanding.ts';
+import { type KnownChats, knownChatsSchema } from '../specs/chats.ts';
+import { layoutSpecSchema } from '../specs/layouts.ts';
+import { type KnownTable, knownTableSchema } from '../specs/tables.ts';
+import { type DatasetSpec, datasetSpecSchema } from './spec.ts';
+
+/**
+ * The edition of the readers. Raise it with a correction by which a stored spec gives other samples,
+ * or should: runs with a lower one infer their spec again.
+ */
+export const newestReading = 8;
+
+/** What is known of how a run read its data, before it infers its spec again. */
+const earlierReadingSchema = z.object({
+  /** What a spec would say, for a run that has none. */
+  table: knownTableSchema.optional(),
+  chats: knownChatsSchema.optional(),
+  classOrder: datasetSpecSchema.shape.classOrder,
+  layout: layoutSpecSchema.optional(),
+  /** The names of the model's classes in their order, by field. */
+  classes: z.record(z.string(), z.array(z.string()).readonly()),
+  /** Whether the model was made for samples without labels. */
+  lacksLabels: z.boolean(),
+  /** Whether the samples of `--hold-out` were chosen by their positions alone. */
+  wasSplitByPosition: z.boolean(),
+  /** The kinds of readers that cannot compute the SHA-256 which the run has of its files. */
+  unverifiable: z.array(z.string()).readonly(),
+});
+export type EarlierReading = z.infer<typeof earlierReadingSchema>;
+
+/** Corrected readers have made other samples of the same files. */
+const readingChangeSchema = z.object({
+  /** The data's SHA-256, which earlier checkpoints have, and its training samples, if known. */
+  before: z.object({ sha256: z.string(), samples: z.int().optional() }),
+  after: z.object({ sha256: z.string(), samples: z.int() }),
+});
+export type ReadingChange = z.infer<typeof readingChangeSchema>;
+
+export const storedDataSchema = z.object({
+  format: z.literal(3),
+  reading: z.int().min(0).max(newestReading),
+  spec: datasetSpecSchema.optional(),
+  earlier: earlierReadingSchema.optional(),
+  changes: z.array(readingChangeSchema).readonly().optional(),
+  beganIndependent: z.boolean().optional(),
+  decisions: z.array(
+    z.object({ topic: z.string(), summary: z.string(), value: z.unknown().optional() }),
+  ),
+});
+
+/** What a run keeps about its data. */
+export interface StoredData {
+  readonly reading: number;
+  /** Only a run with an `earlier` reading may lack it. */
+  readonly spec?: DatasetSpec | undefined;
+  /** Present as long as `reading` is not the newest. */
+  readonly earlier?: EarlierReading | undefined;
+  /** Each change of the run's samples, the oldest first. */
+  readonly changes?: readonly ReadingChange[] | undefined;
+  /** Whether each sample was read and split independently of the others from the first step on. */
+  readonly beganIndependent?: boolean | undefined;
+  readonly decisions: readonly Decision[];
+}
+
+/** Returns the value of `about.data`. */
+export const toStored = (data: StoredData): object =>
+  storedDataSchema.parse({ format: 3, ...data });
+
+/** Reads the value of `about.data`. Throws `config-invalid`. */
+export function fromStored(data: unknown): StoredData {
+  const result = storedDataSchema.safeParse(data);
+  if (result.success) return result.data;
+  throw new LockstepError(
+    'config-invalid',
+    "The field about.data of the run's config.json, which says how the data is read, was edited, or was written by a later version of Lockstep. Restore the file, or upgrade Lockstep.",
+    { cause: result.error },
+  );
+}
+
+/** Whether a run has read and split each sample independently of the others, in all its steps. */
+export const wasIndependent = ({ beganIndependent }: StoredData): boolean =>
+  beganIndependent === true;
+
+/** What a run knows of its table without the files. Empty for other data. */
+export function knownTableOf(run: StoredData | undefined): KnownTable {
+  const reader = run?.spec?.reader;
+  if (reader === undefined) return run?.earlier?.table ?? {};
+  if (reader.kind === 'pixel-table') return { ...reader, pixels: run?.spec?.pixels?.[0] };
+  return reader.kind === 'table' ? reader : {};
+}
+
+/** What a run knows of its chats without their files. Empty for other data. */
+export function knownChatsOf({ spec, earlier }: StoredData): KnownChats {
+  if (spec === undefined) return earlier?.chats ?? {};
+  return spec.reader.kind === 'chats' ? spec.reader : {};
+}
