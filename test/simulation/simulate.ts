@@ -206,6 +206,8 @@ function checkProgress({ coordinator, workerSlots, settings, clock, isOver }: Wo
   const isGathering = state.stage === 'gathering';
   if (!isGathering && !coordinator.hasGathered)
     Object.assign(coordinator, { hasGathered: true, progressMs: clock.nowMs() });
+  // The best step waits for a slow disk by design, up to a deadline that `checkDeadline` watches.
+  if (state.bestDue && state.bestHeldUntilMs !== undefined) coordinator.progressMs = clock.nowMs();
   const healthy = workerSlots
     .flatMap(({ workerName, healthySinceMs }) =>
       isWrong(coordinator, workerName) ? [] : (healthySinceMs ?? []),
