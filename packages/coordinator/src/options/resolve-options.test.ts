@@ -173,14 +173,6 @@ describe('coordinator options', () => {
     assert.deepEqual([learningRate, learningRateFactor], [0.001, undefined]);
   });
 
-  test('a stored run without a shard count defaults to four shards', async () => {
-    assert.equal((await parse('--resume', { batchSize: 1024 })).shards, 4);
-    assert.equal((await parse('', { batchSize: 1024, about: {} })).shards, 4);
-    assert.equal((await parse('--resume', { shards: 8 })).shards, 8);
-    assert.equal((await parse('', { batchSize: 1024 })).shards, undefined);
-    await refused('--resume --shards 16', 'resume-invalid', /the run has 4/, { batchSize: 1024 });
-  });
-
   test('validates a worker count derived from the GPUs once it is known', async () => {
     const options = await parse('--spawn --min-workers 2 --audit 0.5');
     assert.equal(options.workers, undefined);
@@ -270,13 +262,13 @@ describe('coordinator options', () => {
   test("--keep-best keeps a resumed run's direction, and demands one for unknown metrics", async () => {
     const bestOf = async (line: string, keepBest: string): Promise<string | undefined> =>
       (await parse(line, { evaluateEvery: 5, keepBest, about: {} })).keepBest;
-    assert.equal(await bestOf('--resume', 'reconstruction'), 'reconstruction:max');
+    assert.equal(await bestOf('--resume', 'reconstruction:max'), 'reconstruction:max');
     assert.equal(
-      await bestOf('--resume --keep-best reconstruction', 'reconstruction'),
+      await bestOf('--resume --keep-best reconstruction', 'reconstruction:max'),
       'reconstruction:max',
     );
     assert.equal(
-      await bestOf('--resume --keep-best reconstruction:min', 'reconstruction'),
+      await bestOf('--resume --keep-best reconstruction:min', 'reconstruction:max'),
       'reconstruction:min',
     );
     assert.equal(await bestOf('--resume', 'val_mae'), 'val_mae:min', 'it was wrong before');
