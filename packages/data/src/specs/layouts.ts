@@ -19,7 +19,7 @@ export const splitSourceSchema = z.union([
 ]);
 export type SplitSource = z.infer<typeof splitSourceSchema>;
 
-export const splitsSchema = z.object({
+const splitsSchema = z.object({
   train: splitSourceSchema,
   test: splitSourceSchema.optional(),
   /** Samples that are neither trained on nor tested on, although `train` may include them. */
