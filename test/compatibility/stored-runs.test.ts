@@ -114,6 +114,16 @@ describe('stored runs', () => {
     assert.deepEqual(Object.keys(results).toSorted(), folders.toSorted());
   });
 
+  test('a run takes --arithmetic-without until this release has written a checkpoint', async (t) => {
+    const { directory, args } = await prepareResume(t, 'numbers');
+    const resume = (name: string) =>
+      trainHere(t, { directory, args: [...args, '--arithmetic-without', name] });
+    await resume('pinsCudnnEngine');
+    await assert.rejects(resume('sumsShardsOnGpu'), {
+      message: /made with --arithmetic-without pinsCudnnEngine, not sumsShardsOnGpu/,
+    });
+  });
+
   for (const [name, { command, fineTuning }] of Object.entries(storedRuns)) {
     if (command !== undefined)
       test(`${command} of ${name} gives what it gave, and writes nothing to the run`, (t) =>

@@ -7,6 +7,7 @@ import {
   type SettingName,
   settingNames,
   settingTable,
+  version,
 } from '@lockstep/shared';
 import { isSameRecipeAs } from '../migrate/index.ts';
 import type { Options } from '../options/option-table.ts';
@@ -32,19 +33,25 @@ export function checkCheckpoint(
   for (const [name, { sha256 }] of Object.entries(was.bases ?? {}))
     if (run.bases?.[name]?.sha256 !== sha256)
       refuse(`it was trained on another base model '${name}' (SHA-256 ${sha256.slice(0, 12)})`);
-  const difference = findChangedSetting(was, run);
+  const difference = findChangedSetting(was, run, checkpoint.lockstepVersion === version);
   if (difference !== undefined) refuse(difference);
   if (!isDeepStrictEqual(was.privacy, run.privacy))
     refuse('it was made with privacy settings that differ from those in config.json');
 }
 
 /** Says how the first setting differs that a checkpoint has otherwise than the run. */
-function findChangedSetting(was: Checkpoint['run'], run: RunSettings): string | undefined {
+function findChangedSetting(
+  was: Checkpoint['run'],
+  run: RunSettings,
+  isOfThisRelease: boolean,
+): string | undefined {
   // A migrated checkpoint may not say how its phases ran.
   const stored = { execution: run.execution, ...was };
   // Commands that only use a run evaluate nothing.
   const planned = { evaluateEvery: was.evaluateEvery, ...run };
   for (const name of settingNames) {
+    // The switches decide only bits, which are promised within a release.
+    if (name === 'arithmeticWithout' && !isOfThisRelease) continue;
     const before = stored[name] ?? 'none';
     const now = planned[name] ?? 'none';
     if (!isDeepStrictEqual(before, now)) return describeChange(name, String(before), String(now));
