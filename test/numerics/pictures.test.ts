@@ -9,7 +9,14 @@ import { mnistArguments, type Recipe, type RecipeArguments, type Tensor } from '
 import { randomPixels, readyCompute, wasm } from '../support/numerics.ts';
 
 const { tf } = await wasm();
-const settings = { width: 8, guidance: 2, drawingSteps: 4, flip: true, temperature: 1, gate: false };
+const settings = {
+  width: 8,
+  guidance: 2,
+  drawingSteps: 4,
+  flip: true,
+  temperature: 1,
+  gate: false,
+};
 
 function argumentsFor(shape: readonly number[], classes: number): RecipeArguments {
   const image = { shape, range: [0, 1] } as const;

@@ -1,5 +1,5 @@
 /** `coordinator watch`: serves the live page of runs from their directories. */
-import { join, resolve } from 'node:path';
+import { resolve } from 'node:path';
 import {
   createLogger,
   filePath,
@@ -16,9 +16,6 @@ import { createLiveFeed } from '../../reporting/live/live-feed.ts';
 import { pageRoutes } from '../../reporting/live/page-routes.ts';
 import { createRunView } from '../../reporting/live/run-view.ts';
 import { optionTable } from '../../options/option-table.ts';
-import { parseCheckpointName } from '../../storage/checkpoint/name.ts';
-import { checkpointNames } from '../../storage/checkpoint/read.ts';
-import { reviewRun } from '../../storage/run/review-run.ts';
 import { findRuns } from '../find-runs.ts';
 
 const { metricsHost, metricsUrl, metricsToken } = optionTable;
@@ -55,7 +52,6 @@ export async function watch(argv: readonly string[]): Promise<number> {
   const options = await readOptions(argv, watchTable, usage);
   const log = createLogger({ level: 'info' });
   const paths = await choosePaths(options.runDir, log);
-  for (const path of paths) await indexRun(path, log);
   const runs = paths.map((path) => createRunView(path));
   const warn = (sentence: string): void => log.warn(sentence);
   const feed = createLiveFeed(runs, warn);
@@ -95,10 +91,4 @@ async function choosePaths(named: readonly string[] | undefined, log: Logger): P
   if (paths.length > maximumRuns)
     log.info(`Showing ${maximumRuns} of ${paths.length} runs, the newest of a folder first.`);
   return paths.slice(0, maximumRuns).map((path) => resolve(path));
-}
-
-/** Gives a long run of an earlier release the history that the page begins with. */
-async function indexRun(path: string, log: Logger): Promise<void> {
-  const [newest] = await checkpointNames(join(path, 'checkpoints'));
-  if (newest !== undefined) await reviewRun(path, parseCheckpointName(newest)!.step, log.info);
 }

@@ -91,7 +91,7 @@ async function startProgress(
     if (end - start < longScanBytes || performance.now() < dueMs) return;
     dueMs = performance.now() + progressEveryMs;
     info?.(
-      `Indexing ${basename(path)}, which is needed once: ${Math.floor((100 * end) / size)} % of ${formatBytes(size)}.`,
+      `Indexing ${basename(path)}: ${Math.floor((100 * end) / size)} % of ${formatBytes(size)}.`,
     );
   };
 }

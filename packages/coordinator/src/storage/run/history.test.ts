@@ -11,6 +11,7 @@ import { stepName } from '../checkpoint/name.ts';
 import { findBestCheckpoints } from './best-checkpoints.ts';
 import { createBest } from './best.ts';
 import { condenseEvaluations } from './condense.ts';
+import { readSavedHistory } from './history-file.ts';
 import { readHistory } from './history.ts';
 import { readLastLoss, readLosses } from './line-files.ts';
 import { reviewRun } from './review-run.ts';
@@ -59,14 +60,16 @@ const bytesRead = (): number =>
 
 describe('run history', () => {
   test(
-    'a long stored run is scanned once, and then read in a few kilobytes',
+    'a long run is indexed by its resume alone, and then read in a few kilobytes',
     { skip: !existsSync('/proc/self/io') && 'needs Linux' },
     async (t) => {
       const steps = 30_000;
       const path = await storedRun(t, steps);
       const said: string[] = [];
       await reviewRun(path, steps, (sentence) => said.push(sentence));
-      assert.match(said.join(), /^Indexing losses\.jsonl, which is needed once: \d+ % of 11 MB\.$/);
+      assert.match(said.join(), /^Indexing losses\.jsonl: \d+ % of 11 MB\.$/);
+      assert.equal(await readSavedHistory(path), undefined);
+      await (await resumeRunDirectory(path, steps, options)).close();
       const readers = {
         resume: async () => {
           const run = await resumeRunDirectory(path, steps, { ...options, warn: assert.fail });

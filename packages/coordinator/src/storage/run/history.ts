@@ -46,14 +46,18 @@ export interface HistoryOptions {
 
 export type History = ReturnType<typeof createHistory>;
 
-/** Reads the history of a run up to step `steps`. Throws `disk`, or `resume-invalid` for damage. */
+/**
+ * Reads the history of a run up to step `steps`. `mayWrite`: the caller owns the run, and a long scan
+ * is saved in the checkpoint. Throws `disk`, or `resume-invalid` for damage.
+ */
 export async function readHistory(
   directory: string,
   steps: number,
   options: HistoryOptions,
+  mayWrite = false,
 ): Promise<History> {
   const history = createHistory(directory, options, await readSavedHistory(directory, steps));
-  if ((await history.follow(steps)) < longScanBytes) return history;
+  if ((await history.follow(steps)) < longScanBytes || !mayWrite) return history;
   const checkpoints = join(directory, 'checkpoints');
   const names = await checkpointNames(checkpoints);
   const name = names.find((each) => parseCheckpointName(each)!.step === steps);

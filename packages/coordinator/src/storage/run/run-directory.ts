@@ -149,7 +149,7 @@ export async function resumeRunDirectory(
   options: RunDirectoryOptions,
 ): Promise<RunDirectory> {
   await makeContents(path, options);
-  const history = await readHistory(path, completedSteps, options);
+  const history = await readHistory(path, completedSteps, options, true);
   const cut = async (): Promise<void> => {
     const missing = await cutLosses(join(path, lossesName), completedSteps, history.lossBytes());
     await cutLines(join(path, evaluationsName), history.evaluationBytes());
