@@ -13,7 +13,14 @@ import { readCondition } from './condition.ts';
 
 const log = createLogger({ level: 'error' });
 const learned = (label: Partial<ClassSpec>): Recipe => {
-  const args = mnistArguments({ width: 8, guidance: 2, drawingSteps: 2, flip: true });
+  const args = mnistArguments({
+    width: 8,
+    guidance: 2,
+    drawingSteps: 2,
+    flip: true,
+    temperature: 1,
+    gate: false,
+  });
   return builtInRecipe('pictures', {
     ...args,
     data: { ...args.data, label: { shape: [], dtype: 'int32', classes: 1, ...label } },
