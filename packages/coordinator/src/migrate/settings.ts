@@ -12,7 +12,8 @@ export const fieldsOf = (value: unknown): Stored =>
 const impliedSettings = { onNonfinite: 'stop', wire: 'float32', precision: 'float32' } as const;
 
 /** Up to 0.18.0, a run named a version of the arithmetic, and could turn off any of its switches. */
-export function migrateSettings({ arithmetic: _, arithmeticWithout, ...others }: Stored): Stored {
+export function migrateSettings(stored: Stored): Stored {
+  const { arithmetic: _, arithmeticWithout, ...others } = stored;
   const switches = typeof arithmeticWithout === 'string' ? arithmeticWithout.split(',') : [];
   const kept = switches.filter(isSwitchList).join();
   return { ...impliedSettings, ...others, ...(kept !== '' && { arithmeticWithout: kept }) };
