@@ -1,4 +1,5 @@
 /** Turns the config.json that any release has written into one of this release. */
+import { isDeepStrictEqual } from 'node:util';
 import { metricPattern, orderOfMetric } from '@lockstep/shared';
 import { migrateData } from './data.ts';
 import { withPrivacyVerdict } from './privacy.ts';
@@ -10,13 +11,15 @@ export function migrateConfig(file: unknown): unknown {
   const { about, ...stored } = fieldsOf(file);
   if (typeof about !== 'object' || about === null) return file;
   const options = migrateOptions(stored);
-  return {
+  const migrated = {
     ...options,
     about: {
       ...withAllSettings(withPrivacyVerdict(about as Stored, options), options),
       data: migrateData(about as Stored),
     },
   };
+  // A file that is written back keeps the order of its options.
+  return isDeepStrictEqual(migrated, file) ? file : migrated;
 }
 
 /** 0.1.0 had other names for three options, and always four shards. */

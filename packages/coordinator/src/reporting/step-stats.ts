@@ -28,7 +28,7 @@ export interface StepRecord {
 
 /** The line of losses.jsonl for an incomplete step, as checkpoints keep it. */
 export interface PartialRecord extends StepRecord {
-  /** The phase that first reported each metric. Absent in checkpoints of earlier versions. */
+  /** The phase that first reported each metric. A migrated checkpoint may lack it. */
   readonly metricPhases?: Readonly<Record<string, string>>;
 }
 

@@ -2,7 +2,7 @@
 import { isRemote, loadRecipe } from '@lockstep/models/core';
 import { LockstepError, type Logger, type RecipeArguments } from '@lockstep/shared';
 import { changedSources } from '../config-file.ts';
-import { inheritedTopic, readEarlierRun } from '../fine-tuning/earlier-run.ts';
+import { readEarlierRun } from '../fine-tuning/earlier-run.ts';
 import type { PlanContext, PreparedRun } from '../plan.ts';
 import type { RunRequest } from '../request.ts';
 import { readRunMetadata } from '../run-metadata.ts';
@@ -99,12 +99,12 @@ async function weightsOf(planned: PlannedRun, log: Logger): Promise<InitialWeigh
  */
 async function axesOf(
   source: InitSource,
-  { recipe, plan: { recipeFile, run, dataDecisions } }: PreparedRun,
+  { recipe, plan: { recipeFile, run } }: PreparedRun,
 ): Promise<Axis[]> {
   const before = (await readEarlierRun(source))?.about.given;
   const args = run.recipe.given;
   if (before === undefined || args === undefined) return [];
-  // Runs of earlier versions lack some fields. A missing epsilon means that the run was not
+  // The earlier run may lack some fields. A missing epsilon means that the run was not
   // private.
   const { epsilon: _, ...fallback } = args;
   const asBefore: RecipeArguments = {
@@ -115,9 +115,5 @@ async function axesOf(
   const earlier = await loadRecipe(recipeFile ?? recipe.name, () => asBefore).catch(
     () => undefined,
   );
-  const axes = changedAxes({ recipe: earlier?.recipe, given: before }, { recipe, given: args });
-  // A stored run that inherited nothing begins as it did then.
-  return dataDecisions.decisions.some(({ topic }) => topic === inheritedTopic)
-    ? axes
-    : axes.filter(({ kind }) => kind === 'condition');
+  return changedAxes({ recipe: earlier?.recipe, given: before }, { recipe, given: args });
 }

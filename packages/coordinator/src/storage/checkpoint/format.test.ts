@@ -233,8 +233,8 @@ describe('checkpoint format', () => {
         /run[/\\]checkpoint\.json does not match its own checksum/,
       ],
       [
-        json((text) => text.replace('"formatVersion": 2', '"formatVersion": 3')),
-        /format version 3, written by Lockstep 0\.1\.0; this Lockstep reads versions 1 and 2/,
+        json((text) => text.replace('"formatVersion": 3', '"formatVersion": 4')),
+        /format version 4, written by Lockstep 0\.1\.0; this Lockstep reads versions 1 to 3/,
       ],
       [json(() => '{}'), /has no format version/],
       [json(() => '[]'), /is not a JSON object/],

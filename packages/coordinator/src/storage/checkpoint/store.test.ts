@@ -322,10 +322,10 @@ describe('a damaged checkpoint', () => {
         const file = join(path, 'checkpoint.json');
         await writeFile(
           file,
-          (await readFile(file, 'utf8')).replace('"formatVersion": 2', '"formatVersion": 9'),
+          (await readFile(file, 'utf8')).replace('"formatVersion": 3', '"formatVersion": 9'),
         );
       },
-      /format version 9.* reads versions 1 and 2/,
+      /format version 9.* reads versions 1 to 3/,
     ));
   test('is skipped if its name does not match its contents', (t) =>
     damage(

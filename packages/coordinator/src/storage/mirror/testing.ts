@@ -9,6 +9,8 @@ import {
   sha256,
   type UserMessage,
 } from '@lockstep/shared';
+import { migrateConfig } from '../../migrate/index.ts';
+import type { ConfigFile } from '../../options/resolve-options.ts';
 import type { Checkpoint } from '../checkpoint/header.ts';
 import { exampleCheckpoint } from '../checkpoint/testing.ts';
 import { carryOut } from '../lifecycle/carry-out.ts';
@@ -116,8 +118,7 @@ export async function openMirroredRun(path: string, bucket: Bucket, options: Run
     info() {},
     warn: (sentence: UserMessage | string) => void warnings.push(printed(sentence)),
   };
-  if (!(await holdsRun(path)))
-    await (await createRunDirectory(path, { about: { runId: 'run' } })).close();
+  if (!(await holdsRun(path))) await (await createRunDirectory(path, configWith({}))).close();
   await recoverTemporaries(path);
   const surveyed = await surveyBucket(bucket);
   const request = {
@@ -140,12 +141,10 @@ export async function openMirroredRun(path: string, bucket: Bucket, options: Run
   });
   const mirror = stores.mirror!;
   await directory.recordStart({});
-  await carryOut(directory, resumed, { about: { runId: 'run', rollbacks } }).catch(
-    async (error: unknown) => {
-      await directory.close();
-      throw error;
-    },
-  );
+  await carryOut(directory, resumed, configWith({ rollbacks })).catch(async (error: unknown) => {
+    await directory.close();
+    throw error;
+  });
   mirror.start();
   return {
     mirror,
@@ -178,4 +177,9 @@ export async function openMirroredRun(path: string, bucket: Bucket, options: Run
 
 export function refuseDeletions(bucket: MemoryBucket): void {
   bucket.remove = (name) => Promise.reject(refusalOf(`delete ${name}`));
+}
+
+/** The least config.json in today's form. */
+function configWith(about: object): ConfigFile {
+  return migrateConfig({ about: { runId: 'run', ...about } }) as ConfigFile;
 }
