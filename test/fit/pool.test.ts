@@ -196,13 +196,12 @@ describe('worker pool of fit', () => {
       return /"worker-joined".*"pid":(\d+)/.exec(text) ?? undefined;
     });
     process.kill(Number(events[1]), 'SIGTERM');
-    await until('the end of the run', async () => {
+    await until('the joining of its successor', async () => {
       const log = await readFile(join(runDir, 'workers-1/run/events.jsonl'), 'utf8');
-      const config = await readFile(join(runDir, 'workers-1/run/config.json'), 'utf8');
-      return (log.includes('has ended') && config.includes('"fingerprint"')) || undefined;
+      return log.split('"worker-joined"').length > 2 || undefined;
     });
     await train(model, 8);
-    assert.equal(starts(), 2);
+    assert.equal(starts(), 1);
   });
 
   test('a script exits even while its live page is open', { skip: needsProc }, async (t) => {

@@ -46,21 +46,23 @@ async function tinyModel(t: TestContext, before = ''): Promise<string[]> {
 const skip = needsProc || needsSignals || (usableCores() < 2 && 'needs two cores');
 
 describe('--spawn with a small model', { skip }, () => {
-  test('starts one worker, which is killed three times and ends with the weights of a star', async (t) => {
+  test('starts one worker, which is killed or stopped three times and ends with the weights of a star', async (t) => {
     const model = await tinyModel(t);
     const run = await startRun(t, { args: [...model, '--steps', '100000000'] });
     let killed: number | undefined;
-    for (let kill = 0; kill < 3; kill += 1) {
+    for (const [kill, signal] of ['SIGKILL', 'SIGTERM', 'SIGKILL'].entries()) {
       await stepsDone(run, (await run.losses()).length + 300);
       killed = await eventually(run, 'a new worker', async () => {
         const pid = await workerPid(run, 'local-0');
         return pid !== killed && pid;
       });
-      process.kill(killed, 'SIGKILL');
+      process.kill(killed, signal);
       const hasRejoined = async () => (await eventsNamed(run, 'worker-joined')).length > kill + 1;
       await eventually(run, 'its successor', hasRejoined);
     }
     await stepsDone(run, (await run.losses()).length + 300);
+    // A scheduler signals all processes of a job.
+    process.kill((await workerPid(run, 'local-0'))!, 'SIGTERM');
     await stopWith(run, 'SIGTERM', 21);
     assert.equal(await workerPid(run, 'local-1'), undefined);
     assert.equal((await eventsNamed(run, 'worker-joined')).length, 4);

@@ -7,9 +7,12 @@ import { startLocalWorkers } from './processes.ts';
 import type { End } from './worker-process.ts';
 
 const crash: End = { code: null, how: 'SIGABRT', failure: undefined, lastLines: "'Aborted'" };
+const terminated: End = { code: 21, how: 'exit code 21', failure: undefined };
+const interrupted: End = { code: 0, how: 'exit code 0', failure: undefined };
 
 /** Workers whose lives the test ends. */
-function supervised(count = 1) {
+function supervised(count = 1, minWorkers = 1) {
+  let isRunEnding = false;
   let nowMs = 0;
   let timers: { atMs: number; callback: () => void }[] = [];
   const lives: { pid: number; end: (end: End) => void }[] = [];
@@ -31,6 +34,8 @@ function supervised(count = 1) {
     launcher: [],
     logDirectory: '/logs',
     gaveUp: (failure: Failure) => failures.push(failure),
+    minWorkers,
+    isRunEnding: () => isRunEnding,
     clock,
   };
   const workers = startLocalWorkers(
@@ -67,6 +72,7 @@ function supervised(count = 1) {
     },
     takesPart: (shardsCommitted = 0, isReady = true) =>
       workers.watch([{ host: hostname(), pid: lives.at(-1)!.pid, isReady, shardsCommitted }]),
+    stopRun: () => void (isRunEnding = true),
     isAway: () => workers.watch([]),
   };
 }
@@ -88,15 +94,41 @@ describe('supervision of local workers', () => {
     assert.equal(logged.length, 6);
   });
 
-  test('does not restart or wait for a deliberately stopped worker', () => {
-    const { failures, lives, takesPart } = supervised();
-    takesPart(1);
-    lives[0]!.end({ code: 21, how: 'exit code 21', failure: undefined });
-    assert.match(
+  for (const end of [terminated, interrupted])
+    test(`restarts the sole worker after it was stopped with ${end.how}`, () => {
+      const { failures, logged, lives, pass } = supervised();
+      lives[0]!.end(end);
+      pass(250);
+      assert.deepEqual([lives.length, failures], [2, []]);
+      assert.match(logged.join(), /^Worker local-0 was stopped, but the run needs it/);
+    });
+
+  test('restarts only those stopped workers that --min-workers needs', () => {
+    const { failures, givenUp, lives, pass } = supervised(3, 2);
+    for (const { end } of lives) end(terminated);
+    pass(250);
+    assert.deepEqual([lives.length, givenUp.length, failures], [5, 1, []]);
+  });
+
+  test('restarts no stopped worker if the signal reaches the coordinator just after it', () => {
+    const { failures, logged, lives, pass, stopRun } = supervised();
+    lives[0]!.end(terminated);
+    stopRun();
+    pass(600_000);
+    assert.deepEqual([lives.length, failures, logged], [1, [], []]);
+  });
+
+  test('gives up a worker that is always stopped before it contributes', () => {
+    const { failures, lives, pass } = supervised();
+    for (let life = 0; life < 7; life += 1) {
+      lives[life]!.end(terminated);
+      pass(30_000);
+    }
+    assert.equal(lives.length, 7);
+    assert.equal(
       failures[0]!.reason,
-      /^Worker local-0 has ended \(exit code 21\)\. Somebody has stopped it\.$/,
+      'Worker local-0 has ended (exit code 21). Somebody has stopped it.',
     );
-    assert.equal(lives.length, 1);
   });
 
   test('notifies the run of each worker that will not return, also after Ctrl-C', () => {

@@ -1,6 +1,6 @@
 /**
  * Supervises the local workers of `--spawn`: kills silent ones, and restarts those that end, unless
- * they never get anything done.
+ * they never get anything done, or somebody has stopped one that the run can do without.
  */
 import { hostname } from 'node:os';
 import { join } from 'node:path';
@@ -39,6 +39,10 @@ export interface SpawnOptions {
   readonly gaveUp: (failure: Failure) => void;
   /** Called for each worker that is not started again, while others still run. */
   readonly gaveUpOne?: (failure: Failure) => void;
+  /** How many workers the run needs to go on. */
+  readonly minWorkers: number;
+  /** Whether the run is over, or has been asked to stop. */
+  readonly isRunEnding: () => boolean;
   readonly clock: Clock;
   /** Whether this process may end while workers run, which ends them too. Default: false. */
   readonly isInBackground?: boolean;
@@ -87,10 +91,10 @@ export function startLocalWorkers(options: SpawnOptions, startProcess = startWor
     left += 1;
     const { name } = worker;
     const logPath = join(logDirectory, `${name}.log`);
-    const isAlone = (): boolean => left === 1;
-    return supervise(worker, logPath, options, startProcess, isAlone, (end) => {
+    const countOthers = (): number => left - 1;
+    return supervise(worker, logPath, options, startProcess, countOthers, (end) => {
       left -= 1;
-      const wasStopped = end.code === 0 || end.code === errorTable.stopped.exitCode;
+      const wasStopped = isOrderly(end);
       // The cause is quoted, since the logs of `fit` are deleted when its script ends.
       const logged =
         end.lastLines === undefined
@@ -168,9 +172,9 @@ function limitAdvice(
 function supervise(
   worker: LocalWorker,
   logPath: string,
-  { clock, logLine, launcher, workers, isInBackground }: SpawnOptions,
+  { clock, logLine, launcher, workers, minWorkers, isRunEnding, isInBackground }: SpawnOptions,
   startProcess: typeof startWorkerProcess,
-  isLast: () => boolean,
+  countOthers: () => number,
   giveUp: (end: End) => void,
 ) {
   const { name } = worker;
@@ -208,16 +212,27 @@ function supervise(
     const remedy = limitAdvice(end, workers.length);
     // A worker that does not fit may end others too, each time that it starts. The last one gets
     // another try: others may have taken its memory, and the run now goes on in a star.
-    const allowedByLimit = end.lackedMemory === true && isLast() ? 1 : 0;
+    const allowedByLimit = end.lackedMemory === true && countOthers() === 0 ? 1 : 0;
     const allowed = remedy === undefined ? maximumFruitless : allowedByLimit;
-    if (end.code === 0 || isFinal(end.code) || fruitless > allowed) return giveUp(end);
+    const mayReturn = isOrderly(end) ? countOthers() < minWorkers : !isFinal(end.code);
+    if (!mayReturn || fruitless > allowed) return giveUp(end);
     ends = [...ends.filter((endMs) => endMs > clock.nowMs() - rememberedMs), clock.nowMs()];
     const backoffMs = Math.min(maximumBackoffMs, firstBackoffMs * 2 ** (ends.length - 1));
+    if (isOrderly(end)) {
+      timer = clock.after(backoffMs, replaceStopped);
+      return;
+    }
     const advice = remedy === undefined ? '' : msg` ${remedy}`;
     logLine(
       msg`Worker ${name} ended (${end.how}); starting it again in ${backoffMs / 1000} s.${advice}`,
     );
     timer = clock.after(backoffMs, start);
+  }
+  /** Decides only after the wait: a signal to all processes may reach the coordinator last. */
+  function replaceStopped(): void {
+    if (isRunEnding()) return;
+    logLine(`Worker ${name} was stopped, but the run needs it: starting it again.`);
+    start();
   }
   start();
   return {
@@ -248,6 +263,11 @@ function supervise(
       return process;
     },
   };
+}
+
+/** Whether a worker has stopped in order: after SIGTERM or Ctrl-C, or at the end of its run. */
+function isOrderly({ code }: End): boolean {
+  return code === 0 || code === errorTable.stopped.exitCode;
 }
 
 /**

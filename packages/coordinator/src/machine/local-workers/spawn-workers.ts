@@ -69,6 +69,8 @@ export async function spawnWorkers(
       runtime.spawnGaveUp(failure);
     },
     gaveUpOne: (failure) => runtime.emit({ type: 'worker-given-up', ...failure }),
+    minWorkers: runtime.state.plan.minWorkers,
+    isRunEnding: () => runtime.state.stopping !== undefined || runtime.state.stage === 'ended',
     clock,
     isInBackground: spawning.isInBackground === true,
   });
