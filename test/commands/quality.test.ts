@@ -63,13 +63,14 @@ describe('image quality scores in a run', () => {
       new RegExp(`--resume --run-dir \\S+ --step ${sound} --learning-rate-factor 0\\.5$`),
     );
     assert.match(advice!, /the fid of its images has risen/);
-    assert.match(advice!, new RegExp(`sample --run-dir \\S+ --step ${sound}'`));
+    assert.match(advice!, new RegExp(`Commands take the checkpoint of step ${sound} `));
+    assert.equal((await summaryOf(first)).model!.step, sound);
     assert.deepEqual(others, []);
 
     const { directory } = first;
     const resumed = await trainHere(t, { directory, args: ['--resume', '--steps', '55'] });
     assert.equal(warningsOf(resumed).length, 1);
-    assert.match(warningsOf(resumed)[0]!, new RegExp(`--step ${sound}'`));
+    assert.match(warningsOf(resumed)[0]!, new RegExp(`checkpoint of step ${sound} `));
     assert.deepEqual(await readdir(join(directory, 'checkpoints')), [
       `step-0000${sound}`,
       'step-000055',
@@ -80,7 +81,10 @@ describe('image quality scores in a run', () => {
       { runDir: directory, step: undefined, recipe: undefined, ignoresData: true },
       plainLogger((line) => said.push(line)),
     );
-    assert.match(said.join(), new RegExp(`has collapsed.* --step ${sound} takes that one`));
+    assert.match(
+      said.join(),
+      new RegExp(`Taking step ${sound}, .* --step 55 takes the newest.*has collapsed`),
+    );
 
     const advised = /--config .* --learning-rate-factor 0\.5$/.exec(advice!)![0].split(' ');
     const next = await trainHere(t, { args: [...advised, '--steps', '1'], inherits: true });
@@ -120,6 +124,7 @@ describe('image quality scores in a run', () => {
     const run = await train(t, ...few, ...ruinous, '--workers', '2', '--topology', 'mesh');
     const { best, weightsSha256 } = await summaryOf(run);
     assert.deepEqual([best!.step, best!.weightsSha256], [0, (await first.summary()).weightsSha256]);
+    assert.equal((await summaryOf(run)).model, undefined, 'model/ never has step 0');
     assert.match(warningsOf(run).at(-1)!, /has collapsed.*step-000000 .* --learning-rate 0\.\d+$/);
     assert.deepEqual((await (await train(t, ...ruinous)).summary()).weightsSha256, weightsSha256);
 
@@ -139,7 +144,7 @@ describe('image quality scores in a run', () => {
     const run = await train(t, '--steps', '60', '--checkpoint-every', '4', '--keep', '8');
     const [warning, advice] = warningsOf(run);
     assert.match(warning!, /has collapsed by step 33: its loss has risen/);
-    assert.match(advice!, /--step 4'.*step-000004 /);
+    assert.match(advice!, /checkpoint of step 4 .*step-000004 /);
   });
 
   test('--keep-best fid needs no other flag', async (t) => {

@@ -3,10 +3,8 @@ import assert from 'node:assert/strict';
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { describe, test } from 'node:test';
-import {
-  checkpointNames,
-  latestCheckpoint,
-} from '../../packages/coordinator/src/storage/checkpoint/read.ts';
+import { checkpointNames } from '../../packages/coordinator/src/storage/checkpoint/read.ts';
+import { latestCheckpoint } from '../../packages/coordinator/src/storage/checkpoint/testing.ts';
 import { openBucket } from '../../packages/coordinator/src/storage/mirror/bucket.ts';
 import { restoreRun } from '../../packages/coordinator/src/storage/mirror/restore.ts';
 import { openMirroredRun } from '../../packages/coordinator/src/storage/mirror/testing.ts';

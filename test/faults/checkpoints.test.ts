@@ -14,11 +14,13 @@ import { setTimeout as pause } from 'node:timers/promises';
 import { buildSync } from 'esbuild';
 import {
   checkpointNames,
-  latestCheckpoint,
   readCheckpoint,
 } from '../../packages/coordinator/src/storage/checkpoint/read.ts';
 import { openCheckpointStore } from '../../packages/coordinator/src/storage/checkpoint/store.ts';
-import { exampleCheckpoint } from '../../packages/coordinator/src/storage/checkpoint/testing.ts';
+import {
+  exampleCheckpoint,
+  latestCheckpoint,
+} from '../../packages/coordinator/src/storage/checkpoint/testing.ts';
 import { root, temporaryDirectory } from '../support/harness.ts';
 import { until } from '../support/processes.ts';
 import { createRandom } from '../simulation/random.ts';
@@ -43,7 +45,7 @@ const EIO = 5;
  * dot for each, and an x for each that failed.
  */
 const source = `
-  import { latestCheckpoint } from './read.ts';
+  import { latestCheckpoint } from './testing.ts';
   import { openCheckpointStore } from './store.ts';
   import { exampleCheckpoint } from './testing.ts';
   await Promise.all(process.argv.slice(1).map(async (directory) => {

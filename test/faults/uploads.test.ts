@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { describe, test } from 'node:test';
 import { LockstepError } from '@lockstep/shared';
 import fc from 'fast-check';
-import { latestCheckpoint } from '../../packages/coordinator/src/storage/checkpoint/read.ts';
+import { latestCheckpoint } from '../../packages/coordinator/src/storage/checkpoint/testing.ts';
 import { restoreRun } from '../../packages/coordinator/src/storage/mirror/restore.ts';
 import {
   memoryBucket,

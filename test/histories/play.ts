@@ -257,10 +257,10 @@ async function compareWithRepeat(world: World, { isMirrored }: History): Promise
   assert.equal(await type(world, repeat, config), undefined);
   const [own, wanted] = [filesIn(directory), filesIn(repeat)];
   const [summary, expected] = [directory, repeat].map((path) => readJson(path, 'summary.json')!);
-  const numbers = /^(model\/|losses|evaluations)/;
+  const numbers = /^(losses|evaluations)/;
   assert.deepEqual(
-    [summary!.steps, summary!.privacy, only(own, numbers)],
-    [expected!.steps, expected!.privacy, only(wanted, numbers)],
+    [summary!.steps, summary!.weightsSha256, summary!.privacy, only(own, numbers)],
+    [expected!.steps, expected!.weightsSha256, expected!.privacy, only(wanted, numbers)],
   );
   // A run that goes back may have pruned the best of the steps that remain.
   const { rollbacks = [] } = readJson(directory, 'config.json')!.about;
@@ -270,8 +270,8 @@ async function compareWithRepeat(world: World, { isMirrored }: History): Promise
     Object.keys(only(own, new RegExp(`^checkpoints/step-0*${bestStep}/`))).length === 0;
   if (!isBestLost)
     assert.deepEqual(
-      [summary!.best, only(own, /^best-model/)],
-      [expected!.best, only(wanted, /^best-model/)],
+      [summary!.best, only(own, /^(best-)?model\//)],
+      [expected!.best, only(wanted, /^(best-)?model\//)],
     );
   // The preview of a former end has no counterpart.
   for (const [name, hash] of Object.entries(only(own, /^grids/)))

@@ -174,7 +174,7 @@ describe('--evaluate-every', { concurrency: false }, () => {
     );
   });
 
-  test('exports the best model beside the last one, and restores it on resume', async (t) => {
+  test('exports the best model in place of the last one, and restores it on resume', async (t) => {
     // The loss falls, so with :max the first evaluation is the best.
     const args = [
       ...common,
@@ -209,10 +209,9 @@ describe('--evaluate-every', { concurrency: false }, () => {
       .update(await readFile(weights))
       .digest('hex');
     assert.deepEqual([hash, weightsSha256 === first], [first['classifier'], false]);
-    assert.match(
-      run.output(),
-      /The best model, with loss \S+ after step 1: \S+best-model\n.*The last one, after step 3: \S+\/model\n/,
-    );
+    const exported = await readFile(join(run.directory, 'model/classifier/weights.bin'));
+    assert.deepEqual(exported, await readFile(weights));
+    assert.match(run.output(), /The best model, with loss \S+ after step 1: \S+\/model\n/);
     await rm(weights);
     await trainHere(t, { directory: run.directory, args: ['--resume'] });
     assert.ok(existsSync(weights));

@@ -619,13 +619,13 @@ describe('fine-tuning on changed data', () => {
       'a third stage, in a copy',
     );
 
-    const best =
-      /WARN Taking step 6, the newest\. Step [24] is the best .* --init-from '?([^' ]+)'? takes that one/.exec(
+    const newest =
+      /INFO Taking step [24], the best .* --init-from '?([^' ]+)'? takes the newest/.exec(
         second.output(),
       )![1]!;
-    const fromBest = await goOn(best, '--data', data);
-    assert.match(fromBest.output(), /--set .*alpha=64[^]*\(step [24]\): adapter takes all/);
-    assert.doesNotMatch(fromBest.output(), /is the best/);
+    const fromNewest = await goOn(newest, '--data', data);
+    assert.match(fromNewest.output(), /--set .*alpha=64[^]*\(step 6\): adapter takes all/);
+    assert.doesNotMatch(fromNewest.output(), /Taking step/);
 
     const adapter = join(folder, 'adapter');
     const exporting = start(t, 'coordinator', [
@@ -642,7 +642,7 @@ describe('fine-tuning on changed data', () => {
       0,
       exporting.output(),
     );
-    assert.match(exporting.output(), /Taking step 6, the newest\. .* --step [24] takes that one/);
+    assert.match(exporting.output(), /Taking step [24], the best .* --step 6 takes the newest/);
     const path = join(adapter, 'adapter_config.json');
     const config = JSON.parse(await readFile(path, 'utf8')) as object;
     const fromAdapter = async (changes: object): Promise<number> => {

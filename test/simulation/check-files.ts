@@ -189,7 +189,7 @@ function checkExports(world: World): void {
       assert.equal(hashes[network], sha256(expected), `the hash of ${path} in summary.json`);
     }
   };
-  check('model', totalSteps, summary.weightsSha256);
+  check('model', summary.model?.step ?? totalSteps, (summary.model ?? summary).weightsSha256);
   if (earlyStopping === undefined) return;
   // If the best checkpoint could not be written, the next best is exported.
   const bestStep = world.hasFailedCheckpoint

@@ -451,7 +451,7 @@ const changeableTable = {
   keepBest: {
     group: 'progress',
     describe:
-      'Also keep the checkpoint with the best evaluation METRIC, such as accuracy or fid. METRIC:min or METRIC:max says what is better',
+      'Keep the checkpoint with the best evaluation METRIC, such as accuracy or fid, and take it as the trained model. METRIC:min or METRIC:max says what is better',
     placeholder: 'METRIC',
     check: orderedMetric,
   },

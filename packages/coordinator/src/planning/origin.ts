@@ -19,7 +19,7 @@ import type { CommandLine } from '../options/command-line.ts';
 import { stepName } from '../options/step-name.ts';
 import { optionTable } from '../options/option-table.ts';
 import type { Base, ConfigFile } from '../options/resolve-options.ts';
-import { checkpointNames } from '../storage/checkpoint/read.ts';
+import { checkpointNames, locateCheckpoints } from '../storage/checkpoint/read.ts';
 import { withOwnCopies } from './initial-weights/bases.ts';
 import { openBucket } from '../storage/mirror/bucket.ts';
 import { acquireLock } from '../storage/disk/lock.ts';
@@ -227,7 +227,7 @@ async function chooseRun({ typed, step }: CommandLine, onlyReads: boolean): Prom
   const needsCheckpoint = onlyReads || step !== undefined;
   const goesFurther = needsCheckpoint || (typed.epochs ?? typed.steps) !== undefined;
   for (const name of newestFirst) {
-    const hasCheckpoint = (await checkpointNames(join(name, 'checkpoints'))).length > 0;
+    const hasCheckpoint = (await locateCheckpoints(join(name, 'checkpoints'))).size > 0;
     if (!hasCheckpoint && (needsCheckpoint || !(await hasTrained(name)))) continue;
     if (name !== newest && !goesFurther && existsSync(join(name, summaryName))) break;
     const which = hasCheckpoint ? 'with a checkpoint' : 'that has trained';

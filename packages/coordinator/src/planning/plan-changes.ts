@@ -1,5 +1,5 @@
 /** What a new run takes over of the changes that the run of `--config` went through. */
-import { basename, join } from 'node:path';
+import { basename } from 'node:path';
 import { checkOptionValues } from '@lockstep/shared';
 import {
   type OptionChange,
@@ -12,7 +12,8 @@ import {
 import { optionTable } from '../options/option-table.ts';
 import { fileChanges, fileOptions, resolveOptions } from '../options/resolve-options.ts';
 import { parseCheckpointName } from '../storage/checkpoint/name.ts';
-import { checkpointNames } from '../storage/checkpoint/read.ts';
+import { chooseCheckpoint } from '../storage/run/chosen-checkpoint.ts';
+import { wishOfInitFrom } from './initial-weights/read.ts';
 import { parseRecord, type RunRecord } from '../storage/lifecycle/record.ts';
 import { readEarlierRun } from './fine-tuning/earlier-run.ts';
 import type { InitSource } from './initial-weights/source.ts';
@@ -58,8 +59,10 @@ export async function withOptionsInForce(
   const { file } = origin.base;
   const earlier = await readEarlierRun(source);
   if (earlier === undefined || earlier.about.runId !== readRunMetadata(file).runId) return request;
-  const [newest = ''] = await checkpointNames(join(source.directory, 'checkpoints'));
-  const position = parseCheckpointName(basename(source.nameOrPath)) ?? parseCheckpointName(newest);
+  const wish = wishOfInitFrom(request.options.initOptimizer);
+  const position =
+    parseCheckpointName(basename(source.nameOrPath)) ??
+    parseCheckpointName((await chooseCheckpoint(source.directory, wish))?.name ?? '');
   const { plannedSteps: _, ...others } = file;
   const inForce = {
     ...others,

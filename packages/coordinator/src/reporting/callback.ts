@@ -30,9 +30,12 @@ export interface Callback {
   /** Called once, when the session's workers have ended, to complete the callback's files. */
   onClose?(): Promise<void> | void;
   /** Adds to summary.json, and to the exported networks, of a run that has trained `steps` steps. */
-  summarize?(
-    steps: number,
-  ): Promise<{ readonly summary?: Partial<Summary>; readonly exports?: readonly Export[] }>;
+  summarize?(steps: number): Promise<{
+    readonly summary?: Partial<Summary>;
+    readonly exports?: readonly Export[];
+    /** The networks for model/, in place of the last ones. */
+    readonly model?: readonly TrainedNetwork[] | undefined;
+  }>;
   /** Called last. `completed` is undefined for a run that has failed, or was stopped. */
   onEnd?(completed: CompletedRun | undefined): Promise<void> | void;
 }

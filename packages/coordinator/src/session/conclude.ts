@@ -201,8 +201,8 @@ export async function finishRun(ended: EndedRun): Promise<Summary> {
     isDeepStrictEqual(before[name], found[name]),
   );
   // The process that did the training measured it.
-  const { best, privacy } = found;
-  const summary = isSame ? { ...(before as Summary), best, privacy } : found;
+  const { model, best, privacy } = found;
+  const summary = isSame ? { ...(before as Summary), model, best, privacy } : found;
   const last = directory.history
     .events()
     .entries.findLast(
@@ -253,13 +253,15 @@ async function collectResults(
     ...measured,
     ...(await hashesOf(networks)),
   };
-  const exports = exportsOf(run.directory, networks);
+  const exports: Export[] = [];
+  let model = networks;
   for (const each of callbacks) {
     const added = await each.summarize?.(steps);
     Object.assign(summary, added?.summary);
     exports.push(...(added?.exports ?? []));
+    model = added?.model ?? model;
   }
-  return { summary, exports };
+  return { summary, exports: [...exportsOf(run.directory, model), ...exports] };
 }
 
 function rounded(value: number): number {

@@ -294,6 +294,22 @@ export async function sweepTemporaries(directory: string): Promise<void> {
   });
 }
 
+/**
+ * Maps each name in a directory to the path of its content, as `sweepTemporaries` would leave them.
+ * Changes nothing, so any process may use it.
+ */
+export async function locateEntries(directory: string): Promise<Map<string, string>> {
+  const names = await readdir(directory);
+  const paths = new Map<string, string>();
+  for (const name of names)
+    if (!isTemporary(name)) paths.set(name, join(directory, name));
+    else if (name.startsWith(replacedPrefix) && !names.includes(name.slice(replacedPrefix.length)))
+      paths.set(name.slice(replacedPrefix.length), join(directory, name));
+  for (const path of await listFinished(directory))
+    if (await isDirectory(temporaryOf(path))) paths.set(basename(path), temporaryOf(path));
+  return paths;
+}
+
 export async function withFile<T>(
   path: string,
   flags: string,

@@ -75,7 +75,7 @@ const usage = {
   purpose:
     'Scores the images, the table, the music, the sound or the video that a trained model generates, the images that it translates, and held-out data by the evaluations of its recipe: evaluation.json, and report.html with how each score was computed.',
   examples: [
-    ['coordinator evaluate --run-dir runs/mine', 'scores of the newest checkpoint'],
+    ['coordinator evaluate --run-dir runs/mine', 'scores of its model'],
     ['coordinator evaluate --data later.csv', "the recipe's evaluations on other samples"],
   ],
 } as const;

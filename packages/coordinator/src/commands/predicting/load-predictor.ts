@@ -13,8 +13,9 @@ import { readTrainedRun, type TrainedRunRequest } from '../trained/trained-run.t
 
 /**
  * Loads the model of a run, which answers for new rows or images. They are read and scaled as in
- * training. It takes the newest checkpoint, or that of `step`. `recipe` is where the run's recipe
- * file is, if it has moved. `reverse` translates images in the other direction. Throws `LockstepError`.
+ * training. It takes the checkpoint of `step`, or else the best after `keepBest` or a collapse, or
+ * else the newest. `recipe` is where the run's recipe file is, if it has moved. `reverse` translates
+ * images in the other direction. Throws `LockstepError`.
  *
  * @example
  * import { loadPredictor, loadTensorFlow } from 'lockstep';

@@ -9,7 +9,9 @@ export function formatStatus(status: RunStatus, nowMs: number): string {
   const losses = Object.entries(status.loss).map(
     ([phase, value]) => `${phase} ${value === null ? 'NaN' : Number(value.toPrecision(4))}`,
   );
-  const canResume = state === 'stopped' || state === 'interrupted';
+  const lacksRename =
+    status.coordinator === null && status.checkpoints.some(({ isInPlace }) => !isInPlace);
+  const canResume = state === 'stopped' || state === 'interrupted' || lacksRename;
   const rows: Readonly<Record<string, string>> = {
     Run: recipe === null ? directory : `${directory} (${recipe})`,
     State: describeState(status),
@@ -46,11 +48,11 @@ function describeProgress({ step, steps, stepsPerSecond, remainingSeconds }: Run
 
 function listCheckpoints({ checkpoints }: RunStatus, nowMs: number): string {
   if (checkpoints.length === 0) return 'none yet';
-  const rows = checkpoints.map(({ step, bytes, time, keptAs }) => [
+  const rows = checkpoints.map(({ step, bytes, time, keptAs, isInPlace }) => [
     `step ${step}`,
     formatBytes(bytes),
     describeAge(time, nowMs),
-    keptAs ?? '',
+    isInPlace ? (keptAs ?? '') : 'complete, but not yet renamed',
   ]);
   const widthOf = (column: number): number => Math.max(...rows.map((row) => row[column]!.length));
   return rows

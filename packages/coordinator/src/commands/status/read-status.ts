@@ -8,16 +8,16 @@ import { readBase } from '../../storage/lifecycle/survey.ts';
 import { readRunMetadata } from '../../planning/run-metadata.ts';
 import { headerFileName } from '../../storage/checkpoint/header.ts';
 import { keepFileName, parseCheckpointName, stepName } from '../../storage/checkpoint/name.ts';
-import { checkpointNames } from '../../storage/checkpoint/read.ts';
+import { locateCheckpoints } from '../../storage/checkpoint/read.ts';
 import { bytesBelow, freeBytesAt } from '../../storage/disk/disk-space.ts';
 import { findLeaseHolder } from '../../storage/disk/lease.ts';
 import { type MirrorState, readMirrorState } from '../../storage/mirror/mirror-state.ts';
-import { findBestCheckpoints } from '../../storage/run/best-checkpoints.ts';
+import { describeChoice, findBestCheckpoints } from '../../storage/run/best-checkpoints.ts';
 import { findLastingCollapse } from '../../storage/run/collapse.ts';
 import { type DiskForecast, forecastDisk } from '../../storage/run/disk-forecast.ts';
 import type { HistoryOptions } from '../../storage/run/history.ts';
 import { lossesName, readLastLoss, type EventLine } from '../../storage/run/line-files.ts';
-import { describeChoice, reviewRun } from '../../storage/run/review-run.ts';
+import { reviewRun } from '../../storage/run/review-run.ts';
 
 /** What `coordinator status --json` prints. People's scripts rely on the fields. */
 export interface RunStatus {
@@ -57,18 +57,20 @@ export interface CheckpointStatus {
   readonly bytes: number;
   /** Why it is kept however old it is. */
   readonly keptAs: string | null;
+  /** False if its last rename has failed. Commands read it all the same, and a resume renames it. */
+  readonly isInPlace: boolean;
 }
 
 export async function readStatus(path: string, info: HistoryOptions['info']): Promise<RunStatus> {
   const base = await readBase(path);
   const options = fileOptions(base);
-  const names = await checkpointNames(join(path, 'checkpoints'));
+  const folders = await locateCheckpoints(join(path, 'checkpoints'));
+  const names = [...folders.keys()];
   const savedStep = names[0] === undefined ? 0 : parseCheckpointName(names[0])!.step;
   const { history, judges } = await reviewRun(path, savedStep, info);
   const best = findBestCheckpoints(judges, names);
   const checkpoints: CheckpointStatus[] = [];
-  for (const name of names) {
-    const folder = join(path, 'checkpoints', name);
+  for (const [name, folder] of folders) {
     const header = await stat(join(folder, headerFileName)).catch(() => undefined);
     // A live run may just have pruned it.
     if (header === undefined) continue;
@@ -80,6 +82,7 @@ export async function readStatus(path: string, info: HistoryOptions['info']): Pr
       time: header.mtime.toISOString(),
       bytes: await bytesBelow(folder),
       keptAs: choice === undefined ? requested : describeChoice(choice),
+      isInPlace: basename(folder) === name,
     });
   }
 

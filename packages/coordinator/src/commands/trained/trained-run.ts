@@ -10,8 +10,7 @@ import {
   whole,
 } from '@lockstep/shared';
 import type { Checkpoint } from '../../storage/checkpoint/header.ts';
-import { checkpointOfStep, type Latest, latestCheckpoint } from '../../storage/checkpoint/read.ts';
-import { nameBestCheckpoint } from '../../storage/run/review-run.ts';
+import { readChosenCheckpoint } from '../../storage/run/chosen-checkpoint.ts';
 import { openFields, type OpenDataOptions } from '../../training/data/open-data.ts';
 import type { Options } from '../../options/option-table.ts';
 import { resolveOptions } from '../../options/resolve-options.ts';
@@ -38,7 +37,7 @@ export const trainedRunTable = {
     check: filePath,
   },
   step: {
-    defaultDescription: 'the newest',
+    defaultDescription: 'the best after --keep-best or a collapse, else the newest',
     describe: 'Step of the checkpoint to use',
     check: whole(0, 2 ** 31),
   },
@@ -72,11 +71,14 @@ export async function readTrainedRun(request: TrainedRunRequest, log: Logger): P
   if (origin.choice !== undefined) log.info(origin.choice);
   const path = resolve(origin.resumes);
   const options = resolveOptions(commandLine, origin.base);
-  const directory = join(path, 'checkpoints');
-  const { checkpoint, path: from } =
-    step === undefined ? await newest(directory) : await checkpointOfStep(directory, step);
-  if (step === undefined)
-    await nameBestCheckpoint(path, checkpoint.cursor.step, (best) => `--step ${best}`, log);
+  const wish = { step: step ?? 'best', flagsFor: (other: number) => `--step ${other}` } as const;
+  const chosen = await readChosenCheckpoint(path, wish, log);
+  if (chosen === undefined)
+    throw new LockstepError(
+      'resume-invalid',
+      `${join(path, 'checkpoints')} has no checkpoint yet: let the run train until it has one.`,
+    );
+  const { checkpoint, path: from } = chosen;
   const open = readsData
     ? undefined
     : ({ request }: OpenDataOptions) =>
@@ -108,13 +110,4 @@ export async function readDataSpec({
   };
   const { base } = await findOrigin(commandLine, [], true);
   return base && readRunMetadata(base.file).data?.spec;
-}
-
-async function newest(directory: string): Promise<Latest> {
-  const { latest, skipped } = await latestCheckpoint(directory);
-  if (latest !== undefined) return latest;
-  throw new LockstepError(
-    'resume-invalid',
-    skipped[0] ?? `${directory} has no checkpoint yet: let the run train until it has one.`,
-  );
 }

@@ -11,6 +11,7 @@ import {
   free,
   isDirectory,
   type Layout,
+  LockstepError,
   type Logger,
   shellWord,
   squaredNorm,
@@ -28,8 +29,8 @@ import {
   readPublishedModel,
   weightsFile,
 } from '@lockstep/models/core';
-import { latestCheckpoint, readCheckpoint } from '../../storage/checkpoint/read.ts';
-import { nameBestCheckpoint } from '../../storage/run/review-run.ts';
+import { readCheckpoint } from '../../storage/checkpoint/read.ts';
+import { type CheckpointWish, readChosenCheckpoint } from '../../storage/run/chosen-checkpoint.ts';
 import type { InitialWeights } from './initial-weights.ts';
 import { type InitSource, localPath } from './source.ts';
 
@@ -80,10 +81,18 @@ async function missing(path: string): Promise<never> {
 
 type UnhashedWeights = Omit<InitialWeights, 'sha256'>;
 
+/** The checkpoint that `--init-from RUN` means. With `--init-optimizer`, it continues the run. */
+export function wishOfInitFrom(withOptimizer: boolean): CheckpointWish {
+  return {
+    step: withOptimizer ? 'newest' : 'best',
+    flagsFor: (_, path) => `--init-from ${shellWord(path)}`,
+  };
+}
+
 /**
  * Reads the weights of the run at `path`.
  *
- * @param chosen The run directory, for its newest checkpoint, or another checkpoint of it.
+ * @param chosen The run directory, or one of its checkpoints.
  */
 async function readRun(
   path: string,
@@ -91,25 +100,19 @@ async function readRun(
   withOptimizer: boolean,
   log: Logger,
 ): Promise<UnhashedWeights> {
-  const { latest, skipped } =
+  const refuse = (error: unknown): never => {
+    throw error instanceof LockstepError
+      ? new LockstepError('init-invalid', error.message, { cause: error })
+      : error;
+  };
+  const checkpoint =
     chosen === path
-      ? await latestCheckpoint(join(path, 'checkpoints'))
-      : { latest: { checkpoint: await readCheckpoint(chosen) }, skipped: [] };
-  if (latest === undefined)
-    return invalid(
-      path,
-      skipped[0]?.replace(/\.$/, '') ??
-        'the run has no checkpoint yet: wait for its first checkpoint',
-    );
-  const { networks, cursor } = latest.checkpoint;
-  if (chosen === path)
-    await nameBestCheckpoint(
-      path,
-      cursor.step,
-      (_, best) => `--init-from ${shellWord(best)}`,
-      log,
-      'warn',
-    );
+      ? (await readChosenCheckpoint(path, wishOfInitFrom(withOptimizer), log).catch(refuse))
+          ?.checkpoint
+      : await readCheckpoint(chosen);
+  if (checkpoint === undefined)
+    return invalid(path, 'the run has no checkpoint yet: wait for its first checkpoint');
+  const { networks, cursor } = checkpoint;
   const weightsOf = ({ parameters }: Layout, flat: Float32Array): NamedWeight[] =>
     parameters.map(({ name, shape, offset }) => ({
       name,

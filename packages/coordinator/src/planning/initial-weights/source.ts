@@ -142,8 +142,8 @@ async function findExportedCheckpoint(path: string): Promise<string | undefined>
   const checkpoints = join(run, 'checkpoints');
   if (!['model', 'best-model'].includes(name) || !(await isDirectory(checkpoints)))
     return undefined;
-  const { steps, best } = ((await readSummary(run)) ?? {}) as Partial<Summary>;
-  const step = name === 'model' ? steps : best?.step;
+  const { steps, model, best } = ((await readSummary(run)) ?? {}) as Partial<Summary>;
+  const step = name === 'model' ? (model?.step ?? steps) : best?.step;
   if (step === undefined) return undefined;
   const checkpoint = join(checkpoints, stepName(step));
   return (await exists(checkpoint)) ? checkpoint : undefined;

@@ -1,15 +1,23 @@
-/** Keeps the best checkpoints of a run beyond those of `--keep`, and exports best-model/. */
+/** Keeps the best checkpoints of a run beyond those of `--keep`, and chooses those to export. */
 import { join } from 'node:path';
 import { canScoreQuality, LockstepError, type Logger, qualityName } from '@lockstep/shared';
-import type { OpenRun } from '../../planning/open-run.ts';
 import { handleEvents, type RecordEvent } from '../../reporting/run-events.ts';
 import { stepName } from '../../storage/checkpoint/name.ts';
 import { checkpointNames, readCheckpoint } from '../../storage/checkpoint/read.ts';
-import { findBestCheckpoints } from '../../storage/run/best-checkpoints.ts';
+import {
+  type BestCheckpoint,
+  findBestCheckpoints,
+  findChosenCheckpoint,
+} from '../../storage/run/best-checkpoints.ts';
 import { findBestEvaluations } from '../../storage/run/best-evaluations.ts';
 import { type Best, createBest } from '../../storage/run/best.ts';
 import { type CollapseWatch, createCollapseWatch } from '../../storage/run/collapse.ts';
-import { exportsOf, hashesOf, trainedNetworks } from '../../storage/run/results.ts';
+import {
+  exportsOf,
+  hashesOf,
+  type TrainedNetwork,
+  trainedNetworks,
+} from '../../storage/run/results.ts';
 import type { RunDirectory } from '../../storage/run/run-directory.ts';
 import type { Callback } from '../../reporting/callback.ts';
 import type { Watched } from './watched.ts';
@@ -22,7 +30,7 @@ export interface RunJudges {
 
 export function keepBestCheckpoints(
   judges: RunJudges,
-  { directory }: OpenRun,
+  { planned, run: { directory } }: Watched,
   log: Logger,
 ): Callback {
   let record: RecordEvent;
@@ -49,11 +57,25 @@ export function keepBestCheckpoints(
       judges.best?.condense(names);
       return findBestCheckpoints(judges, names).map(({ step }) => step);
     },
-    async summarize() {
-      const model = await readBestModel(judges, directory, log);
-      if (model === undefined) return {};
-      const exports = exportsOf({ modelPath: directory.bestModelPath }, model.networks);
-      return { summary: { best: model.summary }, exports };
+    async summarize(steps) {
+      // Epsilon would not cover the choice of a checkpoint.
+      if (planned.options.epsilon !== undefined) return {};
+      const readChoice = await openCheckpoints(judges, directory, log);
+      const best = await readChoice((names) =>
+        findBestCheckpoints(judges, names).find(({ chosenBy }) => chosenBy === 'keep-best'),
+      );
+      const model = await readChoice((names) => {
+        const chosen = findChosenCheckpoint(judges, names);
+        return chosen?.step === steps ? undefined : chosen;
+      });
+      return {
+        summary: {
+          ...(model && { model: { step: model.step, ...(await hashesOf(model.networks)) } }),
+          ...(best && { best: { ...best.evaluation!, ...(await hashesOf(best.networks)) } }),
+        },
+        exports: exportsOf({ modelPath: directory.bestModelPath }, best?.networks ?? []),
+        model: model?.networks,
+      };
     },
   };
 }
@@ -94,30 +116,36 @@ export async function openJudges(
   };
 }
 
-/** Reads the model for best-model/: of the best checkpoint by `--keep-best` that can be read. */
-async function readBestModel(
-  { best, watch }: RunJudges,
+type ChoiceReader = (
+  choose: (names: readonly string[]) => BestCheckpoint | undefined,
+) => Promise<(BestCheckpoint & { readonly networks: readonly TrainedNetwork[] }) | undefined>;
+
+/** Returns the function that reads the checkpoint which `choose` takes among those that are whole. */
+async function openCheckpoints(
+  { best }: RunJudges,
   { checkpointsPath }: RunDirectory,
   log: Logger,
-) {
-  const wanted = best && findBestEvaluations(best.metric, best.evaluations)[0];
-  if (wanted === undefined) return undefined;
+): Promise<ChoiceReader> {
   const names = new Set(await checkpointNames(checkpointsPath));
-  if (!names.has(stepName(wanted.step)))
+  const wanted = best && findBestEvaluations(best.metric, best.evaluations)[0];
+  if (wanted !== undefined && !names.has(stepName(wanted.step)))
     log.warn(`The best model, of step ${wanted.step}, cannot be exported: it has no checkpoint.`);
-  for (;;) {
-    const found = findBestCheckpoints({ best, watch }, [...names]).find(
-      ({ chosenBy }) => chosenBy === 'keep-best',
-    )?.evaluation;
-    if (found === undefined) return undefined;
-    const name = stepName(found.step);
-    try {
-      const networks = trainedNetworks(await readCheckpoint(join(checkpointsPath, name)));
-      return { networks, summary: { ...found, ...(await hashesOf(networks)) } };
-    } catch (error) {
-      if (!(error instanceof LockstepError) || error.code !== 'resume-invalid') throw error;
-      log.warn(`The best model, of step ${found.step}, cannot be exported: ${error.message}`);
-      names.delete(name);
+  // model/ and best-model/ mostly have the same networks, which may be large.
+  const read = new Map<string, readonly TrainedNetwork[]>();
+  return async (choose) => {
+    for (;;) {
+      const found = choose([...names]);
+      if (found === undefined) return undefined;
+      const name = stepName(found.step);
+      try {
+        if (!read.has(name))
+          read.set(name, trainedNetworks(await readCheckpoint(join(checkpointsPath, name))));
+        return { ...found, networks: read.get(name)! };
+      } catch (error) {
+        if (!(error instanceof LockstepError) || error.code !== 'resume-invalid') throw error;
+        log.warn(`The best model, of step ${found.step}, cannot be exported: ${error.message}`);
+        names.delete(name);
+      }
     }
-  }
+  };
 }

@@ -1,13 +1,12 @@
 /** Tells of a run that has collapsed: when it happens, and at its end with a way back. */
-import { commandFor, type Logger, shellWord } from '@lockstep/shared';
+import type { Logger } from '@lockstep/shared';
 import { type Advice, formatFlags } from '../../options/advice.ts';
 import { valuesAfter } from '../../options/changes.ts';
-import { shortPath } from '../../options/short-path.ts';
 import { handleEvents } from '../../reporting/run-events.ts';
 import { weightsPath } from '../../planning/advice/new-run.ts';
 import { stepName } from '../../storage/checkpoint/name.ts';
 import { checkpointNames } from '../../storage/checkpoint/read.ts';
-import { findBestCheckpoints } from '../../storage/run/best-checkpoints.ts';
+import { findChosenCheckpoint, findSoundCheckpoint } from '../../storage/run/best-checkpoints.ts';
 import { collapseSigns, findLastingCollapse } from '../../storage/run/collapse.ts';
 import { totalLoss } from '../../storage/run/line-files.ts';
 import { resumeCommand } from '../../planning/place-workers.ts';
@@ -92,9 +91,9 @@ function adviseGoingBack(
   names: readonly string[],
   resume: string,
 ): string {
-  const [best] = findBestCheckpoints(judges, names);
+  const best = findSoundCheckpoint(judges, names);
   // A private run cannot change its rate.
-  if (best?.isSound !== true || training.planned.plan.run.privacy !== undefined)
+  if (best === undefined || training.planned.plan.run.privacy !== undefined)
     return 'train with a lower --learning-rate.';
   return `stop it, and go back at a lower rate: ${resume} --step ${best.step} ${formatFlags(findLowerRate(training))}`;
 }
@@ -125,10 +124,7 @@ async function adviseAfterCollapse(
   training: Watched,
   log: Logger,
 ): Promise<void> {
-  const {
-    recipe,
-    plan: { run },
-  } = training.planned;
+  const { run } = training.planned.plan;
   const { path, checkpointsPath } = training.run.directory;
   const collapse = findLastingCollapse(judges.watch);
   if (collapse === undefined || run.privacy !== undefined) return;
@@ -138,12 +134,15 @@ async function adviseAfterCollapse(
     const finding = { topic: 'collapse', problem: `${verdict} ${facts}` } as const;
     log.warn(await adviseTrainingAgain(training, finding, lead, { ...start, ...lowerRate }));
   };
-  const [best] = findBestCheckpoints(judges, await checkpointNames(checkpointsPath));
-  if (best?.isSound !== true)
+  const names = await checkpointNames(checkpointsPath);
+  const chosen = findChosenCheckpoint(judges, names);
+  const best = chosen?.isSound === true ? chosen : findSoundCheckpoint(judges, names);
+  if (best === undefined)
     return warn('No checkpoint is from before the collapse.', 'Train again at a lower rate');
-  const use = recipe.generate === undefined ? 'export --to DIR' : 'sample';
   return warn(
-    `The checkpoint of step ${best.step} was kept, for commands such as '${commandFor('coordinator')} ${use} --run-dir ${shellWord(shortPath(path))} --step ${best.step}'.`,
+    best === chosen
+      ? `Commands take the checkpoint of step ${best.step} instead.`
+      : `The checkpoint of step ${best.step} was kept, which commands take with --step ${best.step}.`,
     'Train on from there at a lower rate',
     { initFrom: weightsPath(path, best.step), initOptimizer: true },
   );

@@ -42,6 +42,6 @@ export async function listCallbacks(
     training && suggestNextCommands(training, log),
     judges && (await watchCollapse(judges, training, log)),
     judges?.best && keepBest(judges.best, log),
-    judges && keepBestCheckpoints(judges, training.run, log),
+    judges && keepBestCheckpoints(judges, training, log),
   ].filter((each) => typeof each === 'object');
 }

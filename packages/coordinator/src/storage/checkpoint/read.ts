@@ -5,6 +5,7 @@ import { readdir, stat } from 'node:fs/promises';
 import { basename, join } from 'node:path';
 import {
   ignoring,
+  locateEntries,
   LockstepError,
   onDisk,
   readAt,
@@ -21,13 +22,7 @@ import {
   invalid,
   maximumHeaderBytes,
 } from './header.ts';
-import {
-  checkpointName,
-  compareNames,
-  findNameOfStep,
-  missingStep,
-  parseCheckpointName,
-} from './name.ts';
+import { checkpointName, compareNames, parseCheckpointName } from './name.ts';
 
 export interface Latest {
   readonly path: string;
@@ -47,38 +42,10 @@ export async function readCheckpoint(path: string): Promise<Checkpoint> {
   return decodeCheckpoint(header, files, path);
 }
 
-/**
- * Reads the newest usable checkpoint in a directory. `skipped` says for each newer one why it is
- * not usable.
- */
-export async function latestCheckpoint(directory: string) {
-  const skipped: string[] = [];
-  for (const name of await checkpointNames(directory)) {
-    try {
-      return { latest: await readNamed(join(directory, name)), skipped };
-    } catch (error) {
-      if (!(error instanceof LockstepError)) throw error;
-      skipped.push(error.message);
-    }
-  }
-  return { latest: undefined, skipped };
-}
-
-/**
- * Reads the checkpoint with so many completed steps. Throws `resume-invalid` if there is
- * none, naming the others.
- */
-export async function checkpointOfStep(directory: string, step: number): Promise<Latest> {
-  const names = await checkpointNames(directory);
-  const name = findNameOfStep(names, step);
-  if (name === undefined) throw missingStep(directory, names, step);
-  return readNamed(join(directory, name));
-}
-
-/** Reads a checkpoint, and checks that its directory has its name. Throws `resume-invalid`. */
-export async function readNamed(path: string): Promise<Latest> {
+/** Reads a checkpoint, and checks that it is the one that `name` says. Throws `resume-invalid`. */
+export async function readNamed(path: string, name = basename(path)): Promise<Latest> {
   const checkpoint = await readCheckpoint(path);
-  checkName(path, checkpoint);
+  checkName(path, name, checkpoint);
   return { path, checkpoint };
 }
 
@@ -86,10 +53,14 @@ export async function readNamed(path: string): Promise<Latest> {
  * Whether a checkpoint can be resumed. `skipsHashes`: do not read all weights to compare their
  * hashes, which is slow.
  */
-export async function isUsable(path: string, skipsHashes: boolean): Promise<boolean> {
+export async function isUsable(
+  path: string,
+  skipsHashes: boolean,
+  folderName = basename(path),
+): Promise<boolean> {
   try {
     const header = await readHeader(path);
-    checkName(path, header);
+    checkName(path, folderName, header);
     const files = Object.entries(header.files);
     for (const [name, { length }] of files)
       if ((await sizeOf(join(path, name))) !== length) return false;
@@ -115,6 +86,19 @@ export async function checkpointNames(directory: string): Promise<string[]> {
     .toSorted((a, b) => compareNames(b, a));
 }
 
+/**
+ * The paths of the checkpoints in a directory by their names, newest first. Unlike
+ * `checkpointNames`, it has those that are complete, and lack only their last rename.
+ */
+export async function locateCheckpoints(directory: string): Promise<Map<string, string>> {
+  const entries = await onDisk(directory, () => ignoring(locateEntries(directory), 'ENOENT'));
+  return new Map(
+    [...(entries ?? [])]
+      .filter(([name]) => parseCheckpointName(name) !== undefined)
+      .toSorted(([a], [b]) => compareNames(b, a)),
+  );
+}
+
 /** Reads checkpoint.json alone. Throws `resume-invalid`. */
 export async function readHeader(path: string): Promise<Header> {
   const file = join(path, headerFileName);
@@ -130,10 +114,11 @@ export async function readHeader(path: string): Promise<Header> {
  */
 function checkName(
   path: string,
+  folderName: string,
   { cursor, roundsIntoStep }: Pick<Checkpoint, 'cursor' | 'roundsIntoStep'>,
 ): void {
   const name = checkpointName({ step: cursor.step, roundsIntoStep });
-  if (basename(path) !== name)
+  if (folderName !== name)
     throw invalid(path, `holds the checkpoint ${name}: rename the directory to ${name}`);
 }
 

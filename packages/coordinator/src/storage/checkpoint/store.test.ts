@@ -17,13 +17,14 @@ import { basename, join } from 'node:path';
 import { describe, test } from 'node:test';
 import type { TestContext } from 'node:test';
 import { setImmediate as turn, setTimeout as pause } from 'node:timers/promises';
-import { LockstepError } from '@lockstep/shared';
+import { LockstepError, silentLogger } from '@lockstep/shared';
 import { bundledProgram } from '../../../../../test/support/bundled-program.ts';
 import { longOnly } from '../../../../../test/support/form.ts';
 import { scratchDirectory, smallDisk } from '../../../../shared/src/disk/testing.ts';
-import { checkpointOfStep, latestCheckpoint, readCheckpoint } from './read.ts';
+import { readChosenCheckpoint } from '../run/chosen-checkpoint.ts';
+import { readCheckpoint } from './read.ts';
 import { openCheckpointStore } from './store.ts';
-import { exampleCheckpoint } from './testing.ts';
+import { exampleCheckpoint, latestCheckpoint } from './testing.ts';
 
 const fileNames = readdirSync;
 const filesOfOne = 7;
@@ -84,7 +85,8 @@ describe('checkpoint store', () => {
   });
 
   test('finds the checkpoint at the end of a step, not one within the next', async (t) => {
-    const store = await openCheckpointStore(scratchDirectory(t), 9);
+    const run = scratchDirectory(t);
+    const store = await openCheckpointStore(join(run, 'checkpoints'), 9);
     for (const [step, round] of [
       [1, 0],
       [2, 0],
@@ -92,12 +94,14 @@ describe('checkpoint store', () => {
       [3, 0],
     ] as const)
       await store.write(exampleCheckpoint(step, round));
-    const { path, checkpoint } = await checkpointOfStep(store.directory, 2);
+    const read = (step: number) =>
+      readChosenCheckpoint(run, { step, flagsFor: String }, silentLogger);
+    const { path, checkpoint } = (await read(2))!;
     assert.equal(basename(path), 'step-000002');
     assert.deepEqual(checkpoint.cursor, exampleCheckpoint(2).cursor);
     assert.equal(basename((await latestCheckpoint(store.directory)).latest!.path), 'step-000003');
     await assert.rejects(
-      checkpointOfStep(store.directory, 4),
+      read(4),
       (error) =>
         error instanceof LockstepError &&
         /no checkpoint of step 4.*step-000001/.test(error.message),

@@ -1,6 +1,25 @@
-import { sha256 } from '@lockstep/shared';
+import { join } from 'node:path';
+import { LockstepError, sha256 } from '@lockstep/shared';
 import { encodeCheckpoint } from './format.ts';
 import { type Checkpoint, type CheckpointNetwork, headerFileName } from './header.ts';
+import { checkpointNames, readNamed } from './read.ts';
+
+/**
+ * Reads the newest usable checkpoint in a directory. `skipped` says for each newer one why it is
+ * not usable.
+ */
+export async function latestCheckpoint(directory: string) {
+  const skipped: string[] = [];
+  for (const name of await checkpointNames(directory)) {
+    try {
+      return { latest: await readNamed(join(directory, name)), skipped };
+    } catch (error) {
+      if (!(error instanceof LockstepError)) throw error;
+      skipped.push(error.message);
+    }
+  }
+  return { latest: undefined, skipped };
+}
 
 export function filesOf(checkpoint: Checkpoint): Map<string, Uint8Array> {
   const { flats, headerOf } = encodeCheckpoint(checkpoint);

@@ -7,7 +7,7 @@ import { setImmediate as nextTurn } from 'node:timers/promises';
 import { scaleRuns } from '../../../../../test/support/form.ts';
 import { scratchDirectory } from '../../../../shared/src/disk/testing.ts';
 import { withOwnCopies } from '../../planning/initial-weights/bases.ts';
-import { latestCheckpoint } from '../checkpoint/read.ts';
+import { latestCheckpoint } from '../checkpoint/testing.ts';
 import { filesBelow } from '../disk/disk-space.ts';
 import { trackContents } from './contents.ts';
 import { createCopy } from './copy.ts';

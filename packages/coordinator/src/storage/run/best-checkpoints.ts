@@ -52,3 +52,33 @@ export function findBestCheckpoints(
     .map((each) => ({ ...each, isSound: each.step < collapsedStep }))
     .toSorted((one, other) => Number(other.isSound) - Number(one.isSound));
 }
+
+/** The best checkpoint from before any lasting collapse. It may be that of step 0. */
+export function findSoundCheckpoint(
+  judges: Judges,
+  names: readonly string[],
+): BestCheckpoint | undefined {
+  return findBestCheckpoints(judges, names).find(({ isSound }) => isSound);
+}
+
+/**
+ * The checkpoint that stands for a run, in commands and in model/: the best after `--keep-best` or
+ * a lasting collapse. Undefined means the newest. Step 0 is never chosen: it has learned nothing.
+ */
+export function findChosenCheckpoint(
+  judges: Judges,
+  names: readonly string[],
+): BestCheckpoint | undefined {
+  const hasCollapsed = findLastingCollapse(judges.watch) !== undefined;
+  const trained = names.filter((name) => name !== stepName(0));
+  // In a healthy run, an earlier fid is often a little lower by chance.
+  return findBestCheckpoints(judges, trained).find(
+    ({ chosenBy, isSound }) => chosenBy === 'keep-best' || (hasCollapsed && isSound),
+  );
+}
+
+export function describeChoice({ chosenBy, evaluation }: BestCheckpoint): string {
+  if (evaluation === undefined) return 'the last before the loss rose';
+  const flag = chosenBy === 'keep-best' ? ' (--keep-best)' : '';
+  return `the best${flag}, with ${evaluation.metric} ${Number(evaluation.value.toPrecision(5))}`;
+}

@@ -2,6 +2,7 @@ import { join } from 'node:path';
 import type { Logger, Manifest } from '@lockstep/shared';
 import { shortPath } from '../../options/short-path.ts';
 import type { Checkpoint } from '../checkpoint/header.ts';
+import type { BestEvaluation } from './best-evaluations.ts';
 import { appendConstants, exportNetwork, isExported } from './model-export.ts';
 import type { RunDirectory } from './run-directory.ts';
 import { flatSha256, type Summary, type WeightHashes } from './summary.ts';
@@ -80,7 +81,7 @@ export async function hashesOf(networks: readonly TrainedNetwork[]): Promise<Wei
 }
 
 export function logResults(
-  { steps, weightsSha256, stateSha256 = {}, averageSha256 = {}, best }: Summary,
+  { steps, weightsSha256, stateSha256 = {}, averageSha256 = {}, model, best }: Summary,
   directory: RunDirectory,
   log: Logger,
 ): void {
@@ -94,13 +95,11 @@ export function logResults(
   // Enough to compare two runs by eye. summary.json has all digits.
   const starts = Object.entries(weightsSha256).map(([name, hash]) => `${name} ${hash.slice(0, 8)}`);
   log.info(`Weights (SHA-256): ${starts.join(', ')}`);
-  if (best !== undefined) {
-    const value = Number(best.value.toPrecision(5));
-    log.info(
-      `The best model, with ${best.metric} ${value} after step ${best.step}: ${shortPath(directory.bestModelPath)}`,
-    );
-  }
-  log.info(
-    `${best === undefined ? 'The trained model' : `The last one, after step ${steps}`}: ${shortPath(directory.modelPath)}`,
-  );
+  const describe = ({ metric, value, step }: BestEvaluation): string =>
+    `The best model, with ${metric} ${Number(value.toPrecision(5))} after step ${step}`;
+  const path = shortPath(directory.modelPath);
+  if (best !== undefined && best.step === (model?.step ?? steps))
+    return log.info(`${describe(best)}: ${path}`);
+  if (best !== undefined) log.info(`${describe(best)}: ${shortPath(directory.bestModelPath)}`);
+  log.info(`The trained model${model === undefined ? '' : `, after step ${model.step}`}: ${path}`);
 }

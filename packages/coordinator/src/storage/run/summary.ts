@@ -42,6 +42,11 @@ export interface Summary extends WeightHashes {
   readonly quality?: ScoredStep & { readonly best: ScoredStep | undefined };
   /** The step after which the run first warned of a collapse. It may have recovered since. */
   readonly collapsedAtStep?: number;
+  /**
+   * The step and the weights in model/, if those are not the last: after `keepBest` or a lasting
+   * collapse.
+   */
+  readonly model?: ({ readonly step: number } & WeightHashes) | undefined;
   /** The best evaluation, and the weights of its step, which are in best-model/. */
   readonly best?: (BestEvaluation & WeightHashes) | undefined;
 }
