@@ -37,4 +37,7 @@ describe('a stored run of fit, with a layer and a loss of its own', () => {
 
   test('refuses a script whose layer has another setting', async (t) =>
     assert.match(await resume(t, 'form-3', '2'), /a script with another model/));
+
+  test('refuses a script with other samples', async (t) =>
+    assert.match(await resume(t, 'form-3', '1.5', '3'), /a training on other samples/));
 });

@@ -8,6 +8,7 @@ import type { EpochRecord, JournalCall, WeightedResults } from './journal.ts';
 import { warnOnce } from './notices.ts';
 import { createProgressBar, type ProgressBar } from './progress-bar.ts';
 import type { Rows } from './rows.ts';
+import { SampleHash } from './sample-hash.ts';
 import { internalsOf } from './script-tf.ts';
 import { watchWeights, type WeightWatch } from './weight-watch.ts';
 
@@ -97,7 +98,11 @@ class EpochLoop {
       const skipped = recorded && journal!.usingWeights;
       await callbacks.call('onEpochBegin', [epoch, {}], skipped);
       this.bar.beginEpoch(epoch);
-      const record = recorded === undefined ? await this.train() : await this.replay(recorded);
+      // With `batchesPerEpoch`, a dataset goes on where the last epoch has ended.
+      const hasNewSamples =
+        epoch === initialEpoch || (data.rows === undefined && data.batchCount !== undefined);
+      const hash = journal && hasNewSamples ? new SampleHash() : undefined;
+      const record = recorded === undefined ? await this.train(hash) : await this.replay(recorded);
       const logs = {
         ...this.named(meansOf(record.validation), 'val_'),
         ...this.named(meansOf(record.batches)),
@@ -125,8 +130,13 @@ class EpochLoop {
 
   /** Goes through an epoch that was trained before the script was started again. */
   private async replay(record: EpochRecord): Promise<EpochRecord> {
-    const { usingWeights } = this.journal!;
-    await this.data.skip(record.batches.length);
+    const { usingWeights, checkSamples } = this.journal!;
+    let isRead = false;
+    await checkSamples(record, () => {
+      isRead = true;
+      return this.hashSamples(record);
+    });
+    if (!isRead) await this.data.skip(record.batches.length);
     this.context.trainer.steps += record.batches.length;
     for (const [batch, [results, size]] of this.callbacks.needsBatches
       ? record.batches.entries()
@@ -141,7 +151,21 @@ class EpochLoop {
     return record;
   }
 
-  private async train(): Promise<EpochRecord> {
+  /** Reads the samples that the script now gives for a recorded epoch, and hashes them. */
+  private async hashSamples({ batches, validation, isStopped }: EpochRecord): Promise<string> {
+    const hash = new SampleHash();
+    let left = isStopped ? batches.length : Infinity;
+    for await (const rows of this.data.batches(this.context.trainer.steps)) {
+      hash.add(rows);
+      if ((left -= 1) === 0) break;
+    }
+    if (validation.length > 0)
+      for await (const rows of this.data.validation?.() ?? []) hash.add(rows, 'validation');
+    return hash.digest();
+  }
+
+  /** `hash`: gets the samples of the epoch. */
+  private async train(hash: SampleHash | undefined): Promise<EpochRecord> {
     const { call, trainer } = this.context;
     const { callbacks, data, bar } = this;
     const batches: WeightedResults[] = [];
@@ -153,11 +177,13 @@ class EpochLoop {
       if (callbacks.needsBatches) await callbacks.call('onBatchBegin', [batch, { batch, size }]);
       call.isReadingAhead = data.rows === undefined && batch > 0 && !callbacks.needsBatches;
       const all = await trainer.train(call, group, (results) => bar.advance(this.named(results)));
-      for (const [index, results] of all.entries())
+      for (const [index, results] of all.entries()) {
         batches.push([results, group[index]!.ids.length]);
+        hash?.add(group[index]!);
+      }
       // `model.fit` validates before the last batch's callback, and `model.fitDataset` after it.
       if (data.rows !== undefined && batches.length === data.batchCount)
-        validation = await this.validate();
+        validation = await this.validate(hash);
       if (callbacks.needsBatches) {
         bar.erase();
         await callbacks.call('onBatchEnd', [batch, { batch, size, ...this.named(all[0]!) }]);
@@ -166,9 +192,12 @@ class EpochLoop {
     }
     const isComplete =
       data.batchCount === undefined ? !call.model.stopTraining : batches.length === data.batchCount;
+    validation ??= isComplete && batches.length > 0 ? await this.validate(hash) : [];
     return {
       batches,
-      validation: validation ?? (isComplete && batches.length > 0 ? await this.validate() : []),
+      validation,
+      ...(hash && { samples: hash.digest() }),
+      ...(call.model.stopTraining && { isStopped: true }),
     };
   }
 
@@ -204,15 +233,17 @@ class EpochLoop {
     }
   }
 
-  private async validate(): Promise<WeightedResults[]> {
+  private async validate(hash: SampleHash | undefined): Promise<WeightedResults[]> {
     const { call, trainer } = this.context;
     const parts: WeightedResults[] = [];
     if (this.data.validation !== undefined && call.model.outputs.length > 1)
       warnOnce(
         'With several outputs, model.fit reports the results of validation under wrong names. Lockstep reports them under the right names.',
       );
-    for await (const group of inGroups(this.data.validation?.() ?? [], () => false))
+    for await (const group of inGroups(this.data.validation?.() ?? [], () => false)) {
       parts.push(...(await trainer.evaluate(call, group)));
+      for (const rows of group) hash?.add(rows, 'validation');
+    }
     return parts;
   }
 }

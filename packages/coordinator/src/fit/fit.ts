@@ -22,6 +22,7 @@ import {
 import { runEpochs } from './epochs.ts';
 import type { FitOptions } from './options.ts';
 import { readTensors, type Rows, sliceRows, withoutClassWeights } from './rows.ts';
+import { SampleHash } from './sample-hash.ts';
 
 interface LockstepArgs {
   /** Options of `train`, such as `{ workers: 2, runDir: 'runs/mine' }`. */
@@ -215,12 +216,18 @@ export function trainOnBatch(
     // The journal has it as an epoch of one batch.
     const journal = context.journal?.begin(context, 'trainOnBatch', undefined);
     const recorded = await journal?.recordedEpoch(0);
+    const hash = (): string => new SampleHash().add(rows).digest();
+    if (recorded !== undefined) await journal!.checkSamples(recorded, hash);
     const results = recorded?.batches[0]![0] ?? (await trainer.train(call, [rows]))[0]!;
     if (recorded !== undefined) {
       trainer.steps += 1;
       await journal!.restoreWeights();
     }
-    await journal?.completeEpoch(0, { batches: [[results, size]], validation: [] }, new Set());
+    await journal?.completeEpoch(
+      0,
+      recorded ?? { batches: [[results, size]], validation: [], samples: hash() },
+      new Set(),
+    );
     return results.length === 1 ? results[0]! : [...results];
   });
 }

@@ -5,7 +5,7 @@
 export { migrateConfig } from './config.ts';
 export { formerGridFolder, migrateEvent, rollbacksAmong, type LoggedRollback } from './events.ts';
 export { migrateHeader, oldestFormat } from './header.ts';
-export { isFormerSetup } from './journal.ts';
+export { hasOtherTensors, isFormerSetup } from './journal.ts';
 export { fitNetwork } from './network.ts';
 export { isCodeWithHash, isSameRecipeAs } from './recipe.ts';
 export { keepFormerTable } from './table.ts';

@@ -10,6 +10,7 @@ import type { Turn, TurnRequest } from './turn.ts';
 
 /** The options that may differ between the calls on one pool. */
 const callOptions: ReadonlySet<string> = new Set<keyof FitOptions>([
+  'resumeOnOtherSamples',
   'seed',
   'shards',
   'log',
