@@ -3,13 +3,14 @@ import type { LayersModel } from '@lockstep/shared';
 import { type CallbackArgs, type Callbacks, createCallbacks, type Logs } from './callbacks.ts';
 import type { Context } from './calls.ts';
 import type { Results } from './pool/turn.ts';
+import { watchDataset } from './dataset-watch.ts';
 import { type EpochData, inGroups } from './epoch-data.ts';
 import type { EpochRecord, JournalCall, WeightedResults } from './journal.ts';
 import { warnOnce } from './notices.ts';
 import { createProgressBar, type ProgressBar } from './progress-bar.ts';
 import type { Rows } from './rows.ts';
 import { SampleHash } from './sample-hash.ts';
-import { internalsOf } from './script-tf.ts';
+import { internalsOf, refuse } from './script-tf.ts';
 import { watchWeights, type WeightWatch } from './weight-watch.ts';
 
 export type History = LayersModel['history'];
@@ -47,7 +48,6 @@ class EpochLoop {
   readonly bar: ProgressBar;
   private readonly context: Context;
   private readonly data: EpochData;
-  private readonly watch: WeightWatch;
   private readonly names: readonly string[];
   private readonly params;
   private readonly callbacks: Callbacks;
@@ -59,7 +59,6 @@ class EpochLoop {
     const { tf, call } = context;
     this.context = context;
     this.data = data;
-    this.watch = watch;
     this.names = internalsOf(call.model).getDedupedMetricsNames();
     const doValidation = data.validation !== undefined;
     const metrics = [
@@ -175,7 +174,8 @@ class EpochLoop {
       const size = group[0]!.ids.length;
       call.samples = data.params.samples ?? size * (data.batchCount ?? data.params.steps ?? 1);
       if (callbacks.needsBatches) await callbacks.call('onBatchBegin', [batch, { batch, size }]);
-      call.isReadingAhead = data.rows === undefined && batch > 0 && !callbacks.needsBatches;
+      call.isReadingAhead =
+        data.rows === undefined && batch > 0 && !callbacks.needsBatches && !this.dataUsesModel;
       const all = await trainer.train(call, group, (results) => bar.advance(this.named(results)));
       for (const [index, results] of all.entries()) {
         batches.push([results, group[index]!.ids.length]);
@@ -204,32 +204,38 @@ class EpochLoop {
   /** Yields an epoch's batches. While a group of a dataset is trained, the next one is read. */
   private async *groups(): AsyncIterable<Rows[]> {
     const { call, trainer } = this.context;
-    const { watch } = this;
-    const isDataset = this.data.rows === undefined;
     const isStepwise = (): boolean =>
       this.callbacks.needsBatches || this.dataUsesModel || call.model.stopTraining;
-    // A dataset's first batch goes alone: it shows whether reading uses the model.
-    let isFirst = isDataset;
-    const groups = inGroups(this.data.batches(trainer.steps), () => isFirst || isStepwise());
+    const batches = this.data.batches(trainer.steps);
+    if (this.data.rows !== undefined) return yield* inGroups(batches, isStepwise);
+    // The first batch goes alone: it shows whether reading uses the model.
+    let isFirst = true;
+    let earlyDeed: string | undefined;
+    const watch = watchDataset(call.model, (deed) => {
+      if (!isFirst && !isStepwise()) earlyDeed ??= deed;
+      this.dataUsesModel = true;
+    });
+    const groups = inGroups(batches, () => isFirst || isStepwise());
     const read = async (): Promise<Rows[] | undefined> => {
-      const before = watch.uses();
-      const { value } = await groups.next();
-      if (isDataset && watch.uses() > before) {
-        if (!isFirst && !isStepwise())
-          warnOnce(
-            'The model was used while batches of the dataset were read ahead, so it had earlier weights than in model.fitDataset. From now on, one batch is read at a time.',
-          );
-        this.dataUsesModel = true;
-      }
+      const { value } = await watch.reading(() => groups.next());
       isFirst = false;
       return value;
     };
-    for (let group = await read(); group !== undefined;) {
-      const ahead = isDataset && !isStepwise() ? read() : undefined;
-      // If training fails, nobody awaits it.
-      ahead?.catch(() => {});
-      yield group;
-      group = await (ahead ?? read());
+    try {
+      for (let group = await read(); group !== undefined && earlyDeed === undefined;) {
+        const ahead = isStepwise() ? undefined : read();
+        // If training fails, nobody awaits it.
+        ahead?.catch(() => {});
+        yield group;
+        group = await (ahead ?? read());
+      }
+    } finally {
+      watch.close();
+      // Also if the loop has ended early, since the dataset may have stopped it.
+      if (earlyDeed !== undefined)
+        refuse(
+          `The dataset ${earlyDeed}, but its batches are read ahead of training, so that happens too early. To have one batch read at a time, give any callback for batches, such as callbacks: { onBatchEnd() {} }.`,
+        );
     }
   }
 

@@ -1,0 +1,74 @@
+/**
+ * Notices when the code of a dataset, such as its generator, acts on the training: it reads what steps
+ * change, or changes what they read. Other code of the script runs meanwhile, and does not count.
+ */
+import { AsyncLocalStorage } from 'node:async_hooks';
+import { weightsInOrder } from '@lockstep/models/core';
+import type { LayersModel } from '@lockstep/shared';
+
+export interface DatasetWatch {
+  /** Runs code that reads the dataset. All that it starts counts as the dataset's too. */
+  reading<Result>(read: () => Result): Result;
+  close(): void;
+}
+
+/** Calls the listeners before a field is read or set. Returns the function that ends this. */
+function watchField(
+  holder: object,
+  name: string,
+  onWrite: () => void,
+  onRead?: () => void,
+): () => void {
+  const own = Object.getOwnPropertyDescriptor(holder, name);
+  // Models that share a layer may be trained at the same time.
+  let value: unknown = own?.value;
+  const { get = () => value, set = (next: unknown) => void (value = next) } = own ?? {};
+  let isOpen = true;
+  const watched = {
+    get(): unknown {
+      if (isOpen) onRead?.();
+      return get.call(holder);
+    },
+    set(next: unknown): void {
+      if (isOpen) onWrite();
+      set.call(holder, next);
+    },
+  };
+  Object.defineProperty(holder, name, { ...watched, configurable: true, enumerable: true });
+  return () => {
+    isOpen = false;
+    if (Object.getOwnPropertyDescriptor(holder, name)!.get === watched.get)
+      Object.defineProperty(holder, name, own?.get ? own : { value, writable: true });
+  };
+}
+
+/** `onUse` gets what the dataset is about to do, such as 'changes the optimizer'. */
+export function watchDataset(model: LayersModel, onUse: (deed: string) => void): DatasetWatch {
+  const ofDataset = new AsyncLocalStorage<true>();
+  const telling = (deed: string) => (): void => {
+    if (ofDataset.getStore()) onUse(deed);
+  };
+  const changesOptimizer = telling('changes the optimizer');
+  const closers = [
+    // Whatever reads a variable or assigns to it goes through its `dataId`.
+    ...weightsInOrder(model).map(({ val, originalName }) => {
+      const uses = telling(`uses the weight '${originalName}'`);
+      return watchField(val, 'dataId', uses, uses);
+    }),
+    ...Object.entries(model.optimizer).map(([name, value]) => {
+      // Steps leave the settings as they are. `c` is the learning rate of SGD.
+      const isState = name === 'iterations_' || (typeof value === 'object' && name !== 'c');
+      const onRead = isState ? telling("reads the optimizer's state") : undefined;
+      return watchField(model.optimizer, name, changesOptimizer, onRead);
+    }),
+    watchField(model, 'optimizer_', changesOptimizer),
+    watchField(model, 'stopTraining_', telling('sets stopTraining')),
+  ];
+  return {
+    reading: (read) => ofDataset.run(true, read),
+    close(): void {
+      for (const close of closers) close();
+      ofDataset.disable();
+    },
+  };
+}

@@ -1,0 +1,92 @@
+/** A dataset whose generator acts on the training gives the weights of `model.fitDataset`, or is refused. */
+import assert from 'node:assert/strict';
+import { describe, test } from 'node:test';
+import { setImmediate } from 'node:timers/promises';
+import type { LayersModel, SGDOptimizer, Tensor } from '@tensorflow/tfjs';
+import { fitDataset } from '@lockstep/coordinator';
+import { assertClose, dense, lockstep, normal, tf, twins, weightsOf } from './models.ts';
+
+/** Acts before a batch, and may return a factor for its targets. */
+type Deed = (model: LayersModel, kernel: Tensor) => number | void;
+
+const [x, y] = [normal([8, 3], 1), normal([8, 1], 2)];
+const args = { epochs: 2, verbose: 0 } as const;
+const sgd = () => tf.train.sgd(0.1);
+const adam = () => tf.train.adam(0.1);
+
+function datasetOf(model: LayersModel, deed: Deed, from: number) {
+  const kernel = model.getWeights()[0]!;
+  return tf.data.generator(function* () {
+    for (let batch = 0; batch < 6; batch += 1) {
+      const factor = batch >= from ? deed(model, kernel) : undefined;
+      yield { xs: x.clone(), ys: y.mul(factor ?? 1) };
+    }
+  });
+}
+
+async function assertAsTensorFlow(
+  optimizer: typeof sgd | typeof adam,
+  deed: Deed,
+  from: number,
+  more = {},
+) {
+  const [ours, theirs] = twins(() => dense(optimizer));
+  await fitDataset(ours, datasetOf(ours, deed, from), { ...args, ...more, lockstep });
+  await theirs.fitDataset(datasetOf(theirs, deed, from), args);
+  assertClose(weightsOf(ours), weightsOf(theirs));
+}
+
+const deeds: Record<string, [typeof sgd | typeof adam, Deed, RegExp]> = {
+  "sets SGD's learning rate": [
+    sgd,
+    ({ optimizer }) => {
+      const { learningRate } = optimizer.getConfig();
+      (optimizer as SGDOptimizer).setLearningRate(Number(learningRate) / 2);
+    },
+    /changes the optimizer/,
+  ],
+  "sets Adam's learning rate": [
+    adam,
+    ({ optimizer }) => void Reflect.set(optimizer, 'learningRate', 0.01),
+    /changes the optimizer/,
+  ],
+  'reads the iterations': [
+    sgd,
+    ({ optimizer }) => optimizer.iterations / 4,
+    /reads the optimizer's state/,
+  ],
+  predicts: [sgd, (model) => (model.predict(x) as Tensor).dataSync()[0]!, /uses the weight/],
+  'reads a variable that it has kept': [sgd, (_, kernel) => kernel.dataSync()[0]!, /kernel'/],
+  'stops the training': [sgd, (model) => void (model.stopTraining = true), /sets stopTraining/],
+};
+
+describe('a generator of fitDataset', () => {
+  for (const [name, [optimizer, deed, message]] of Object.entries(deeds)) {
+    test(`that ${name} from its first batch on trains as in TensorFlow.js`, () =>
+      assertAsTensorFlow(optimizer, deed, 0));
+
+    test(`that ${name} only later is refused, and trains with a callback`, async () => {
+      const model = dense(optimizer);
+      await assert.rejects(fitDataset(model, datasetOf(model, deed, 3), { ...args, lockstep }), {
+        message: new RegExp(`^The dataset .*${message.source}.*onBatchEnd\\(\\) \\{\\}`),
+      });
+      await assertAsTensorFlow(optimizer, deed, 3, { callbacks: { onBatchEnd() {} } });
+    });
+  }
+
+  test('may read the settings of the optimizer at any time', () =>
+    assertAsTensorFlow(sgd, ({ optimizer }) => Number(optimizer.getConfig()['learningRate']), 3));
+
+  test('is not blamed for other code that predicts meanwhile', async () => {
+    const [ours, theirs] = twins(() => dense(sgd));
+    const slow = () => datasetOf(ours, () => {}, 0).mapAsync((batch) => setImmediate(batch));
+    const stop = new AbortController();
+    const predicting = (async () => {
+      for (; !stop.signal.aborted; await setImmediate()) tf.dispose(ours.predict(x));
+    })();
+    await fitDataset(ours, slow(), { ...args, lockstep }).finally(() => stop.abort());
+    await predicting;
+    await theirs.fitDataset(slow(), args);
+    assertClose(weightsOf(ours), weightsOf(theirs));
+  });
+});
