@@ -24,9 +24,9 @@ const wrongBit = (tiny: string): string =>
   tiny.replace(
     'tf.mean(tf.softplus(logits))',
     `tf.mean(tf.softplus(spoil(tf, logits)));
-let calls = 0;
 const spoil = (tf, logits) => {
-  calls += 1;
+  // Workers would refuse a counter in a variable of the file.
+  const calls = (globalThis.spoiledCalls = (globalThis.spoiledCalls ?? 0) + 1);
   const wrong = process.env.TEST_WRONG_BIT;
   // A loss that reads values is called in every round, and not recorded once.
   if (wrong !== undefined) logits.dataSync();

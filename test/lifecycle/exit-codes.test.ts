@@ -134,12 +134,12 @@ const cases: Readonly<
   },
   'compute-failed': {
     'a backend that breaks down after it was checked': async (t) => {
-      // What `generate` computes is checked twice before a worker joins.
+      // What `generate` computes is checked twice before a worker joins. It would refuse a counter in the file.
       const breakdown =
-        "if ((calls += 1) > 2) throw Object.assign(new Error('the device is gone'), { name: 'RuntimeError' }); return networks.generator(z);";
+        "if ((globalThis.calls += 1) > 2) throw Object.assign(new Error('the device is gone'), { name: 'RuntimeError' }); return networks.generator(z);";
       const change = (tiny: string): string =>
         replaced(tiny, '=> networks.generator(z),\n', `=> { ${breakdown} },\n`);
-      const recipe = await recipeFile(t, (tiny) => `let calls = 0;\n${change(tiny)}`);
+      const recipe = await recipeFile(t, (tiny) => `globalThis.calls = 0;\n${change(tiny)}`);
       const run = await startRun(t, { args: [...quick, '--recipe', recipe, '--grid-every', '1'] });
       return {
         program: await startWorker(t, run, ['--recipe', recipe]),

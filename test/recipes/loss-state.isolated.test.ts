@@ -1,4 +1,4 @@
-/** State in a recipe's functions is noticed before training, with the line that has it. */
+/** State in a recipe's functions is refused before training, with the line that has it. */
 import assert from 'node:assert/strict';
 import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -69,7 +69,7 @@ async function warningOf(
 }
 
 const flip = 'y = tf.neg(y);';
-const warned: Readonly<Record<string, readonly [Parts, deed: string, keyof typeof lines]>> = {
+const refused: Readonly<Record<string, readonly [Parts, deed: string, keyof typeof lines]>> = {
   'a rare coin': [{ loss: `if (Math.random() < 1e-12) ${flip}` }, 'calls Math.random()', 'loss'],
   'a coin in a helper': [
     { top: 'const coin = () => Math.random() < 1e-12;', loss: `if (coin()) ${flip}` },
@@ -137,6 +137,7 @@ const harmless: Readonly<Record<string, Parts>> = {
   "a layer's seeded noise": {
     layer: 'inputs = tf.add([inputs].flat()[0], tf.randomNormal([inputs].flat()[0].shape));',
   },
+  'a warm-up by the step': { loss: "y = tf.mul(y, tf.cast(tf.greater(step, 20), 'float32'));" },
   'a fixed date': { loss: 'new Date(0);' },
 };
 
@@ -145,13 +146,17 @@ const at = (deed: string, part: keyof typeof lines): RegExp =>
 
 for (const execution of ['graph', 'eager'] as const)
   describe(`mutable state in a recipe in ${execution} mode`, () => {
-    for (const [what, [parts, deed, part]] of Object.entries(warned))
-      it(`warns of ${what}, with its line`, async (t) => {
-        if (requireBuild(t)) assert.match(await warningOf(t, execution, parts), at(deed, part));
+    for (const [what, [parts, deed, part]] of Object.entries(refused))
+      it(`refuses ${what}, with its line`, async (t) => {
+        if (!requireBuild(t)) return;
+        await assert.rejects(warningOf(t, execution, parts), {
+          code: 'recipe-invalid',
+          message: at(deed, part),
+        });
       });
 
     for (const [what, parts] of Object.entries(harmless))
-      it(`does not warn of ${what}`, async (t) => {
+      it(`accepts ${what}`, async (t) => {
         if (requireBuild(t)) assert.equal(await warningOf(t, execution, parts), '');
       });
 

@@ -201,6 +201,11 @@ export default {
       /a constant with tf\.tensor/,
     ],
     [
+      'a counter',
+      `let calls = 0;\n${edited.replace('.mul(scale)', '.mul(++calls < 1e6 ? scale : 1)')}`,
+      /changes the variable 'calls'.*add 'step' to its inputs/,
+    ],
+    [
       'a shared layer',
       recipeOf('shared', 'tf.scalar(2)'),
       /Make the shared layers a network of their own/,

@@ -1,5 +1,5 @@
 /**
- * Watches a recipe's functions for state while the fingerprint calls them, in every execution mode.
+ * Refuses a recipe whose functions have state, in every execution mode. It watches the fingerprint's calls.
  * It makes no call of its own, which would move a counter and so change the run's weights.
  */
 import {
@@ -8,7 +8,7 @@ import {
   type StatefulCall,
   watchCalls,
 } from '@lockstep/models/core';
-import { msg, option, type Recipe, type Tensor, type Tf, type UserMessage } from '@lockstep/shared';
+import { LockstepError, msg, option, type Recipe, type Tensor, type Tf } from '@lockstep/shared';
 import type { Network } from '../../networks/networks.ts';
 import { subjectOf } from '../../networks/subjects.ts';
 
@@ -64,13 +64,29 @@ export function createStateWatch(
   };
   const remediesFor = (found: readonly Finding[]): string =>
     [...new Set(found.map(({ kind }) => remedies[kind]))].join(' ');
+  const refuseState = (): void => {
+    const found = findings
+      .filter(({ deed }, index) => findings.findIndex((each) => each.deed === deed) === index)
+      .slice(0, mostFindings);
+    if (found.length === 0) return;
+    const deeds = found.map(({ what, deed }) => `${what} ${deed}`).join('; ');
+    throw new LockstepError(
+      'recipe-invalid',
+      msg`${subjectOf(recipe, deeds)}. Such state does not work as written: a recorded graph repeats one call in every step, and with ${option({ execution: 'eager' })} each worker has its own. ${remediesFor(found)} If it only serves a log, remove it.`,
+    );
+  };
 
   return {
-    /** Watches the calls that `run` makes. `fit` has watched a script's model already. */
+    /**
+     * Watches the calls that `run` makes, and throws `recipe-invalid` if they have state. `fit` has
+     * watched a script's model already.
+     */
     async during<Result>(run: () => Promise<Result>): Promise<Result> {
       isWatching = recipe.isFromScript !== true;
       try {
-        return await run();
+        const result = await run();
+        refuseState();
+        return result;
       } finally {
         isWatching = false;
       }
@@ -103,15 +119,6 @@ export function createStateWatch(
       const found = findings.filter((each) => each.what === what).slice(0, mostFindings);
       if (found.length === 0) return undefined;
       return `It ${found.map(({ deed }) => deed).join(', and ')}. ${remediesFor(found)}`;
-    },
-    /** The warning for a recipe that trains although it has state. */
-    warning(): UserMessage | undefined {
-      const found = findings
-        .filter(({ deed }, index) => findings.findIndex((each) => each.deed === deed) === index)
-        .slice(0, mostFindings);
-      if (found.length === 0) return undefined;
-      const deeds = found.map(({ what, deed }) => `${what} ${deed}`).join('; ');
-      return msg`${subjectOf(recipe, deeds)}. If its result depends on that state, it does not train as written: a recorded graph repeats the branches of one call in every step, and with ${option({ execution: 'eager' })} the weights depend on the number of workers. ${remediesFor(found)}`;
     },
   };
 }
