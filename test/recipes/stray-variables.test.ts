@@ -171,6 +171,56 @@ describe('a recipe whose file builds its models', () => {
     assert.equal((await start(t, { critic: 'stack(dense(), new Holder({}))' })).warnings, ''));
 });
 
+describe('a recipe that copies its weights', () => {
+  const taking = (copy: string): string =>
+    `let start; const noting = (model) => { const [kernel] = model.getWeights(); start = ${copy}; return model; };`;
+  const critic = 'noting(stack(dense()))';
+  const loss = 'networks.critic(y).matMul(start)';
+
+  // A network's function runs in another evaluation of the file than the loss, so its layer reads the copy.
+  const late = { critic: `noting(${ending('x.matMul(start ?? tf.eye(2))')})`, isBuiltLate: true };
+
+  for (const parts of [{ critic, loss, isBuiltLate: false }, late])
+    for (const copy of [
+      'kernel.clone()',
+      'kernel.transpose().mul(2)',
+      'tf.variable(kernel.add(1), false)',
+      'tf.tensor(kernel.arraySync())',
+      'kernel.square().arraySync()',
+    ])
+      test(`by ${copy} ${parts.isBuiltLate ? "in a network's function" : 'in its file'} is refused`, (t) =>
+        assert.rejects(start(t, { top: taking(copy), ...parts }), {
+          code: 'recipe-invalid',
+          message: /the weight 'dense_Dense\d+\/kernel.*the sum of a frozen weight/,
+        }));
+
+  test('trains if it takes only a shape, or never reads the copy', async (t) => {
+    await start(t, { top: taking('tf.onesLike(kernel)'), critic, loss });
+    await start(t, { top: taking('model.predict(tf.ones([1, 2]))'), critic });
+  });
+
+  test('may compute with a copy of a model that is no network', (t) =>
+    start(t, {
+      top: `${teacher('')} const start = teacher.getWeights()[0].clone();`,
+      loss,
+    }).then(({ warnings }) => assert.equal(warnings, '')));
+
+  test('can penalize a trained weight that is added to a frozen one', async (t) => {
+    const { warnings } = await start(t, {
+      critic: `stack(new (class extends tf.layers.Layer {
+        static className = 'Anchored';
+        build() {
+          this.start = this.addWeight('start', [2, 2], 'float32', tf.initializers.glorotUniform({}), null, false);
+          this.moved = this.addWeight('moved', [2, 2], 'float32', tf.initializers.zeros());
+        }
+        call([x]) { return x.matMul(this.start.read().add(this.moved.read())); }
+      })({ name: 'out' }))`,
+      loss: "networks.critic(y).add(networks.critic.weights['out/moved'].square().sum())",
+    });
+    assert.equal(warnings, '');
+  });
+});
+
 describe('a stored run whose recipe is refused', () => {
   const recipeOf = (head: string, scale: string): string => `import * as tf from '@tensorflow/tfjs';
 const stack = (layer) => {
@@ -204,6 +254,11 @@ export default {
       'a counter',
       `let calls = 0;\n${edited.replace('.mul(scale)', '.mul(++calls < 1e6 ? scale : 1)')}`,
       /changes the variable 'calls'.*add 'step' to its inputs/,
+    ],
+    [
+      'a copy of a weight',
+      recipeOf('convolution()', 'body.getWeights()[0].add(2)'),
+      /reads a copy of the weight/,
     ],
     [
       'a shared layer',

@@ -4,6 +4,7 @@
  * a resume. TF.js seeds its functions with `Math.random`, so only that is replaced.
  */
 import { sequence, type Tensor, type Tf, uniform } from '@lockstep/shared';
+import { followConstants, followWeight } from './constant-sources.ts';
 
 /** Each file and each network has its own stream, by its index. */
 const streams = { file: 0, recipeFunction: 1, network: 2 } as const;
@@ -42,11 +43,14 @@ export const originOf = (variable: Tensor): Origin | undefined =>
 /** Whether a tensor has the values that an initializer without a seed has drawn for a weight. */
 export const isDrawnWeight = ({ dataId }: Tensor): boolean => drawnKey in dataId;
 
-/** Notes from now on how weights are made while random numbers are fixed. */
+/** Notes from now on how weights and constants are made while random numbers are fixed. */
 export function noteWeights(tf: Tf): void {
   const prototype = tf.layers.Layer.prototype as unknown as { addWeight: AddWeight };
   if (state.patched.has(prototype)) return;
   state.patched.add(prototype);
+  followConstants(tf, {
+    isActive: () => state.replaced !== undefined && state.weight === undefined,
+  });
   const { addWeight } = prototype;
   prototype.addWeight = function (...settings) {
     if (state.replaced === undefined) return addWeight.apply(this, settings);
@@ -56,6 +60,7 @@ export function noteWeights(tf: Tf): void {
       const weight = addWeight.apply(this, settings);
       const initial = weight.val.dataId;
       if (making.isDrawn) Reflect.set(initial, drawnKey, true);
+      followWeight(weight.val);
       // Not enumerable, since `tf.tidy` searches objects for tensors.
       Object.defineProperty(weight.val, originKey, { value: { layer: this, initial } });
       return weight;

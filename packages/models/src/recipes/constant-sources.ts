@@ -1,0 +1,74 @@
+/**
+ * Follows the tensors that a recipe's files make while they load or build a network, to tell what a
+ * constant was computed from: a weight, whose values come only later.
+ */
+import type { Tensor, Tf } from '@lockstep/shared';
+
+export interface Sources {
+  /** The variables of layers, as they were before any run had given them values. */
+  readonly weights: ReadonlySet<Tensor>;
+}
+
+type Method = (this: Engine, ...parameters: never[]) => unknown;
+
+interface Engine {
+  readonly state: {
+    readonly kernelDepth: number;
+  };
+}
+
+/** The keys are in the global registry, since a worker may have this module in several bundles. */
+const sourcesKey = Symbol.for('lockstep.sources');
+const readKey = Symbol.for('lockstep.readWeight');
+
+/** They belong to a tensor's data, which its clones and reshaped forms share. */
+export const sourcesOf = ({ dataId }: Pick<Tensor, 'dataId'>): Sources | undefined =>
+  Reflect.get(dataId, sourcesKey) as Sources | undefined;
+
+const setSources = ({ dataId }: Tensor, value: Sources): void =>
+  void Object.defineProperty(dataId, sourcesKey, { value, configurable: true });
+
+/** Marks the first values of a weight, which are then followed. */
+export const followWeight = (variable: Tensor): void =>
+  setSources(variable, { weights: new Set([variable]) });
+
+/** Whether the recipe has made JavaScript numbers of a weight's first values, which cannot be followed. */
+export const wasReadWhileBuilt = (variable: Tensor): boolean => readKey in variable;
+
+/** These take only the shape of their input. */
+const shapeKernels: ReadonlySet<unknown> = new Set(['ZerosLike', 'OnesLike']);
+
+/** Patches the class of TF.js's engine, once. Replaced methods of the engine itself end up in these. */
+export function followConstants(tf: Tf, loading: { isActive(): boolean }): void {
+  const prototype = Object.getPrototypeOf(tf.engine()) as Record<string, Method>;
+  function after<Given extends unknown[], Result>(
+    name: string,
+    note: (engine: Engine, result: Result, ...given: Given) => void,
+  ): void {
+    const method = prototype[name]!;
+    prototype[name] = function (...given) {
+      const result = method.apply(this, given);
+      if (loading.isActive() && this.state.kernelDepth === 0)
+        note(this, result as Result, ...(given as unknown as Given));
+      return result;
+    };
+    Reflect.set(prototype[name], Symbol.for('lockstep.repair'), true);
+  }
+  after(
+    'runKernelFunc',
+    (_engine, made: Tensor | Tensor[], call: { kernelName?: string; inputs: object }) => {
+      if (shapeKernels.has(call.kernelName)) return;
+      const inputs = Object.values(call.inputs) as (Tensor | null | undefined)[];
+      const sources = inputs.flatMap((input) => (input ? (sourcesOf(input) ?? []) : []));
+      if (sources.length === 0) return;
+      const joined = { weights: new Set(sources.flatMap(({ weights }) => [...weights])) };
+      for (const output of [made].flat())
+        if (!inputs.some((input) => input?.dataId === output.dataId)) setSources(output, joined);
+    },
+  );
+  for (const name of ['read', 'readSync'])
+    after(name, (_engine, _values, dataId: object) => {
+      for (const weight of sourcesOf({ dataId })?.weights ?? [])
+        Object.defineProperty(weight, readKey, { value: true });
+    });
+}
