@@ -97,18 +97,41 @@ describe('a recipe whose file builds its models', () => {
       assert.deepEqual(await start(t, { top: top!, loss: use! }), wanted);
     });
 
-  test('draws the same random constants whenever it is loaded, in losses and in layers', async (t) => {
+  test('draws the same random constants whenever it is loaded, for losses and as inputs', async (t) => {
     const { random } = Math;
-    const top = 'const drawn = tf.randomNormal([2]).add(Math.random());';
-    const inLayer = { top, critic: ending('x.mul(drawn)') };
-    const inLoss = { top, critic: ending('x.mul(1)'), loss: 'networks.critic(y).mul(drawn)' };
-    assert.deepEqual(await start(t, inLayer), await start(t, inLoss));
-    const ofBuilder = {
-      critic: ending('x.mul(this.drawn)', 'drawn = tf.randomUniform([2]);'),
-      isBuiltLate: true,
-    };
-    assert.deepEqual(await start(t, ofBuilder), await start(t, ofBuilder));
+    const top = 'const drawn = tf.randomNormal([4, 2]).add(Math.random());';
+    for (const loss of [
+      'networks.critic(y).mul(drawn.sum(0))',
+      'y.add(networks.critic(drawn).sum(0))',
+    ])
+      assert.deepEqual(await start(t, { top, loss }), await start(t, { top, loss }));
     assert.equal(Math.random, random);
+  });
+
+  for (const drawn of [
+    'tf.randomNormal([2, 2]).sum(0)',
+    'tf.variable(tf.truncatedNormal([2]), false)',
+    'tf.tensor([Math.random(), Math.random()])',
+    'tf.tensor([...tf.util.createShuffledIndices(2)])',
+  ])
+    test(`is refused if a layer reads ${drawn}, of the file or of its own`, async (t) => {
+      for (const parts of [
+        { top: `const drawn = ${drawn};`, critic: ending('x.mul(drawn)') },
+        { critic: ending('x.mul(this.drawn)', `drawn = ${drawn};`), isBuiltLate: true },
+      ])
+        await assert.rejects(start(t, parts), {
+          code: 'recipe-invalid',
+          message: /network 'critic' reads a random constant in .*recipe\.mjs.*frozen weight/,
+        });
+    });
+
+  test('lets a layer read a constant that has a seed, beside a random one of the loss', async (t) => {
+    const { warnings } = await start(t, {
+      top: "const drawn = tf.randomNormal([2]); const seeded = tf.randomNormal([2], 0, 1, 'float32', 7);",
+      critic: ending('x.mul(seeded)'),
+      loss: 'networks.critic(y).mul(drawn)',
+    });
+    assert.equal(warnings, '');
   });
 
   test('is refused if it assigns to a frozen variable', (t) =>

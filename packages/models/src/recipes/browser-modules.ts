@@ -2,6 +2,7 @@
 import { isBuiltin } from 'node:module';
 import { providedTensorFlow } from '../inference/imported-tensorflow.ts';
 import { evaluateModules } from './evaluate-modules.ts';
+import { withFixedRandomInPage } from './fixed-random.ts';
 import { linkedText, readRecipeModules, type RecipeModule } from './recipe-modules.ts';
 import { importable, isTensorFlow } from './recipe-source.ts';
 import { exporting, importedTensorFlow, unusableModule } from './stand-ins.ts';
@@ -49,12 +50,11 @@ export async function recipeModules(
     return `${imports.join('')}\nconst module = { exports: {} };\n(function (module, exports, require) {${module.code.pieces.join('')}\n}).call(module.exports, module, module.exports, (name) => ({ ${table.join()} })[name] ?? {});\n${exporting('module.exports', exported)}\n`;
   }
 
-  for (const module of modules)
-    texts.set(
-      names.get(module.file)!,
-      module.code.isModule
-        ? linkedText(module, (specifier) => urlOf(module, specifier)!)
-        : wrapCommonJs(module),
-    );
+  for (const [index, module] of modules.entries()) {
+    const text = module.code.isModule
+      ? linkedText(module, (specifier) => urlOf(module, specifier)!)
+      : wrapCommonJs(module);
+    texts.set(names.get(module.file)!, withFixedRandomInPage(index, text));
+  }
   return { texts, hash };
 }

@@ -1,12 +1,22 @@
 /**
  * Follows the tensors that a recipe's files make while they load or build a network, to tell what a
- * constant was computed from: a weight, whose values come only later.
+ * constant was computed from: a weight, whose values come only later, or random numbers.
  */
 import type { Tensor, Tf } from '@lockstep/shared';
 
 export interface Sources {
   /** The variables of layers, as they were before any run had given them values. */
   readonly weights: ReadonlySet<Tensor>;
+  /** Whether numbers went into it that were drawn without a seed. */
+  readonly isRandom: boolean;
+}
+
+/** What the code of a recipe is doing. */
+export interface Loading {
+  /** Whether it is running. */
+  isActive(): boolean;
+  /** The count of the numbers that it has drawn for constants since the last call. */
+  takeDraws(): number;
 }
 
 type Method = (this: Engine, ...parameters: never[]) => unknown;
@@ -14,6 +24,7 @@ type Method = (this: Engine, ...parameters: never[]) => unknown;
 interface Engine {
   readonly state: {
     readonly kernelDepth: number;
+    readonly activeScope: { readonly name: string } | null;
   };
 }
 
@@ -30,16 +41,17 @@ const setSources = ({ dataId }: Tensor, value: Sources): void =>
 
 /** Marks the first values of a weight, which are then followed. */
 export const followWeight = (variable: Tensor): void =>
-  setSources(variable, { weights: new Set([variable]) });
+  setSources(variable, { weights: new Set([variable]), isRandom: false });
 
 /** Whether the recipe has made JavaScript numbers of a weight's first values, which cannot be followed. */
 export const wasReadWhileBuilt = (variable: Tensor): boolean => readKey in variable;
 
+const randomOperation = /^(rand|truncatedNormal|multinomial)/;
 /** These take only the shape of their input. */
 const shapeKernels: ReadonlySet<unknown> = new Set(['ZerosLike', 'OnesLike']);
 
 /** Patches the class of TF.js's engine, once. Replaced methods of the engine itself end up in these. */
-export function followConstants(tf: Tf, loading: { isActive(): boolean }): void {
+export function followConstants(tf: Tf, loading: Loading): void {
   const prototype = Object.getPrototypeOf(tf.engine()) as Record<string, Method>;
   function after<Given extends unknown[], Result>(
     name: string,
@@ -54,14 +66,27 @@ export function followConstants(tf: Tf, loading: { isActive(): boolean }): void 
     };
     Reflect.set(prototype[name], Symbol.for('lockstep.repair'), true);
   }
+  /** An operation draws only its seed. A list takes a number for each element, and a shuffle one less. */
+  const isDrawn = ({ state }: Engine, { size }: Tensor): boolean => {
+    const draws = loading.takeDraws();
+    return draws > 0 && (draws >= size - 1 || randomOperation.test(state.activeScope?.name ?? ''));
+  };
+
+  after('makeTensor', (engine, made: Tensor) => {
+    if (isDrawn(engine, made)) setSources(made, { weights: new Set(), isRandom: true });
+  });
   after(
     'runKernelFunc',
-    (_engine, made: Tensor | Tensor[], call: { kernelName?: string; inputs: object }) => {
+    (engine, made: Tensor | Tensor[], call: { kernelName?: string; inputs: object }) => {
       if (shapeKernels.has(call.kernelName)) return;
       const inputs = Object.values(call.inputs) as (Tensor | null | undefined)[];
       const sources = inputs.flatMap((input) => (input ? (sourcesOf(input) ?? []) : []));
-      if (sources.length === 0) return;
-      const joined = { weights: new Set(sources.flatMap(({ weights }) => [...weights])) };
+      const draws = call.kernelName === 'Multinomial' && isDrawn(engine, [made].flat()[0]!);
+      if (sources.length === 0 && !draws) return;
+      const joined = {
+        weights: new Set(sources.flatMap(({ weights }) => [...weights])),
+        isRandom: draws || sources.some(({ isRandom }) => isRandom),
+      };
       for (const output of [made].flat())
         if (!inputs.some((input) => input?.dataId === output.dataId)) setSources(output, joined);
     },

@@ -3,7 +3,7 @@
  * build a network. So a constant such as `tf.randomNormal([2, 64])` is the same on all workers, and after
  * a resume. TF.js seeds its functions with `Math.random`, so only that is replaced.
  */
-import { sequence, type Tensor, type Tf, uniform } from '@lockstep/shared';
+import { sequence, type Recipe, type Tensor, type Tf, uniform } from '@lockstep/shared';
 import { followConstants, followWeight } from './constant-sources.ts';
 
 /** Each file and each network has its own stream, by its index. */
@@ -23,7 +23,10 @@ interface State {
   replaced?: (() => number) | undefined;
   /** Present while a weight is made. */
   weight?: { isDrawn: boolean } | undefined;
+  /** How many numbers were drawn for constants since a tensor was made. */
+  draws: number;
   readonly begin: typeof begin;
+  readonly end: () => void;
 }
 
 type AddWeight = (this: Origin['layer'], ...settings: unknown[]) => { readonly val: Tensor };
@@ -34,7 +37,9 @@ const drawnKey = Symbol.for('lockstep.drawnWeight');
 const stateName = 'lockstep.fixedRandom';
 const state = ((globalThis as Record<symbol, State>)[Symbol.for(stateName)] ??= {
   patched: new WeakSet(),
+  draws: 0,
   begin,
+  end: endFixedRandom,
 });
 
 export const originOf = (variable: Tensor): Origin | undefined =>
@@ -50,6 +55,11 @@ export function noteWeights(tf: Tf): void {
   state.patched.add(prototype);
   followConstants(tf, {
     isActive: () => state.replaced !== undefined && state.weight === undefined,
+    takeDraws() {
+      const { draws } = state;
+      state.draws = 0;
+      return draws;
+    },
   });
   const { addWeight } = prototype;
   prototype.addWeight = function (...settings) {
@@ -76,11 +86,15 @@ function begin(kind: keyof typeof streams, index: number): void {
   const [ofConstants, ofWeights] = [0, 1].map((part) => sequence(0, streams[kind], index, part));
   // oxlint-disable-next-line no-restricted-properties -- It is replaced, and never called.
   state.replaced ??= Math.random;
+  state.draws = 0;
   const former = state.replaced;
   function random(): number {
     // A module may have kept this function.
     if (state.replaced === undefined) return former();
-    if (state.weight === undefined) return uniform(ofConstants!);
+    if (state.weight === undefined) {
+      state.draws += 1;
+      return uniform(ofConstants!);
+    }
     state.weight.isDrawn = true;
     return uniform(ofWeights!);
   }
@@ -99,6 +113,13 @@ export function endFixedRandom(): void {
 export const fixingRandom = (fileIndex: number): string =>
   `globalThis[Symbol.for('${stateName}')].begin('file',${fileIndex});`;
 
+/** Undefined if a user's own code imports the module, and no bundle of Lockstep's. */
+const stateInPage = `globalThis[Symbol.for('${stateName}')]`;
+
+/** A module of an exported page with the random numbers that its file has had in training. */
+export const withFixedRandomInPage = (fileIndex: number, text: string): string =>
+  `${stateInPage}?.begin('file',${fileIndex});${text.replace(/^#!/, '//')}\n;${stateInPage}?.end();\n`;
+
 /** Runs code with fixed random numbers, until its promise settles if it returns one. */
 export function withFixedRandom<Result>(
   kind: keyof typeof streams,
@@ -114,4 +135,17 @@ export function withFixedRandom<Result>(
     if (result instanceof Promise) result.then(endFixedRandom, endFixedRandom);
     else endFixedRandom();
   }
+}
+
+/** Has each network draw the same constants, such as random Fourier features, whenever it is built. */
+export function withFixedConstants(recipe: Recipe): Recipe {
+  const networks = Object.entries(recipe.networks).map(([name, build], index) => {
+    const fixed: typeof build = (tf) => {
+      // A function that imports TensorFlow.js may be called without it.
+      if (tf !== undefined) noteWeights(tf);
+      return withFixedRandom('network', index, () => build(tf));
+    };
+    return [name, fixed];
+  });
+  return { ...recipe, networks: Object.fromEntries(networks) as Recipe['networks'] };
 }

@@ -20,7 +20,7 @@ import {
   type Settings,
 } from '@lockstep/shared';
 import { evaluated, evaluateModules, lineOf } from './evaluate-modules.ts';
-import { noteWeights, withFixedRandom } from './fixed-random.ts';
+import { withFixedConstants, withFixedRandom } from './fixed-random.ts';
 import { copyOf } from './recipe-copy.ts';
 import { readRecipeModules, type RecipeModules } from './recipe-modules.ts';
 import { builtInHash } from './built-in-hash.ts';
@@ -148,19 +148,6 @@ async function fromFile(path: string): Promise<RecipeDefinition> {
     return { recipe, hash: hashWithArguments(hash, args), file, code, given: args };
   };
   return { settings, needs: checkNeeds(exported, subject), make };
-}
-
-/** Has each network draw the same constants, such as random Fourier features, whenever it is built. */
-function withFixedConstants(recipe: Recipe): Recipe {
-  const networks = Object.entries(recipe.networks).map(([name, build], index) => {
-    const fixed: typeof build = (tf) => {
-      // A function that imports TensorFlow.js may be called without it.
-      if (tf !== undefined) noteWeights(tf);
-      return withFixedRandom('network', index, () => build(tf));
-    };
-    return [name, fixed];
-  });
-  return { ...recipe, networks: Object.fromEntries(networks) as Recipe['networks'] };
 }
 
 /**

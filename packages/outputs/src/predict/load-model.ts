@@ -1,11 +1,14 @@
 /** Loads trained networks in Node, where TensorFlow.js does not read files. */
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
+import { isDeepStrictEqual } from 'node:util';
 import {
+  applyOf,
   buildTrained,
   correctRepeatedInputs,
   type NetworkBuilder,
   registerLayers,
+  watchCalls,
 } from '@lockstep/models/core';
 import { LockstepError, type LayersModel, type Tf } from '@lockstep/shared';
 
@@ -49,7 +52,28 @@ export async function loadModel(
       ),
     );
   try {
-    return await modelFrom(tf, read, build);
+    let hasDrawn = false;
+    const watched: typeof build =
+      build &&
+      ((given) =>
+        watchCalls(
+          tf,
+          () => build(given),
+          ({ kind }) => (hasDrawn ||= kind === 'random' || kind === 'operation'),
+        ));
+    const model = await modelFrom(tf, read, watched);
+    if (!hasDrawn) return model;
+    // What was drawn may have served only as initial weights.
+    const again = await modelFrom(tf, read, build);
+    const isAlike = computeAlike(tf, model, again);
+    again.dispose();
+    if (isAlike) return model;
+    model.dispose();
+    return refuse(
+      "the network's function draws random numbers that its layers use, and those of the training are not among its weights",
+      'Load it with networks.js of coordinator export, which draws the same numbers. Or make them a frozen weight, and train again.',
+      undefined,
+    );
   } catch (error) {
     if (error instanceof LockstepError || !(error instanceof Error)) throw error;
     const advice =
@@ -57,6 +81,27 @@ export async function loadModel(
         ? 'If it has layers of your own, pass its function in the recipe: loadModel(tf, folder, recipe.networks.NAME).'
         : 'Pass the function that built this network for training.';
     return refuse(error.message.split(/\. |\.?\n/)[0]!, advice, error);
+  }
+}
+
+/** The length that a made-up sample has along an axis of any length. */
+const anyLength = 32;
+
+/** Whether two models give equal outputs for a made-up sample. False if they cannot compute it. */
+function computeAlike(tf: Tf, first: LayersModel, second: LayersModel): boolean {
+  try {
+    return tf.tidy(() => {
+      const inputs = first.inputs.map(({ shape, dtype }) => {
+        const sizes = [1, ...shape.slice(1).map((size) => size ?? anyLength)];
+        return tf.cast(tf.randomUniform(sizes, 0, 1, 'float32', 1), dtype);
+      });
+      const [wanted, found] = [first, second].map((model) =>
+        [applyOf(tf, model)(...inputs)].flat().map((output) => output.dataSync()),
+      );
+      return isDeepStrictEqual(wanted, found);
+    });
+  } catch {
+    return false;
   }
 }
 

@@ -25,6 +25,11 @@ export function checkInputs(
   );
 }
 
+let running: { readonly name: string; readonly inputs: readonly Tensor[] } | undefined;
+
+/** The network whose layers are being called, with its inputs. */
+export const runningNetwork = (): typeof running => running;
+
 /** Runs a model. If it fails, and was given other shapes than it takes, the error names both. */
 export function applyModel(
   model: LayersModel,
@@ -32,6 +37,8 @@ export function applyModel(
   inputs: Tensor[],
   { training }: ForwardPass,
 ): Tensor | Tensor[] {
+  const outer = running;
+  running = { name, inputs };
   try {
     return model.apply(inputs, { training }) as Tensor | Tensor[];
   } catch (error) {
@@ -46,6 +53,8 @@ export function applyModel(
     const shapes = inputs.map(({ shape }) => `[${shape.join(', ')}]`).join(', ');
     error.message = `${error.message.replace(/\.$/, '')}. Network '${name}' takes ${inputsOf(model)}, and was given ${shapes}`;
     throw error;
+  } finally {
+    running = outer;
   }
 }
 

@@ -1,5 +1,10 @@
 import { builtInRecipe } from '@lockstep/models';
-import { provideTensorFlow } from '@lockstep/models/core';
+import {
+  noteWeights,
+  provideTensorFlow,
+  withFixedConstants,
+  withFixedRandom,
+} from '@lockstep/models/core';
 import {
   completeRecipe,
   isRecipeFunction,
@@ -17,10 +22,13 @@ export async function recipeOf(
 ): Promise<Recipe> {
   if (recipeFile === undefined) return builtInRecipe(recipe, given);
   provideTensorFlow(tf);
+  // Random constants get the numbers that they have had in training.
+  noteWeights(tf);
   const { default: exported } = (await import(new URL(recipeFile, import.meta.url).href)) as {
     readonly default: Recipe | RecipeFunction;
   };
-  return completeRecipe(
-    isRecipeFunction(exported) ? recipeFor(exported, given!, recipe) : exported,
-  );
+  const made = isRecipeFunction(exported)
+    ? withFixedRandom('recipeFunction', 0, () => recipeFor(exported, given!, recipe))
+    : exported;
+  return withFixedConstants(completeRecipe(made));
 }
