@@ -1,6 +1,13 @@
 /** Opens a run on disk, new or resumed: locks its directory, and reads or makes what is in it. */
 import { resolve } from 'node:path';
-import { type LockstepError, type Logger, makeDirectory, systemClock } from '@lockstep/shared';
+import {
+  closeCache,
+  closeToOthers,
+  type LockstepError,
+  type Logger,
+  makeDirectory,
+  systemClock,
+} from '@lockstep/shared';
 import type { Cleanups } from '../machine/cleanups.ts';
 import type { ConfigFile } from '../options/resolve-options.ts';
 import { acquireLease } from '../storage/disk/lease.ts';
@@ -73,6 +80,8 @@ export async function openRun(
   } = first;
   // The code that this run trains with may be opened again from its copy.
   if (code !== undefined) await trustCode(code.hash);
+  // A run that adds nothing to the cache may still have its data there.
+  closeCache();
   let planned = first;
   let numerics: Numerics | undefined;
   let beginning: Promise<void> | undefined;
@@ -144,6 +153,18 @@ async function lockDirectory(
   return { lost, firstMade };
 }
 
+/**
+ * Keeps other users out of a private run's directory, since the guarantee does not hold against its
+ * readers. A resumed run stays shared with a group: its owner has done that.
+ */
+function closeIfPrivate(path: string, { options, origin }: PlannedRun, log: Logger): void {
+  if (options.epsilon === undefined) return;
+  if (closeToOthers(path, origin.resumes === undefined ? 0o077 : 0o007)) return;
+  log.warn(
+    `${path} cannot be closed to other users: it is not yours alone, or its disk ignores modes. The privacy guarantee does not hold against those who can read it. Choose a --run-dir in your home folder.`,
+  );
+}
+
 async function openNew(
   planned: PlannedRun,
   hasBegun: () => boolean,
@@ -167,6 +188,7 @@ async function openNew(
     log.info(`The run in ${path} has not trained a step, so this one replaces it.`);
     await removeUntrained(path);
   }
+  closeIfPrivate(path, planned, log);
   const before = await listRunFiles(path);
   cleanups.defer(() =>
     hasBegun() ? undefined : removeUnused(path, before, claimed?.firstMade ?? firstMade),
@@ -187,6 +209,7 @@ async function openResumed(
   cleanups: Cleanups,
 ): Promise<OpenedDirectory> {
   const { lost } = await lockDirectory(path, log, cleanups);
+  closeIfPrivate(path, planned, log);
   await recoverTemporaries(path);
   const start = await planResumedStart(path, planned, log);
   const directory = await resumeRunDirectory(

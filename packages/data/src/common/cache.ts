@@ -6,6 +6,7 @@ import { accessSync, constants, existsSync, mkdirSync, readFileSync, writeFileSy
 import { basename, dirname, join } from 'node:path';
 import {
   cacheFolderOfUser,
+  closeCache,
   freeBytesAt,
   isHeldRename,
   LockstepError,
@@ -32,6 +33,7 @@ export function makeCacheFolder(folder: string): void {
   // Not `recursive`: below /proc, Node would try forever.
   for (const each of [dirname(dirname(folder)), dirname(folder), folder])
     if (!existsSync(each)) mkdirSync(each);
+  closeCache();
 }
 
 /**

@@ -5,6 +5,7 @@ import { dirname } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import {
   type BaseFile,
+  closeCache,
   diskError,
   ignoring,
   LockstepError,
@@ -81,6 +82,7 @@ async function receive(file: BaseFile, read: ReadPiece, log: Logger): Promise<st
   );
   try {
     await makeDirectory(dirname(path));
+    closeCache();
     await fill(partial, file, read);
     // ENOENT: another process has renamed it.
     await ignoring(renamePatiently(partial, path), 'ENOENT');

@@ -5,6 +5,7 @@
 import { type FileHandle, rm } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import {
+  closeCache,
   createProgressBar,
   type DownloadFailure,
   type DownloadPart,
@@ -50,6 +51,7 @@ export async function download(request: Download, log: Logger): Promise<void> {
   const { file, hash, bytes, destination } = request;
   const progress = createProgressBar(file, log, !isSet('HF_HUB_DISABLE_PROGRESS_BARS'));
   await makeDirectory(dirname(destination));
+  closeCache();
   const partial = await claimPartial(destination, (done) => progress.update(done, bytes)).finally(
     progress.clear,
   );

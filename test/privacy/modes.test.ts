@@ -1,0 +1,31 @@
+/** The modes of the folders that hold a private run's data. */
+import assert from 'node:assert/strict';
+import { chmod, mkdir, stat } from 'node:fs/promises';
+import { join } from 'node:path';
+import { test } from 'node:test';
+import { temporaryDirectory } from '../support/harness.ts';
+import { cacheIn, trainBare } from '../support/here.ts';
+
+const modeOf = async (path: string): Promise<number> => (await stat(path)).mode & 0o777;
+
+test(
+  'a private run closes its directory and the cache, and stays shared with a group',
+  { skip: process.platform === 'win32' && 'needs modes' },
+  async (t) => {
+    const folder = await temporaryDirectory(t);
+    cacheIn(t, folder);
+    const cache = join(folder, 'lockstep');
+    await mkdir(cache);
+    await chmod(cache, 0o755);
+    const { directory } = await trainBare(t, { args: ['--epsilon', '3', '--steps', '2'] });
+    assert.deepEqual([await modeOf(cache), await modeOf(directory)], [0o700, 0o700]);
+    for (const [before, after] of [
+      [0o750, 0o750],
+      [0o755, 0o700],
+    ] as const) {
+      await chmod(directory, before);
+      await trainBare(t, { directory, args: ['--resume'] });
+      assert.equal(await modeOf(directory), after);
+    }
+  },
+);
