@@ -342,7 +342,7 @@ describe('command line advice', () => {
     });
 
   test(
-    "fine-tuning reuses the earlier run's data, or warns that it uses MNIST",
+    "fine-tuning reuses the earlier run's data, or asks for --data",
     { skip: needsShell },
     async (t) => {
       const data = join(await temporaryDirectory(t), 'images');
@@ -377,11 +377,11 @@ describe('command line advice', () => {
         }),
       );
       assert.doesNotMatch(await plan(`--config ${path}`), /--data \//);
+      const other = `--init-from ${directory} --recipe gan`;
+      const mnist = find(await plan(other), /REFUSED .* another recipe.* or (--data .+) for MNIST/);
+      assert.doesNotMatch(await plan(`${other} ${mnist}`), /REFUSED .* another recipe/);
       await rm(data, { recursive: true });
-      assert.match(
-        await plan(`--init-from ${directory}`),
-        /WARN This run trains on MNIST.* no longer exists/,
-      );
+      assert.match(await plan(`--init-from ${directory}`), /REFUSED .* --data .* no longer exists/);
     },
   );
 

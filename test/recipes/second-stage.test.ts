@@ -552,7 +552,7 @@ describe('fine-tuning on changed data', () => {
     }
   });
 
-  test('a private stage can follow a public one, and a later stage warns that it is not private', async (t) => {
+  test('a private stage can follow a public one, and a later stage does not inherit its data', async (t) => {
     const { write, train, goOn } = await setUp(t);
     const first = await train(
       '--data',
@@ -575,9 +575,14 @@ describe('fine-tuning on changed data', () => {
     const inHundreds = async (run: Finished): Promise<number[]> =>
       (await prices(run)).map((price) => price / 100);
     assertNear(await inHundreds(second), await inHundreds(first), 'with privacy');
+    await assert.rejects(goOn(second.directory), {
+      code: 'usage',
+      message: /was private, and this one would train on its data without privacy/,
+    });
+    await assert.rejects(goOn(second.directory, '--epsilon', '8'), /trained on the same data/);
     assert.match(
-      (await goOn(second.directory)).output(),
-      /WARN The run .* was private, and this one is not/,
+      (await goOn(second.directory, '--data', data)).output(),
+      /INFO The run .* was private, and this one is not/,
     );
   });
 

@@ -12,8 +12,9 @@ import {
   type Needs,
   type Logger,
   type Settings,
+  shellWord,
 } from '@lockstep/shared';
-import { defaultRecipes } from '@lockstep/models/core';
+import { bundledMnist } from '@lockstep/data/core';
 import { formatFlags } from '../../options/advice.ts';
 import { type Options, optionTable } from '../../options/option-table.ts';
 import {
@@ -120,17 +121,12 @@ export async function inheritOptions(
   const run = await readEarlierRun(source);
   if (run === undefined) return options;
   let earlier = run.options;
+  const takesData = options.data === undefined && earlier.data !== undefined && !isRepeat;
+  if (takesData) checkDataIsMeant(options, earlier, source);
   if (earlier.epsilon !== undefined && options.epsilon === undefined)
-    log.warn(
-      `The run ${source.text} was private, and this one is not: nothing protects its data. Add --epsilon to give this run a privacy budget of its own.`,
+    log.info(
+      `The run ${source.text} was private, and this one is not: its model has no privacy guarantee for ${options.data ?? 'MNIST'}.`,
     );
-  const lacksData = options.data === undefined && earlier.data !== undefined && !isRepeat;
-  const obstacle = lacksData ? await whyMnist(options, earlier) : undefined;
-  if (obstacle !== undefined)
-    log.warn(
-      `This run trains on MNIST, and not on ${earlier.data} as ${source.text} did: ${obstacle}. Name its data with --data.`,
-    );
-  const takesData = lacksData && obstacle === undefined;
   const isSamePlace =
     takesData || (options.data !== undefined && resolve(options.data) === earlier.data);
   const names = [
@@ -165,20 +161,23 @@ export async function inheritOptions(
   return { ...options, ...inherited };
 }
 
-/**
- * Says why a run without `--data` cannot take that of the earlier run, if MNIST may be meant: by a
- * recipe that is named, or by one for MNIST.
- */
-async function whyMnist(
+/** Throws `usage` if a run without `--data` must not simply take that of the earlier run. */
+function checkDataIsMeant(
   { recipe, epsilon }: Options,
   earlier: Options,
-): Promise<string | undefined> {
-  const isForMnist =
-    earlier.recipe === defaultRecipes.mnist || earlier.recipe === defaultRecipes.denseMnist;
-  if (recipe === undefined && !isForMnist) return undefined;
-  if (!isSameRecipe(recipe, earlier.recipe)) return 'it has another recipe';
-  if (epsilon !== undefined) return 'a private run needs data that its weights have not seen';
-  return (await exists(earlier.data!)) ? undefined : 'that no longer exists';
+  source: InitSource,
+): void {
+  const same = `--data ${shellWord(earlier.data!)}`;
+  if (earlier.epsilon !== undefined && epsilon === undefined)
+    throw new LockstepError(
+      'usage',
+      `The run ${source.text} was private, and this one would train on its data without privacy. Give --data with other data, and --epsilon if that is private too. If the new model may reveal the first run's samples, give ${same}.`,
+    );
+  if (!isSameRecipe(recipe, earlier.recipe))
+    throw new LockstepError(
+      'usage',
+      `The run ${source.text} has another recipe, so this one does not inherit its data. Give ${same} for the same data, or --data ${shellWord(bundledMnist())} for MNIST.`,
+    );
 }
 
 export function describeInherited(
