@@ -67,7 +67,7 @@ function listExactFacts({ plan, recipe, dataset }: PreparedRun): string[] {
     // Statistics have noise, or else stand in the recipe's own file.
     if (
       (given === undefined || privacy!.statisticsNoise !== undefined) &&
-      (isNamed || spec.mean !== undefined)
+      (isNamed || spec.mean !== undefined || spec.examples !== undefined)
     )
       continue;
     if (spec.examples !== undefined)

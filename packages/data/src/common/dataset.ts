@@ -112,6 +112,8 @@ export interface Dataset extends Omit<DatasetInfo, 'sha256'> {
   /** The decisions about the data. The run stores them. */
   readonly decisions?: readonly Decision[];
   readonly chats?: ChatFacts;
+  /** The captions of each image as they are written, with those that `--hold-out` sets aside. */
+  readonly captionsOnDisk?: () => readonly (readonly string[])[];
   /** For media and pairs of images: whether there is a test split that runs evaluate by default. */
   readonly hasTestSplit?: boolean;
   /** The files that hold the samples. */

@@ -14,7 +14,7 @@ export const captionField = 'caption';
 export const isCaption = ({ name, shape, names }: Field): boolean =>
   name === captionField && shape.length === 1 && names !== undefined;
 
-interface Vocabulary {
+export interface Vocabulary {
   /**
    * The words that captions can have. A word's index is its class, and index 0 stands for no word.
    */
@@ -31,12 +31,31 @@ const mostDifferent = 5000;
 const mostLetters = 20_000;
 
 /**
- * Adds the field `caption`, if the images have captions. The words of `training`, the training
- * split, are its classes.
+ * The vocabulary that the recipe of a private run names. One that was counted here would let one
+ * caption change how all others are read.
  */
-export function withCaptions(images: Dataset, set: SampleSet, training: SampleSet): Dataset {
+export function privateVocabularyOf({
+  isPrivate,
+  recipe,
+}: Pick<DataRequest, 'isPrivate' | 'recipe'>): Vocabulary | undefined {
+  const spec = isPrivate === true ? recipe?.data?.[captionField] : undefined;
+  return spec === undefined || 'range' in spec || spec.names === undefined
+    ? undefined
+    : { words: spec.names, length: spec.shape[0] ?? mostWords };
+}
+
+/**
+ * Adds the field `caption`, if the images have captions. Its classes are the `given` words, or else
+ * those of `training`, the training split.
+ */
+export function withCaptions(
+  images: Dataset,
+  set: SampleSet,
+  training: SampleSet,
+  given: Vocabulary | undefined,
+): Dataset {
   if (set.captions === undefined || training.captions === undefined) return images;
-  const vocabulary = vocabularyOf(training.captions.flat());
+  const vocabulary = given ?? vocabularyOf(training.captions.flat());
   const { words, length } = vocabulary;
   const field: Field = {
     name: captionField,
@@ -63,6 +82,7 @@ export function withCaptions(images: Dataset, set: SampleSet, training: SampleSe
   return {
     ...distinguished(images, `with captions ${sha256(JSON.stringify(content))}`),
     fields: [...images.fields, field],
+    captionsOnDisk: () => ofSamples,
     notes: [...(images.notes ?? []), ...notesOn(set, texts, vocabulary)],
     read(name, ids, out, random) {
       if (name !== captionField) return images.read(name, ids, out);
@@ -84,15 +104,17 @@ function vocabularyOf(texts: Iterable<string>): Vocabulary {
     length = Math.max(length, Math.min(mostWords, words.length));
     for (const word of words) counts.set(word, (counts.get(word) ?? 0) + 1);
   }
+  return { words: ['', ...commonestWords(counts)], length };
+}
+
+/** Sorts words by their counts, and keeps as many as a vocabulary has room for. */
+export function commonestWords(counts: Iterable<readonly [string, number]>): string[] {
   const byCount = [...counts]
     .toSorted(([one, many], [other, few]) => few - many || (one < other ? -1 : 1))
     .map(([word]) => word);
   let letters = 0;
   const end = byCount.findIndex((word) => (letters += word.length) > mostLetters);
-  return {
-    words: ['', ...byCount.slice(0, end < 0 ? mostDifferent : Math.min(end, mostDifferent))],
-    length,
-  };
+  return byCount.slice(0, end < 0 ? mostDifferent : Math.min(end, mostDifferent));
 }
 
 function notesOn(

@@ -4,6 +4,7 @@
  */
 import { createHash } from 'node:crypto';
 import { type Dataset, type Field, fieldBytes, type PixelImage } from '../common/dataset.ts';
+import type { DataRequest } from '../common/data-request.ts';
 import { readWhole } from '../common/data-file.ts';
 import { checkedField } from '../common/file-dataset.ts';
 import type { Listings } from '../common/listings.ts';
@@ -18,7 +19,7 @@ import {
 import { counted } from '../common/wording.ts';
 import { type SampleSet, type SampleSets, withoutFiles } from '../layouts/sample-set.ts';
 import type { ImagesSpec } from '../specs/images.ts';
-import { withCaptions } from './caption-field.ts';
+import { privateVocabularyOf, readsCaptions, withCaptions } from './caption-field.ts';
 import { type HeaderSummary, readHeaders, summarizeHeaders } from './headers.ts';
 import { createDecoder, type DecodedImage, type DecodeImage, formatWithEnding } from './images.ts';
 import { commonSize } from './image-size.ts';
@@ -60,7 +61,7 @@ export async function openImages(
   spec: ImagesSpec,
   set: SampleSet,
   { train, trainingHeaders }: ImageSets,
-  readsCaptions: boolean,
+  request: Pick<DataRequest, 'isPrivate' | 'recipe'>,
   excluded: string | undefined,
 ): Promise<Dataset> {
   const { directory, files } = set;
@@ -106,7 +107,9 @@ export async function openImages(
     close() {},
   };
   const labelled = withLabels(images, set);
-  return readsCaptions ? withCaptions(labelled, set, train) : labelled;
+  return readsCaptions(request)
+    ? withCaptions(labelled, set, train, privateVocabularyOf(request))
+    : labelled;
 }
 
 /** Throws `data-invalid`, naming all images that cannot be used. */

@@ -2,7 +2,7 @@
  * Decides where the splits, classes, captions and groups of sample files are. Each is what a flag
  * says, or else a guess.
  */
-import type { DataChoices } from '../common/data-request.ts';
+import type { DataChoices, DataRequest } from '../common/data-request.ts';
 import { checkReadable } from '../common/file-list.ts';
 import { noGroups } from '../common/groups.ts';
 import { refuseData } from '../common/refuse-data.ts';
@@ -29,10 +29,12 @@ import { classesOf, type LabelMap, labelsOf } from './labels.ts';
 import { readTestSplit, shareHeldOut } from './layout.ts';
 import { describeSplit, type Samples, splitOf, trainingSplitOf } from './splits.ts';
 
+type Flags = DataChoices & Pick<DataRequest, 'recipe'>;
+
 /** `readsCaptions`: whether the recipe may read captions. Throws `data-invalid`. */
 export function inferLayout(
   survey: FileInventory,
-  flags: DataChoices,
+  flags: Flags,
   readsCaptions: boolean,
 ): LayoutSpec {
   const { list, all } = survey;
@@ -54,7 +56,10 @@ export function inferLayout(
   const trained = labelsOf(training, labels);
   if (labels === 'folders') checkNoEmptyClass(list.path, list.empty, trained);
   const classes = classesOf(trained, labels);
-  const captions = written ?? guessCaptionsInNames(training, classes);
+  const captions =
+    flags.captions !== undefined || mayGuessWords(flags, 'caption')
+      ? (written ?? guessCaptionsInNames(training, classes))
+      : 'none';
 
   const test = chooseTestSplit(all, splits, { labels, captions }, classes);
   const samples = training.samples.filter((file) => labels === 'none' || trained.has(file));
@@ -65,6 +70,18 @@ export function inferLayout(
     flags,
   );
   return { ...test, ...labelling, captions, groupBy };
+}
+
+/**
+ * Whether a field's words may be taken from captions or file names without a flag. They often name
+ * people, and would be in the model. So a private run does that only for a recipe that already has
+ * the classes of that field.
+ */
+function mayGuessWords({ isPrivate, recipe }: Flags, field: 'caption' | 'label'): boolean {
+  const spec = recipe?.data?.[field];
+  return (
+    isPrivate !== true || (spec !== undefined && !('range' in spec) && (spec.classes ?? 1) > 1)
+  );
 }
 
 /** The source of captions that a flag or a file gives. Undefined leaves it to the files' names. */
@@ -88,14 +105,18 @@ const guessCaptionsInNames = ({ samples }: Samples, classes: readonly string[]):
 function inferLabels(
   training: Samples,
   heldOut: readonly Samples[],
-  flags: DataChoices,
+  flags: Flags,
   hasCaptions: boolean,
 ): Pick<LayoutSpec, 'labels' | 'areLabelsGiven' | 'areAlbums'> {
   if (flags.labels !== undefined)
     return { labels: labelsNamed(training, flags.labels), areLabelsGiven: true };
   const areAlbums = shareFewFolders(training, heldOut);
   const split = flags.folders === 'none' || areAlbums ? withoutFolders(training) : training;
-  return { labels: guessLabels(split, hasCaptions), areAlbums };
+  const labels = guessLabels(split, hasCaptions);
+  return {
+    labels: labels !== 'names' || mayGuessWords(flags, 'label') ? labels : 'none',
+    areAlbums,
+  };
 }
 
 /** Takes the first candidate that has labels, preferably with captions, and sets the others aside. */

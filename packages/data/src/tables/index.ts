@@ -9,3 +9,5 @@ export {
   noisyDistributions,
 } from './columns/distributions.ts';
 export { describeNoiseDamage, findNoiseDamage } from './columns/noise-damage.ts';
+export type { StatisticsPrivacy } from './columns/noisy-counts.ts';
+export { noisyWords } from './columns/noisy-words.ts';

@@ -11,6 +11,7 @@ import {
   type Logger,
   type Settings,
   deriveKey,
+  sha256,
 } from '@lockstep/shared';
 import { type Dataset, type Field, givenData } from '@lockstep/data/core';
 import {
@@ -21,10 +22,12 @@ import {
   exactDistributions,
   findNoiseDamage,
   noisyDistributions,
+  type StatisticsPrivacy,
 } from '@lockstep/data/tables';
 import type { Options } from '../../options/option-table.ts';
 import { noiseMultiplierFor } from '../../training/privacy/accountant.ts';
 import { chooseDelta } from '../privacy.ts';
+import { describeCaptions } from './describe-captions.ts';
 import type { Secret } from '../../storage/run/privacy-secret.ts';
 
 type DataArguments = Omit<RecipeArguments, 'settings'>;
@@ -51,6 +54,14 @@ export function describeTable(
   const generates = Boolean(needs.columns);
   const hasCounts = needs.columns === 'counts';
   const all = columnFields(dataset);
+  const captions = epsilon === undefined ? undefined : dataset.captionsOnDisk?.();
+  if (epsilon !== undefined && captions !== undefined) {
+    const samples = dataset.expectedCount ?? dataset.count;
+    const source = { samples, columns: 1, sha256: sha256(JSON.stringify(captions)) };
+    const privacy = planStatistics(source, { ...options, epsilon }, []);
+    const { statisticsNoise } = privacy;
+    return { given: describeCaptions(dataset, captions, privacy, log), statisticsNoise };
+  }
   if (all.length === 0) return { given: givenData(dataset, heldOut) };
   const bins = Number((hasCounts ? settings['bins'] : undefined) ?? defaultBins);
   if (!Number.isInteger(bins) || bins < 1)
@@ -114,20 +125,16 @@ function statisticsShare(rowsPerColumn: number, epsilon: number, generates: bool
   return Math.max(0.3, Math.min(generates ? 0.8 : 0.6, Math.sqrt(300 / (rowsPerColumn * epsilon))));
 }
 
-function describePrivately(
-  dataset: Dataset,
-  wanted: DistributionRequest,
+/** Chooses the noise of the counts. `choices`: whatever they depend on besides the data. */
+function planStatistics(
+  data: { readonly samples: number; readonly columns: number; readonly sha256: string },
   options: DescribeOptions & { readonly epsilon: number },
-) {
-  const { epsilon, needs, secret, log } = options;
-  // The exact description never gets to see a column.
-  const others = givenData({
-    ...dataset,
-    fields: dataset.fields.filter((field) => !wanted.fields.includes(field)),
-  });
-  const { samples } = others;
+  choices: readonly (string | number | boolean)[],
+): StatisticsPrivacy {
+  const { epsilon, needs, secret } = options;
+  const { samples } = data;
   const delta = chooseDelta(options, samples);
-  const share = statisticsShare(samples / wanted.fields.length, epsilon, Boolean(needs.columns));
+  const share = statisticsShare(samples / data.columns, epsilon, Boolean(needs.columns));
   const statisticsNoise =
     noiseMultiplierFor({
       epsilon: share * epsilon,
@@ -137,22 +144,29 @@ function describePrivately(
       rounds: 1,
     }) ?? 1e5;
   // Runs that share a secret get independent noise if anything differs that the counts depend on.
-  const purpose = [
-    dataset.computeSha256(),
-    epsilon,
-    delta,
-    statisticsNoise,
-    wanted.bins,
-    wanted.isDayEnough,
-    namesOf(wanted.fields),
-  ];
+  const purpose = [data.sha256, epsilon, delta, statisticsNoise, ...choices];
   const key = deriveKey(secret!.bytes!, 'statistics', ...purpose);
-  const noisy = noisyDistributions(dataset, samples, wanted, {
-    key,
-    epsilon,
-    delta,
-    statisticsNoise,
+  return { key, epsilon, delta, statisticsNoise };
+}
+
+function describePrivately(
+  dataset: Dataset,
+  wanted: DistributionRequest,
+  options: DescribeOptions & { readonly epsilon: number },
+) {
+  const { epsilon, log } = options;
+  // The exact description never gets to see a column.
+  const others = givenData({
+    ...dataset,
+    fields: dataset.fields.filter((field) => !wanted.fields.includes(field)),
   });
+  const { samples } = others;
+  const privacy = planStatistics(
+    { samples, columns: wanted.fields.length, sha256: dataset.computeSha256() },
+    options,
+    [wanted.bins, wanted.isDayEnough, namesOf(wanted.fields)],
+  );
+  const noisy = noisyDistributions(dataset, samples, wanted, privacy);
   const headed = [...noisy.distributions].map(
     ([field, distribution]) => [{ ...field, writing: undefined }, distribution] as const,
   );
@@ -186,7 +200,7 @@ function describePrivately(
   const { specs, ...rest } = described;
   return {
     given: { ...others, data: { ...others.data, ...specs }, ...rest, epsilon },
-    statisticsNoise,
+    statisticsNoise: privacy.statisticsNoise,
   };
 }
 

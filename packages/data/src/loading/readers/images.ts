@@ -1,6 +1,5 @@
 /** Images, and .npy files of which each holds one sample. */
 import type { Dataset } from '../../common/dataset.ts';
-import { readsCaptions } from '../../images/caption-field.ts';
 import { type ImageSets, openImages } from '../../images/image-dataset.ts';
 import { inferImages } from '../../images/infer-images.ts';
 import { openSampleArrays } from '../../images/sample-arrays.ts';
@@ -16,7 +15,8 @@ export const imageReader: Reader<ImagesSpec, FoundSamples> = {
     const { files } = plan.spec;
     const excluded = 'selection' in files ? files.selection.exclude : undefined;
     const sets = plan.found as FoundSamples & ImageSets;
-    return openSamples(plan, (set) => openImages(spec, set, sets, readsCaptions(plan), excluded));
+    const request = { recipe: plan.recipe, isPrivate: plan.spec.isPrivate };
+    return openSamples(plan, (set) => openImages(spec, set, sets, request, excluded));
   },
 };
 
