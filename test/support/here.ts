@@ -9,7 +9,7 @@ import { readFile } from 'node:fs/promises';
 import { hostname } from 'node:os';
 import { join } from 'node:path';
 import type { TestContext } from 'node:test';
-import { connect, silentLogger, type Stop, systemClock } from '@lockstep/shared';
+import { silentLogger, type Stop, systemClock } from '@lockstep/shared';
 import { runTraining } from '../../packages/coordinator/src/session/train.ts';
 import { parseCommandLine } from '../../packages/coordinator/src/options/command-line.ts';
 import { createConsole } from '../../packages/coordinator/src/reporting/console.ts';
@@ -24,6 +24,10 @@ import type { Ballot } from '../../packages/worker/src/mesh/bucket-vote.ts';
 import { createMesh } from '../../packages/worker/src/mesh/mesh.ts';
 import { openListener } from '../../packages/worker/src/mesh/listener.ts';
 import { runWorker } from '../../packages/worker/src/runtime.ts';
+import {
+  connectToCoordinator,
+  type CoordinatorClient,
+} from '../../packages/worker/src/wire/connect-to-coordinator.ts';
 import { createSharing } from '../../packages/worker/src/wire/sharing.ts';
 import { jit, usualBackend, wasm } from './numerics.ts';
 import {
@@ -181,9 +185,10 @@ async function work(
 ): Promise<void> {
   const backend = await backendOf();
   const peer = randomBytes(8).toString('hex');
+  let client: CoordinatorClient;
   const { code, reason } = await runWorker({
     endpoint,
-    connect: (events) => connect(endpoint, peer, events),
+    connect: (events) => (client = connectToCoordinator(endpoint, peer, events, undefined)),
     identity: {
       peer,
       name,
@@ -210,7 +215,7 @@ async function work(
     },
     openMesh: async () =>
       createMesh(
-        await openListener(endpoint, peer, undefined),
+        await openListener(endpoint, peer, client.key()),
         systemClock,
         ballot && { newBallot: () => ballot },
       ),

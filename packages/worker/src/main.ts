@@ -3,11 +3,8 @@ import { hostname } from 'node:os';
 import {
   type BackendName,
   backendTable,
-  connect,
-  connectWithKey,
   createLogger,
   errorTable,
-  type KeyedClient,
   killFirst,
   LockstepError,
   type Logger,
@@ -29,6 +26,7 @@ import { choosePort } from './metrics/choose-port.ts';
 import { openBackend } from './backend/open-backend.ts';
 import { defaultName, resolveOptions } from './options/resolve-options.ts';
 import { runWorker } from './runtime.ts';
+import { connectToCoordinator, type CoordinatorClient } from './wire/connect-to-coordinator.ts';
 import { createSharing } from './wire/sharing.ts';
 
 async function main(): Promise<number> {
@@ -52,14 +50,11 @@ async function main(): Promise<number> {
   const peer = randomBytes(8).toString('hex');
   const name = options.name ?? defaultName(options, peer);
   const { timeOrigin: startedMs } = performance;
-  let client: Partial<KeyedClient> = {};
+  let client: CoordinatorClient;
   const outcome = await runWorker({
     endpoint: options.connect,
     connect: (events) =>
-      (client =
-        key === undefined
-          ? connect(options.connect, peer, events)
-          : connectWithKey(options.connect, peer, events, key, log.warn)),
+      (client = connectToCoordinator(options.connect, peer, events, key, log.warn)),
     identity: {
       peer,
       name,
@@ -84,13 +79,17 @@ async function main(): Promise<number> {
     async openMesh({ wildcard }) {
       const { meshPort: ports, meshAddress: address } = options;
       const where = {
-        encryption: client.encryption?.(),
+        encryption: client.encryption(),
         target: client.target,
         wildcard,
         ports,
         address,
       };
-      return createMesh(await openListener(options.connect, peer, key, where), systemClock);
+      const shown = client.key();
+      const listener = await openListener(options.connect, peer, shown, where);
+      // A persistent worker may go from a run without keys to a private one, and back.
+      const hasMoved = async (): Promise<boolean> => client.key() !== shown || listener.hasMoved();
+      return createMesh({ ...listener, hasMoved }, systemClock);
     },
     clock: systemClock,
     log,

@@ -334,7 +334,8 @@ const changeableTable = {
   },
   keys: {
     group: 'workers',
-    defaultDescription: 'none: whoever reaches --bind can join',
+    defaultDescription:
+      'yours in ~/.config/lockstep/keys with --epsilon; else whoever reaches --bind can join',
     describe:
       'Folder of keys made by `coordinator keys`. Only workers with one of them can join, and messages are encrypted',
     check: filePath,
@@ -355,7 +356,8 @@ const changeableTable = {
   },
   insecure: {
     group: 'workers',
-    describe: 'Let other hosts connect to --bind without keys. Any of them can join the run',
+    describe:
+      'Let other hosts connect to --bind without keys, and open the ports of a private run. Whoever reaches them can join the run',
     check: truth,
   },
   metricsPort: {

@@ -34,7 +34,10 @@ export interface Addresses {
   readonly link: string;
   /** Whether other hosts can read how the run goes without a token. */
   readonly isOpenToRead: boolean;
+  /** Whether `--keys` is given. */
   readonly hasKeys: boolean;
+  /** The folder of the user's default keys, if the run uses those. */
+  readonly defaultKeys?: string | undefined;
 }
 
 export interface Announcement {
@@ -111,7 +114,7 @@ export function announceAddresses(
   model: Omit<Invitation, 'options' | 'devices'>,
 ): void {
   const { addresses, options, devices, log } = announcement;
-  const { endpoint, url, link, isOpenToRead, hasKeys } = addresses;
+  const { endpoint, url, link, isOpenToRead, hasKeys, defaultKeys } = addresses;
   const { bind, metricsPort, spawn } = options;
   const isDefault =
     spawn &&
@@ -129,6 +132,10 @@ export function announceAddresses(
       msg`${option({ bind })} is ${endpoint} on this machine (see /etc/hosts), which other hosts cannot reach. To let them join, use ${option({ bind: bind.replace(/\/\/.*:/, '//0.0.0.0:') })}, or this machine's address in their network.`,
     );
   if (hasKeys) log.info('Only workers with a key can join (--key), and messages are encrypted.');
+  else if (defaultKeys !== undefined)
+    log.info(
+      `Only you can join this run or read its pages. Workers of other accounts need --key with a copy of worker.key, and Prometheus needs metrics.token, both in ${defaultKeys}.`,
+    );
   else if (leavesHost(endpoint))
     log.warn(
       msg`${endpoint} can be reached from other hosts, and any of them can join the run (${option('insecure')}): use it in a trusted network only.`,

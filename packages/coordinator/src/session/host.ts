@@ -9,6 +9,7 @@ import {
   countMemoryKills,
   createCarriers,
   createThreads,
+  exists,
   type ListenOptions,
   type Logger,
   type OwnThreads,
@@ -26,7 +27,8 @@ import type { RunDirectory } from '../storage/run/run-directory.ts';
 import type { Runtime } from '../training/runtime.ts';
 import type { Cleanups } from '../machine/cleanups.ts';
 import type { Placement } from '../planning/place-workers.ts';
-import { openRunKeys, type RunKeys } from '../machine/keys/run-keys.ts';
+import { openDefaultKeys } from '../machine/keys/default-keys.ts';
+import { createToken, keyFilesIn, openRunKeys, type RunKeys } from '../machine/keys/run-keys.ts';
 import { listenForWorkers } from './listen-for-workers.ts';
 import type { LocalWorkers } from '../machine/local-workers/processes.ts';
 import { spawnWorkers } from '../machine/local-workers/spawn-workers.ts';
@@ -71,10 +73,23 @@ export interface Access {
   readonly metricsToken: string | undefined;
 }
 
-export async function readAccess({ keys, metricsToken }: Options, log: Logger): Promise<Access> {
+/** A private run is its user's alone, unless `--insecure` says otherwise. */
+export async function readAccess(options: Options, log: Logger): Promise<Access> {
+  const isClosed = options.epsilon !== undefined && !options.insecure;
+  const keys =
+    options.keys === undefined
+      ? isClosed
+        ? await openDefaultKeys(options.spawn, log)
+        : undefined
+      : await openRunKeys(options.keys, log);
+  if (options.metricsToken !== undefined)
+    return { keys, metricsToken: await readToken(options.metricsToken) };
+  if (!isClosed) return { keys, metricsToken: undefined };
+  const file = keys?.directory && keyFilesIn(keys.directory).token;
+  // Without a file, only the printed link opens the pages.
   return {
-    keys: keys === undefined ? undefined : await openRunKeys(keys, log),
-    metricsToken: metricsToken === undefined ? undefined : await readToken(metricsToken),
+    keys,
+    metricsToken: file && (await exists(file)) ? await readToken(file) : createToken(),
   };
 }
 
@@ -118,7 +133,7 @@ export function createHost(
     },
     report: (run, directory, workerTimes, cleanups) =>
       startReporting(
-        { options, metricsToken, program, ports },
+        { options, keys, metricsToken, program, ports },
         run,
         directory,
         workerTimes,

@@ -23,8 +23,10 @@ export async function listenForWorkers(
   { options, keys, whenNeeded, log }: Listening,
   count: NonNullable<ListenOptions['refused']>,
 ): Promise<ZmqServer> {
-  const logRefusal = createRefusalLog(keys !== undefined, log);
+  const logRefusal = createRefusalLog(keys, log);
   const refused = (why: HandshakeRefusal): void => {
+    // The user's own workers ask without a key first.
+    if (why === 'other-mechanism' && keys?.isDefault === true) return;
     count(why);
     logRefusal(why);
   };
@@ -47,8 +49,12 @@ export async function listenForWorkers(
 const repeatAfterMs = 60_000;
 
 /** Makes the function that logs refused keys. Other handshakes may fail for any port scanner. */
-function createRefusalLog(hasKeys: boolean, log: Logger): (why: HandshakeRefusal) => void {
-  const remedy = msg`Give it --key with a copy of a worker key from the folder of ${option('keys')}.`;
+function createRefusalLog(keys: RunKeys | undefined, log: Logger): (why: HandshakeRefusal) => void {
+  const hasKeys = keys !== undefined;
+  const remedy =
+    keys?.isDefault === true
+      ? `Give it --key with a copy of worker.key in ${keys.directory}.`
+      : msg`Give it --key with a copy of a worker key from the folder of ${option('keys')}.`;
   const sentences: Partial<Record<HandshakeRefusal, UserMessage>> = {
     'unknown-key': msg`its key is revoked, or was never added. ${remedy}`,
     'wrong-coordinator-key': msg`its key belongs to another coordinator. ${remedy}`,

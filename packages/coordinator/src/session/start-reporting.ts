@@ -17,6 +17,7 @@ import type { Plan } from '../training/core/plan.ts';
 import type { State } from '../training/core/state.ts';
 import type { Runtime } from '../training/runtime.ts';
 import type { Cleanups } from '../machine/cleanups.ts';
+import type { RunKeys } from '../machine/keys/run-keys.ts';
 import { adviseOnMetricsPort, openFirstFree, type PortChoices } from './ports.ts';
 import type { Program } from './program.ts';
 
@@ -39,6 +40,7 @@ export interface Reporting {
 
 interface ServerSettings {
   readonly options: Options;
+  readonly keys: RunKeys | undefined;
   /** The token that readers of the HTTP port need; undefined if everybody may read it. */
   readonly metricsToken: string | undefined;
   readonly program: Program;
@@ -46,7 +48,7 @@ interface ServerSettings {
 }
 
 export async function startReporting(
-  { options, metricsToken, program, ports }: ServerSettings,
+  { options, keys, metricsToken, program, ports }: ServerSettings,
   { recipe, plan, step, endpoint, runtime }: ReportedRun,
   directory: RunDirectory,
   workerTimes: () => WorkerTimes | undefined,
@@ -115,6 +117,7 @@ export async function startReporting(
     link: http.link(),
     isOpenToRead: metricsToken === undefined && !isLoopback(http.host),
     hasKeys: options.keys !== undefined,
+    defaultKeys: keys?.isDefault === true ? keys.directory : undefined,
   };
   return { metrics, progress, livePage: live.stats, addresses };
 }

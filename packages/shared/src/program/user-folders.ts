@@ -19,3 +19,9 @@ export function homeFolder(): string | undefined {
 export function cacheFolderOfUser(): string {
   return process.env['XDG_CACHE_HOME'] || join(homeFolder() ?? '/', '.cache');
 }
+
+/** The folder of the keys with which a user's private runs and workers know each other by default. */
+export function defaultKeyFolder(): string {
+  const settings = process.env['XDG_CONFIG_HOME'] || join(homeFolder() || '/', '.config');
+  return join(settings, 'lockstep', 'keys');
+}

@@ -15,6 +15,9 @@ import { startHttpServer } from '../../reporting/http/server.ts';
 import { createLiveFeed } from '../../reporting/live/live-feed.ts';
 import { pageRoutes } from '../../reporting/live/page-routes.ts';
 import { createRunView } from '../../reporting/live/run-view.ts';
+import { createToken } from '../../machine/keys/run-keys.ts';
+import type { ConfigFile } from '../../options/resolve-options.ts';
+import { readRunConfig } from '../../storage/run/run-directory.ts';
 import { optionTable } from '../../options/option-table.ts';
 import { findRuns } from '../find-runs.ts';
 
@@ -56,8 +59,7 @@ export async function watch(argv: readonly string[]): Promise<number> {
   const warn = (sentence: string): void => log.warn(sentence);
   const feed = createLiveFeed(runs, warn);
   const { metricsHost: host, metricsPort: port, metricsUrl: publicUrl } = options;
-  const token =
-    options.metricsToken === undefined ? undefined : await readToken(options.metricsToken);
+  const token = await chooseToken(options.metricsToken, paths);
   const linkUsed = (link: string): void => log.info(`Live page for another browser at ${link}`);
   const http = await startHttpServer({
     host,
@@ -73,6 +75,19 @@ export async function watch(argv: readonly string[]): Promise<number> {
   await feed.end();
   await http.close();
   return 0;
+}
+
+/** The pages of a private run always need a token, which the printed link has. */
+async function chooseToken(
+  file: string | undefined,
+  paths: readonly string[],
+): Promise<string | undefined> {
+  if (file !== undefined) return readToken(file);
+  for (const path of paths) {
+    const config = (await readRunConfig(path).catch(() => undefined)) as ConfigFile | undefined;
+    if (config?.epsilon !== undefined) return createToken();
+  }
+  return undefined;
 }
 
 async function choosePaths(named: readonly string[] | undefined, log: Logger): Promise<string[]> {

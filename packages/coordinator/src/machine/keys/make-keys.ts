@@ -1,5 +1,4 @@
 /** `coordinator keys`: makes a directory of keys, or adds workers' keys to one. */
-import { randomBytes } from 'node:crypto';
 import { appendFile, mkdir } from 'node:fs/promises';
 import { basename } from 'node:path';
 import {
@@ -19,7 +18,7 @@ import {
   workerKeyText,
   writeSecret,
 } from '@lockstep/shared';
-import { keyFilesIn, refuseKeyFile } from './run-keys.ts';
+import { createToken, keyFilesIn, refuseKeyFile } from './run-keys.ts';
 
 const isName = matching(
   /^(?!coordinator$)[\w.-]{1,64}$/,
@@ -61,14 +60,32 @@ export async function makeKeys(argv: readonly string[]): Promise<number> {
   const made = await onDisk(directory, () => mkdir(directory, { recursive: true, mode: 0o700 }));
   const secrets = ['/*.key', gitPatternOf(basename(files.token))];
   await ignoreInGit(directory, made === undefined ? secrets : ['*']);
+  const { names, known } = await addKeys(directory, options.worker);
+  const [first] = [...names, ...known];
+  const found = names.length === 0 ? ' already, and none was added (--worker NAME adds one)' : '';
+  process.stdout
+    .write(`Keys are in ${directory}${found}. Give the coordinator --keys ${directory}, and each worker --key and its own copy of ${files.worker(first!)}.
+Whoever has that file can join, so keep its copies out of git, which ignores the keys in this folder. To revoke it, remove its line from ${files.authorized}: a run notices within a second.
+`);
+  return 0;
+}
+
+/**
+ * Makes the files that a folder of keys lacks, and a key for each `wanted` worker. Returns the names
+ * of the workers' new keys, and of those that were known.
+ */
+export async function addKeys(
+  directory: string,
+  wanted: readonly string[] | undefined,
+): Promise<{ readonly names: readonly string[]; readonly known: readonly string[] }> {
+  const files = keyFilesIn(directory);
   if (!(await exists(files.coordinator)))
     await writeNew(files.coordinator, coordinatorKeyText(createKeyPair()));
   if (!(await exists(files.authorized))) await writeNew(files.authorized, listHeading);
-  if (!(await exists(files.token)))
-    await writeNew(files.token, `${randomBytes(32).toString('base64url')}\n`);
+  if (!(await exists(files.token))) await writeNew(files.token, `${createToken()}\n`);
   const { publicKey: serverKey } = await readCoordinatorKey(files.coordinator);
   const known = await readAuthorizedWorkers(files.authorized);
-  const names = options.worker ?? (known.size === 0 ? ['worker'] : []);
+  const names = wanted ?? (known.size === 0 ? ['worker'] : []);
   const taken = new Set(known.values());
   for (const name of names) {
     const remedy = `remove its line and ${files.worker(name)} first`;
@@ -90,13 +107,7 @@ export async function makeKeys(argv: readonly string[]): Promise<number> {
       appendFile(files.authorized, `${name} ${pair.publicKey}\n`),
     );
   }
-  const [first] = [...names, ...known.values()];
-  const found = names.length === 0 ? ' already, and none was added (--worker NAME adds one)' : '';
-  process.stdout
-    .write(`Keys are in ${directory}${found}. Give the coordinator --keys ${directory}, and each worker --key and its own copy of ${files.worker(first!)}.
-Whoever has that file can join, so keep its copies out of git, which ignores the keys in this folder. To revoke it, remove its line from ${files.authorized}: a run notices within a second.
-`);
-  return 0;
+  return { names, known: [...known.values()] };
 }
 
 function writeNew(path: string, content: string): Promise<void> {

@@ -1,3 +1,4 @@
+import { randomBytes } from 'node:crypto';
 import { unwatchFile, watchFile } from 'node:fs';
 import { stat } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
@@ -11,6 +12,7 @@ import {
   option,
   readAuthorizedWorkers,
   readCoordinatorKey,
+  type ServerKeys,
   workerKeyText,
 } from '@lockstep/shared';
 
@@ -36,7 +38,38 @@ export async function refuseKeyFile(directory: string): Promise<void> {
 
 const maximumListed = 10;
 
-export type RunKeys = Awaited<ReturnType<typeof openRunKeys>>;
+export const createToken = (): string => randomBytes(32).toString('base64url');
+
+export interface RunKeys {
+  readonly server: ServerKeys;
+  /**
+   * The text of a key file for the workers that this coordinator starts. It is never written to a
+   * file.
+   */
+  readonly spawned: string;
+  /** Undefined if the keys are in no file. */
+  readonly directory?: string;
+  /** Whether the user's workers find their key without `--key`. They first try without any. */
+  readonly isDefault?: boolean;
+  /**
+   * Reads the list of workers' keys again whenever its file has changed, and calls `revoked` if
+   * keys were removed from it.
+   */
+  watch(revoked: () => void): void;
+  close(): void;
+}
+
+/** Makes keys that let in only the workers that this coordinator starts. */
+export function createTemporaryKeys(): RunKeys {
+  const { publicKey, secretKey } = createKeyPair();
+  const spawned: ClientKeys = { ...createKeyPair(), serverKey: publicKey };
+  return {
+    server: { secretKey, allows: (key) => key === spawned.publicKey },
+    spawned: workerKeyText(spawned),
+    watch() {},
+    close() {},
+  };
+}
 
 /**
  * How often the list of keys is checked. Events would get lost on network file systems, and where
@@ -44,7 +77,7 @@ export type RunKeys = Awaited<ReturnType<typeof openRunKeys>>;
  */
 const lookEveryMs = 1000;
 
-export async function openRunKeys(directory: string, log: Logger) {
+export async function openRunKeys(directory: string, log: Logger): Promise<RunKeys> {
   await refuseKeyFile(directory);
   const files = keyFilesIn(directory);
   const { publicKey, secretKey } = await readCoordinatorKey(files.coordinator);
@@ -76,15 +109,8 @@ export async function openRunKeys(directory: string, log: Logger) {
       secretKey,
       allows: (key: string) => authorized.has(key) || key === spawned.publicKey,
     },
-    /**
-     * The text of a key file for the workers that this coordinator starts. It is never written to a
-     * file.
-     */
     spawned: workerKeyText(spawned),
-    /**
-     * Reads the list of workers' keys again whenever its file has changed, and calls `revoked` if
-     * keys were removed from it.
-     */
+    directory,
     watch: (revoked: () => void) =>
       void watchFile(
         files.authorized,

@@ -62,7 +62,7 @@ export interface ClientEvents {
    */
   blocked?(blockage: Blockage): void;
   /** Called when the server does not let this client in, and would not the next time either. */
-  refused?(reason: string): void;
+  refused?(reason: string, why?: 'unknown-key' | 'other-mechanism'): void;
 }
 
 export interface ClientTransport {

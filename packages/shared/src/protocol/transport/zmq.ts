@@ -254,7 +254,7 @@ export function connect(
       const refusal = refusalOf(event);
       if (refusal === 'broken-off') watch.brokenOff();
       if (refusal === 'unknown-key' || refusal === 'other-mechanism')
-        events.refused?.(reasonFor(refusal, keys));
+        events.refused?.(reasonFor(refusal, keys), refusal);
     }
   })();
   try {
@@ -308,7 +308,7 @@ function reasonFor(
     return 'its key is not on the list of authorized workers: it was revoked, or never added.';
   if (keys !== undefined)
     return 'it uses no keys. Drop --key, or start the coordinator with --keys.';
-  return 'it accepts only workers that have a key. Give --key FILE, a file that `coordinator keys` made for this run.';
+  return 'it accepts only workers that have a key. Give --key FILE, a file that `coordinator keys` made for this run. For a private run without --keys, that is a copy of ~/.config/lockstep/keys/worker.key of the user who started it.';
 }
 
 /**

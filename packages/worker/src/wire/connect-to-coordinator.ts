@@ -1,0 +1,96 @@
+/**
+ * A worker's connection to its coordinator. Without `--key`, it shows the user's default key to a
+ * coordinator of this machine that wants a key, and none to one that does not. The key is read only
+ * then, so the worker may start before the coordinator that makes it.
+ */
+import { join } from 'node:path';
+import {
+  type ClientEvents,
+  type ClientKeys,
+  type ClientTransport,
+  connect,
+  connectWithKey,
+  defaultKeyFolder,
+  type Encryption,
+  type KeyedClient,
+  leavesHost,
+  type PeerId,
+  readWorkerKey,
+} from '@lockstep/shared';
+
+export interface CoordinatorClient extends ClientTransport {
+  target(): string;
+  /** The key that the worker shows now, and what is encrypted with it. */
+  key(): ClientKeys | undefined;
+  encryption(): Encryption | undefined;
+}
+
+export function connectToCoordinator(
+  endpoint: string,
+  peer: PeerId,
+  events: ClientEvents,
+  given: ClientKeys | undefined,
+  warn?: (sentence: string) => void,
+): CoordinatorClient {
+  const mayChange = given === undefined && !leavesHost(endpoint);
+  let key = given;
+  /** Why the worker has changed its key, until the coordinator lets it in. */
+  let refusal: string | undefined;
+  /** Counts the connections that were given up. Their events are dropped. */
+  let changes = 0;
+  let changing: Promise<void> | undefined;
+  let isClosed = false;
+  let client = open();
+
+  function open(): ClientTransport & Partial<KeyedClient> {
+    const own = changes;
+    const isCurrent = (): boolean => own === changes;
+    const watched: ClientEvents = {
+      ...events,
+      up() {
+        refusal = undefined;
+        if (isCurrent()) events.up();
+      },
+      down: () => void (isCurrent() && events.down()),
+      // A coordinator with other keys cannot even say so.
+      cutOff() {
+        if (isCurrent() && refusal !== undefined) events.refused?.(refusal);
+      },
+      refused(reason, why) {
+        if (!isCurrent()) return;
+        if (mayChange && why === 'other-mechanism' && refusal === undefined)
+          changing = change(reason);
+        else events.refused?.(reason, why);
+      },
+    };
+    return key === undefined
+      ? connect(endpoint, peer, watched)
+      : connectWithKey(endpoint, peer, watched, key, warn);
+  }
+
+  async function change(reason: string): Promise<void> {
+    changes += 1;
+    refusal = reason;
+    await client.close(0);
+    try {
+      key =
+        key === undefined ? await readWorkerKey(join(defaultKeyFolder(), 'worker.key')) : undefined;
+    } catch {
+      // This user has no default key, so the run is another's, or has keys of its own.
+      return events.refused?.(reason);
+    }
+    if (!isClosed) client = open();
+  }
+
+  return {
+    key: () => key,
+    encryption: () => client.encryption?.(),
+    target: () => client.target!(),
+    send: (frames) => client.send(frames),
+    async close(lingerMs) {
+      isClosed = true;
+      await changing;
+      await client.close(lingerMs);
+    },
+  };
+}

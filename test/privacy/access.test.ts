@@ -1,0 +1,112 @@
+/** Who can join a private run and read its pages, if no flag says so. */
+import assert from 'node:assert/strict';
+import { readdir, writeFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import { describe, test, type TestContext } from 'node:test';
+import { readToken, silentLogger } from '@lockstep/shared';
+import { openDefaultKeys } from '../../packages/coordinator/src/machine/keys/default-keys.ts';
+import {
+  eventually,
+  type Program,
+  type Run,
+  start,
+  startRun,
+  temporaryDirectory,
+  tinyRecipe,
+  within,
+} from '../support/harness.ts';
+import { freePort } from '../support/processes.ts';
+import { eventsNamed } from '../support/scenarios.ts';
+
+const ordinary = ['--steps', '2', '--grid-every', '0', '--workers', '1'];
+const secretly = [...ordinary, '--epsilon', '3'];
+
+/** Stands for an account, by its folder of settings. */
+async function account(t: TestContext) {
+  const folder = await temporaryDirectory(t);
+  const environment = { XDG_CONFIG_HOME: join(folder, 'config') };
+  const work = (endpoint: string, ...args: string[]): Program =>
+    start(
+      t,
+      'worker',
+      ['--connect', endpoint, '--backend', 'wasm', '--recipe', tinyRecipe, ...args],
+      environment,
+    );
+  return { environment, keys: join(environment.XDG_CONFIG_HOME, 'lockstep', 'keys'), work };
+}
+
+/** Makes this process use the default keys of an account. */
+function become(t: TestContext, { environment }: Awaited<ReturnType<typeof account>>): void {
+  Object.assign(process.env, environment);
+  t.after(() => delete process.env['XDG_CONFIG_HOME']);
+}
+
+const statusOf = async (run: Run, headers = {}): Promise<number> =>
+  (await fetch(`${await run.metricsUrl()}/status`, { headers })).status;
+
+describe('access to a private run', { concurrency: false }, () => {
+  test('is refused to other accounts, until they have the key that they are told of', async (t) => {
+    const [owner, stranger, colleague] = [await account(t), await account(t), await account(t)];
+    const run = await startRun(t, { args: secretly, environment: owner.environment });
+    const endpoint = await run.endpoint();
+    become(t, colleague);
+    await openDefaultKeys(false, silentLogger);
+    for (const worker of [stranger.work(endpoint), colleague.work(endpoint)]) {
+      assert.equal((await within(worker, 'its end', worker.exited)).code, 15);
+      assert.match(worker.output(), /Give --key FILE.*lockstep\/keys\/worker\.key/);
+    }
+    assert.deepEqual(await eventsNamed(run, 'worker-joined'), []);
+    const token = await readToken(join(owner.keys, 'metrics.token'));
+    assert.equal(await statusOf(run), 401);
+    assert.equal(await statusOf(run, { authorization: `Bearer ${token}` }), 200);
+
+    stranger.work(endpoint, '--key', join(owner.keys, 'worker.key'));
+    await run.completed();
+    const watching = start(t, 'coordinator', ['watch', run.directory, '--metrics-port', '0']);
+    const [page] = await eventually(watching, 'a link', () =>
+      /http:\/\/[\d.:]+\//.exec(watching.output()),
+    );
+    assert.equal((await fetch(page)).status, 401);
+  });
+
+  test("is given to its user's worker, which began before the keys and other runs", async (t) => {
+    const { environment, work } = await account(t);
+    const bind = `tcp://127.0.0.1:${await freePort()}`;
+    const workers = [work(bind, '--persistent'), work(bind, '--persistent')];
+    for (const worker of workers)
+      await eventually(worker, 'its start', () => /Looking for/.test(worker.output()));
+    for (const flags of [ordinary, secretly, ordinary]) {
+      const args = [...flags, '--workers', '2', '--topology', 'mesh'];
+      const run = await startRun(t, { args, bind, environment });
+      await run.completed();
+      if (flags === secretly) assert.doesNotMatch(run.output(), /was refused/);
+    }
+  });
+
+  test('is open with --insecure', async (t) => {
+    const run = await startRun(t, { args: [...secretly, '--insecure'] });
+    assert.equal(await statusOf(run), 200);
+    (await account(t)).work(await run.endpoint());
+    await run.completed();
+  });
+
+  test('needs no writable home with --spawn', async (t) => {
+    const user = await account(t);
+    const { environment } = user;
+    await writeFile(environment.XDG_CONFIG_HOME, 'no folder');
+    const args = [...secretly, '--spawn', '--backend', 'wasm'];
+    const run = await startRun(t, { args, environment });
+    await run.completed();
+    assert.match(run.output(), /Only this run's own workers can join/);
+    become(t, user);
+    await assert.rejects(openDefaultKeys(false, silentLogger), /XDG_CONFIG_HOME/);
+  });
+
+  test('has the same keys for coordinators that start at the same moment', async (t) => {
+    const user = await account(t);
+    become(t, user);
+    const all = await Promise.all([1, 2, 3, 4].map(() => openDefaultKeys(false, silentLogger)));
+    assert.equal(new Set(all.map(({ server }) => server.secretKey)).size, 1);
+    assert.deepEqual(await readdir(join(user.keys, '..')), ['keys']);
+  });
+});
