@@ -1,6 +1,6 @@
 /** A recipe's step reads only the variables of its own networks, and constants that are the same in each run. */
 import assert from 'node:assert/strict';
-import { access, writeFile } from 'node:fs/promises';
+import { access, readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { describe, test, type TestContext } from 'node:test';
 import { loadRecipe } from '@lockstep/models/core';
@@ -309,12 +309,20 @@ export default {
       }
       await access(join(await predictImages(t, directory, join(folder, 'new')), 'odd.png'));
 
+      const config = join(directory, 'config.json');
+      const original = (await readFile(config, 'utf8')).replace(
+        /"lockstepVersion": "[^"]*"/,
+        '"lockstepVersion": "0.16.0"',
+      );
+      await writeFile(config, original);
       const resumed = await startRun(t, {
         args: ['--resume', '--spawn', '--steps', '3'],
         directory,
       });
       assert.equal((await resumed.exited).code, 5);
       assert.match(resumed.output(), edit);
+      // The release that wrote it can still resume it.
+      assert.equal(await readFile(config, 'utf8'), original);
       assert.ok(
         resumed.output().includes(`weights with --init-from ${directory}.`),
         resumed.output(),

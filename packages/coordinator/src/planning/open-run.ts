@@ -1,5 +1,6 @@
 /** Opens a run on disk, new or resumed: locks its directory, and reads or makes what is in it. */
-import { resolve } from 'node:path';
+import { readFile } from 'node:fs/promises';
+import { join, resolve } from 'node:path';
 import {
   closeCache,
   closeToOthers,
@@ -7,6 +8,8 @@ import {
   type Logger,
   makeDirectory,
   systemClock,
+  version,
+  writeFileAtomically,
 } from '@lockstep/shared';
 import type { Cleanups } from '../machine/cleanups.ts';
 import type { ConfigFile } from '../options/resolve-options.ts';
@@ -23,6 +26,7 @@ import { markLinkedFolders, surveyLinkedFolders } from '../storage/lifecycle/lin
 import { createRescue, type Rescue } from '../storage/lifecycle/rescue.ts';
 import { openStores, type Stores } from '../storage/lifecycle/stores.ts';
 import { markHome } from '../storage/mirror/home.ts';
+import { configName } from '../storage/run/file-table.ts';
 import {
   claimRunDirectory,
   createRunDirectory,
@@ -61,6 +65,11 @@ export interface OpenRun extends PlannedStart, Stores {
    * without a checkpoint of this release is ready.
    */
   computesWith(numerics: Numerics): void;
+  /**
+   * Puts back the config.json of another release, if no worker has been admitted. Call it when the
+   * workers refuse the recipe: that release is then the only one that can resume the run.
+   */
+  restoreConfig(): Promise<void>;
 }
 
 interface OpenedDirectory extends Pick<OpenRun, 'directory' | 'lost'> {
@@ -104,6 +113,7 @@ export async function openRun(
   cleanups.defer(() =>
     mirror?.finishAfterFailure().catch((error: Error) => log.error(error.message)),
   );
+  const original = await readRestorableConfig(path, planned, start);
   const config = (): ConfigFile => buildConfig(planned, start, numerics);
   const begin = async (): Promise<void> => {
     await markLinkedFolders(path);
@@ -133,7 +143,27 @@ export async function openRun(
           ),
         );
     },
+    async restoreConfig() {
+      if (original !== undefined && numerics === undefined)
+        await writeFileAtomically(join(path, configName), original);
+    },
   };
+}
+
+/**
+ * The config.json that another release has written. Undefined if the resume records there what must
+ * not be lost: a rollback, or the steps that a private run has spent.
+ */
+async function readRestorableConfig(
+  path: string,
+  { origin: { base }, plan }: PlannedRun,
+  { resumed }: PlannedStart,
+): Promise<Buffer | undefined> {
+  const { lockstepVersion = version } = resumed === undefined ? {} : readRunMetadata(base!.file);
+  if (lockstepVersion === version || (resumed?.decision.rollback ?? plan.run.privacy) !== undefined)
+    return undefined;
+  // A run that is restored from its mirror has none yet.
+  return readFile(join(path, configName)).catch(() => undefined);
 }
 
 /** Makes a directory, and keeps other coordinators out, on this host (lock) and on others (lease). */

@@ -87,6 +87,8 @@ export async function conclude(
     // Resumed with the same seed and recipe, it would fail at the same step again.
     const isRepeated = ending.code === 'diverged' || ending.code === 'recipe-invalid';
     const message = fromReason({ ...ending, reason });
+    if (ending.code === 'recipe-invalid' && path === directory.path)
+      await ended.run.restoreConfig();
     if (ending.code === 'recipe-invalid' && ended.run.checkpoint !== undefined)
       throw new LockstepError(
         ending.code,
