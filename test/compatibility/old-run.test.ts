@@ -73,6 +73,17 @@ describe('runs of earlier releases', () => {
     assertEqualWithinRounding(await lossesAfter(await resume('4'), 2), results[name]!.losses);
   });
 
+  test('a complete run whose held-out rows have changed gives up its best score', async (t) => {
+    const { directory, data } = await copyOf(t, 'table');
+    const resume = () => trainHere(t, { directory, args: ['--resume', ...data] });
+    await resume();
+    const summary = await json(directory, 'summary.json');
+    const best = { step: 4, evaluation: 'test', metric: 'error', value: 0 };
+    await writeFile(join(directory, 'summary.json'), JSON.stringify({ ...summary, best }));
+    await resume();
+    assert.deepEqual(await json(directory, 'summary.json'), summary);
+  });
+
   test('a worker with --data reads the data like the resumed run of 0.8.0 that it joins', async (t) => {
     const name = 'before-groups/numbers';
     const { directory, data } = await copyOf(t, name);

@@ -210,8 +210,16 @@ export async function finishRun(ended: EndedRun): Promise<Summary> {
     .entries.findLast(
       ({ event }) => event === 'coordinator-started' || event === 'coordinator-ended',
     );
-  const isUpToDate = isSame && (before.privacy === undefined) === (privacy === undefined);
-  if (isUpToDate && last?.['outcome'] === 'completed' && (await areExported(exports))) {
+  const { hasNoEpsilon = false, withholdsScores } = ended.planned.plan;
+  const claimsTooMuch =
+    (hasNoEpsilon && before.privacy !== undefined) ||
+    (withholdsScores && before.best !== undefined);
+  if (
+    isSame &&
+    !claimsTooMuch &&
+    last?.['outcome'] === 'completed' &&
+    (await areExported(exports))
+  ) {
     log.info(`All ${totalSteps} steps are done, and nothing is missing.`);
   } else {
     const term = await directory.recordStart({
