@@ -14,7 +14,7 @@ export function mergeDecisions(
 /** What a run keeps about its data from now on. */
 export function dataToStore(
   stored: StoredData | undefined,
-  { spec, change }: LocatedData,
+  { spec, change, earlierStages = stored?.earlierStages }: LocatedData,
   decisions: readonly Decision[],
 ): StoredData {
   // The files were not looked at.
@@ -24,6 +24,7 @@ export function dataToStore(
     spec,
     changes: change === undefined ? stored?.changes : [...(stored?.changes ?? []), change],
     beganIndependent: stored === undefined ? spec.isPrivate : stored.beganIndependent,
+    ...(earlierStages && { earlierStages }),
     decisions: mergeDecisions(stored, decisions),
   };
 }

@@ -58,7 +58,7 @@ export function describeScores(
   isResumed: boolean,
 ): string | undefined {
   if (plan.withholdsScores)
-    return 'This run is not evaluated any more, since its model has trained on the held-out samples. --keep-best, --patience and reduceOnPlateau have no effect.';
+    return 'This run is not evaluated, since its model has trained on the held-out samples. --keep-best, --patience and reduceOnPlateau have no effect.';
   if (qualityImages === 0 && !plan.evaluates && (evaluateEvery ?? keepBest) !== undefined)
     return isResumed
       ? 'With --quality-images 0 nothing is evaluated any more. The best checkpoint so far is kept.'

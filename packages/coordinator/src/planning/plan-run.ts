@@ -18,6 +18,7 @@ import type {
   RunPlan,
   TrainingData,
 } from './plan.ts';
+import { checkHeldOut } from './stages/check-held-out.ts';
 import { configureModel } from './stages/configure-model.ts';
 import { describeData } from './stages/describe-data.ts';
 import { explainPlan } from './stages/explain-plan.ts';
@@ -37,8 +38,9 @@ export async function planRun(flags: Options, context: PlanContext): Promise<Pre
   const { model, located } = await planModel(flags, context);
   const { recipe, file: recipeFile } = model;
   checkEvaluationFlags(recipe, flags, context.stored === undefined);
-  const data = await openTrainingData(flags, model, located, context);
+  const opened = await openTrainingData(flags, model, located, context);
   try {
+    const data = await checkHeldOut(flags, model, opened, context);
     const plan = assemblePlan(flags, model, data, context);
     const privacy = await planPrivacy(flags, model, data, plan, context);
     // The bases come last, since they may take long to download.
@@ -59,7 +61,7 @@ export async function planRun(flags: Options, context: PlanContext): Promise<Pre
       },
     };
   } catch (error) {
-    await data.dataset.close();
+    await opened.dataset.close();
     throw error;
   }
 }

@@ -100,6 +100,8 @@ export interface LocatedData {
   readonly spec: DatasetSpec | undefined;
   /** Set if the run has just inferred its spec again, and gets other samples. */
   readonly change?: ReadingChange | undefined;
+  /** Set if the runs that this one began from have just been looked up. */
+  readonly earlierStages?: StoredData['earlierStages'];
   readonly tokenizer: StoredTokenizer | undefined;
 }
 

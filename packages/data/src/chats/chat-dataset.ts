@@ -73,7 +73,8 @@ export async function openChats(
     ...dataset,
     ...(isIndependent && { expectedCount: expectedTrainingCount(total, share) }),
     decisions: [
-      { topic: 'chats', summary, option: '--set context=TOKENS' },
+      // The number of chats decides which ones are held out, so a later stage compares it.
+      { topic: 'chats', summary, option: '--set context=TOKENS', value: chats.length },
       ...(splits?.decisions ?? []),
       ...warning,
       ...decisionsOf(examples.remarks),

@@ -59,6 +59,20 @@ export function filesOfSplit(found: FoundSplits, split: Split): SplitFiles {
   return 'refusal' in files ? refuseData(files.refusal) : files;
 }
 
+/** The files of the training split. None for pairs of images. */
+export function trainingPathsOf({ found }: DataPlan): readonly string[] {
+  if (found.kind === 'splits') return found.train.paths;
+  return found.kind === 'samples' ? found.train.files.map(({ path }) => path) : [];
+}
+
+/** The files that hold the test split, and no training samples. None for pairs of images. */
+export function testPathsOf({ found }: DataPlan): readonly string[] {
+  if (found.kind !== 'splits')
+    return found.kind === 'samples' ? (found.test?.files.map(({ path }) => path) ?? []) : [];
+  const training = new Set(found.train.paths);
+  return 'refusal' in found.test ? [] : found.test.paths.filter((path) => !training.has(path));
+}
+
 /** A split of texts, as their readers take it. */
 export function textsOfSplit(found: FoundSplits, split: Split): TextFiles {
   const { paths, location, isOfSplit } = filesOfSplit(found, split);

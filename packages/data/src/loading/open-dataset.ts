@@ -9,7 +9,7 @@ import { loadReader } from './readers.ts';
 
 /** Why a run whose spec `hasLearnedTest` has no held-out scores. */
 export const learnedTestRefusal =
-  'Lockstep now splits the data differently than when this run began, so the model has trained on samples that are now held out, and scores on them would be too good. For held-out scores, start a new run without --init-from, or give coordinator evaluate other samples with --data.';
+  'The data was split differently when this run began, or in a run that it began from, so the model has trained on samples that are now held out, and scores on them would be too good. For held-out scores, start a new run without --init-from, or give coordinator evaluate other samples with --data.';
 
 /**
  * Opens the split `plan.split`. Throws `data-invalid`, or `disk` if text has too many tokens for
@@ -26,6 +26,13 @@ export async function openDataset(plan: DataPlan, opening: OpenOptions = {}): Pr
   ];
   if (plan.split === 'train') checkGroupBy(spec, { ...dataset, decisions });
   return { ...dataset, decisions, ...(spec.hasLearnedTest && { hasTestSplit: false }) };
+}
+
+/** Whether the test split is a share of the training data, and not in files of its own. */
+export async function cutsTestSplit({ spec, found }: DataPlan): Promise<boolean> {
+  if (spec.holdOut !== undefined) return true;
+  const hasTestFiles = found.kind === 'splits' ? found.train.isOfSplit : found.test !== undefined;
+  return !hasTestFiles && (await loadReader(spec.reader.kind)).holdsOutByDefault === true;
 }
 
 /**

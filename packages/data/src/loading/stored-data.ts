@@ -39,6 +39,25 @@ const readingChangeSchema = z.object({
 });
 export type ReadingChange = z.infer<typeof readingChangeSchema>;
 
+/** What a run has trained on, for the runs that begin with its weights. */
+const stageDataSchema = z.object({
+  /** The run, as `--init-from` has named it. */
+  source: z.string(),
+  /** Its `--data`. Absent for MNIST. */
+  place: z.string().optional(),
+  fileMarks: z.array(z.string()).readonly(),
+  sha256: z.string(),
+  holdOut: z.number().optional(),
+  groupBy: z.string().optional(),
+  isPrivate: z.boolean(),
+  hasLearnedTest: z.literal(true).optional(),
+  /** A hash of what else decides the samples of a held-out share, if all of that is known. */
+  splitRule: z.string().optional(),
+  /** For data with a file for each sample: a hash of the rule that names the training split. */
+  trainingPart: z.string().optional(),
+});
+export type StageData = z.infer<typeof stageDataSchema>;
+
 export const storedDataSchema = z.object({
   format: z.literal(3),
   reading: z.int().min(0).max(newestReading),
@@ -46,6 +65,7 @@ export const storedDataSchema = z.object({
   earlier: earlierReadingSchema.optional(),
   changes: z.array(readingChangeSchema).readonly().optional(),
   beganIndependent: z.boolean().optional(),
+  earlierStages: z.array(stageDataSchema).readonly().optional(),
   decisions: z.array(
     z.object({ topic: z.string(), summary: z.string(), value: z.unknown().optional() }),
   ),
@@ -62,6 +82,8 @@ export interface StoredData {
   readonly changes?: readonly ReadingChange[] | undefined;
   /** Whether each sample was read and split independently of the others from the first step on. */
   readonly beganIndependent?: boolean | undefined;
+  /** The data of the runs that this one began from, the nearest first. */
+  readonly earlierStages?: readonly StageData[] | undefined;
   readonly decisions: readonly Decision[];
 }
 

@@ -1,16 +1,21 @@
 /** The part of `coordinator evaluate` that computes the `evaluations` of a recipe. */
 import {
   counted,
+  type DataPlan,
   hasTestSplit,
   learnedTestRefusal,
   loadDataset,
   planData,
   planOtherData,
   type PlanRequest,
+  type StoredData,
+  testPathsOf,
+  trainingPathsOf,
 } from '@lockstep/data/core';
 import { describeModel, type Evaluation, refuseOtherFlags } from '@lockstep/outputs';
 import { LockstepError, type Logger, silentLogger } from '@lockstep/shared';
 import type { EvaluationLine } from '../../training/arithmetic/evaluation.ts';
+import { fileMarksOf } from '../../training/data/file-marks.ts';
 import { readTrainedRun, type TrainedRun, type TrainedRunRequest } from '../trained/trained-run.ts';
 import type { CommandTask } from '../trained/with-trained.ts';
 
@@ -128,9 +133,28 @@ async function findOtherSplits(
   const request = await planOtherData(plan.request, path, Object.fromEntries(classOrder), () =>
     hasRunsData({ runDir, step: checkpoint.cursor.step, recipe: plan.recipeFile }),
   );
+  await checkUnlearned(request, path, plan.dataDecisions);
   const all = [...recipe.evaluations!.entries()];
   const ofTests = all.filter(([, { split }]) => split !== 'train');
   return (ofTests.length > 0 ? ofTests : all).map(([index]) => [index, request]);
+}
+
+/** Throws `data-invalid` if a run that the model began from has trained on the files to score. */
+async function checkUnlearned(
+  request: DataPlan,
+  path: string,
+  { earlierStages = [] }: StoredData,
+): Promise<void> {
+  const paths = request.split === 'test' ? testPathsOf(request) : trainingPathsOf(request);
+  const marks = await fileMarksOf(paths);
+  const learner = earlierStages.find(({ fileMarks }) =>
+    fileMarks.some((mark) => marks.includes(mark)),
+  );
+  if (learner !== undefined)
+    throw new LockstepError(
+      'data-invalid',
+      `The run ${learner.source}, which this one began from, has trained on ${path}, so scores on it would be too good. Give --data other samples.`,
+    );
 }
 
 async function withoutScores({ run }: CommandTask): Promise<Evaluation> {

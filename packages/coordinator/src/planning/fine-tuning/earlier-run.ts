@@ -102,10 +102,10 @@ const readingOptions = [
 ] as const;
 
 /**
- * Options that leave files out. No flag turns them off, so they are inherited only together with
- * `--data`: whoever types that gets all of its files.
+ * Options that leave samples out. No flag turns them off, so they are inherited only together with
+ * `--data`: whoever types that gets all of its samples.
  */
-const selectingOptions = ['include', 'exclude', 'skipUnusable'] as const;
+const selectingOptions = ['include', 'exclude', 'skipUnusable', 'holdOut', 'groupBy'] as const;
 
 /**
  * The options of a new run, with the recipe and the data of the earlier one, and how that was read.

@@ -1,16 +1,15 @@
 /** Plans a private run (`--epsilon`): refuses what cannot be private, and chooses the noise. */
-import { join, resolve } from 'node:path';
+import { resolve } from 'node:path';
 import { LockstepError, type Privacy, type Recipe } from '@lockstep/shared';
 import type { Options } from '../../options/option-table.ts';
-import type { ConfigFile } from '../../options/resolve-options.ts';
-import { readRunConfig } from '../../storage/run/run-directory.ts';
 import type { OpenData } from '../../training/data/open-data.ts';
 import { createAccountant, noiseMultiplierFor } from '../../training/privacy/accountant.ts';
 import { privateRounds } from '../../training/privacy/spent.ts';
-import { type InitSource, parseInitFrom } from '../initial-weights/source.ts';
+import { listAncestors } from '../fine-tuning/ancestors.ts';
+import type { InitSource } from '../initial-weights/source.ts';
 import type { ConfiguredModel, PlanContext, Schedule, TrainingData } from '../plan.ts';
 import { chooseDelta } from '../privacy.ts';
-import { readRunMetadata, type RunMetadata } from '../run-metadata.ts';
+import type { RunMetadata } from '../run-metadata.ts';
 
 type Flags = Pick<Options, 'epsilon' | 'delta' | 'maxGradNorm' | 'data' | 'plannedSteps'>;
 
@@ -89,9 +88,6 @@ function checkRecipe({ recipe, phases, totalSteps }: PlannedTraining): void {
     );
 }
 
-/** The most runs through which `--init-from` is followed back. */
-const longestAncestry = 32;
-
 /**
  * Refuses weights that have seen the same data, in their own run or in one that it began from: they
  * have spent privacy that the new budget does not count.
@@ -101,11 +97,7 @@ async function checkInitialWeights(
   { data }: Flags,
   { dataset }: PlannedTraining,
 ): Promise<void> {
-  let ancestor: Pick<InitSource, 'text' | 'nameOrPath'> = source;
-  for (let generation = 0; generation < longestAncestry; generation += 1) {
-    const config = await findRunConfig(ancestor.nameOrPath);
-    if (config === undefined) return;
-    const about = readRunMetadata(config);
+  for (const [generation, { text, config, about }] of (await listAncestors(source)).entries()) {
     const hasSameFiles =
       about.fileMarks?.some((mark) => dataset.fileMarks?.includes(mark)) === true;
     // Data at the same place may have grown, and still holds the earlier samples. Without a place,
@@ -121,23 +113,11 @@ async function checkInitialWeights(
         about.privacy === undefined
           ? 'without privacy'
           : `with epsilon ${about.privacy.epsilon}, which the new run would add to`;
-      const subject =
-        generation === 0 ? source.text : `${source.text} goes back to ${ancestor.text}, which`;
+      const subject = generation === 0 ? source.text : `${source.text} goes back to ${text}, which`;
       const advice = `Start from weights of other data, or drop --init-from.${remark}`;
       refuse(`--init-from ${subject} was trained on the same data, ${spent}. ${advice}`);
     }
-    if (typeof config.initFrom !== 'string') return;
-    ancestor = { text: config.initFrom, nameOrPath: parseInitFrom(config.initFrom).nameOrPath };
   }
-}
-
-/** Reads the config.json of the run that `path` is, or is a checkpoint or a model of. */
-async function findRunConfig(path: string): Promise<ConfigFile | undefined> {
-  for (const up of ['', '..', '../..', '../../..']) {
-    const config: ConfigFile = (await readRunConfig(join(path, up)).catch(() => undefined)) ?? {};
-    if (readRunMetadata(config).datasetSha256 !== undefined) return config;
-  }
-  return undefined;
 }
 
 /** Returns the stored settings. Throws `resume-invalid` if the run would exceed its budget. */

@@ -17,6 +17,10 @@ export async function fileMarksOf(paths: readonly string[] = []): Promise<string
   return marks.filter((mark) => mark !== undefined);
 }
 
+/** Whether these marks are of all files of a data set. */
+export const areAllMarked = (marks: readonly string[]): boolean =>
+  marks.length > 0 && marks.length < mostFiles;
+
 function markOf(path: string): Promise<string | undefined> {
   return withFile(path, 'r', async (file) => {
     const { size } = await file.stat();
