@@ -3,6 +3,8 @@ import assert from 'node:assert/strict';
 import { appendFile, readFile, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { describe, test, type TestContext } from 'node:test';
+import { PNG } from 'pngjs';
+import { npy, writeFiles } from '../../packages/data/src/testing.ts';
 import { type Finished, start, temporaryDirectory } from '../support/harness.ts';
 import { cacheIn, trainHere } from '../support/here.ts';
 
@@ -92,4 +94,46 @@ describe('the held-out scores of a second stage', () => {
     assert.deepEqual([(await resumed.completed()).steps, await scored(resumed)], [2, [12]]);
     assert.match(resumed.output(), /So they are not scored/);
   });
+});
+
+describe('test samples of a class that training lacks', () => {
+  const pixels = (count: number): Uint8Array =>
+    Uint8Array.from({ length: count * 256 }, (_, at) => (at * 37 + (at >> 8)) % 251);
+  const images = (count: number): Uint8Array => npy('|u1', [count, 16, 16], pixels(count));
+  const labels = (values: number[], times: number): Uint8Array =>
+    npy(
+      '|u1',
+      [4 * times],
+      Uint8Array.from({ length: 4 * times }, (_, at) => values[at % 4]!),
+    );
+  const png = (seed: number): Buffer => {
+    const image = new PNG({ width: 16, height: 16 });
+    image.data.forEach((_, at) => (image.data[at] = at % 4 === 3 ? 255 : (at * (seed + 3)) % 256));
+    return PNG.sync.write(image);
+  };
+  const folders = (split: string, names: string[]) =>
+    names.map((name, at) => [`${split}/${name}/${at}.png`, png(at + split.length)] as const);
+  const arrays = (name: string, one: number, other: number) => ({
+    'x_train.npy': images(16),
+    [`${name}_train.npy`]: labels([one, other, one, other], 4),
+    'x_test.npy': images(4),
+    [`${name}_test.npy`]: labels([one, 8, 8, 8], 1),
+  });
+  for (const [kind, files] of Object.entries({
+    'arrays of any numbers': arrays('y', 3, 7),
+    'arrays of indices': arrays('label', 0, 1),
+    folders: Object.fromEntries([
+      ...folders('train', 'cat dog '.repeat(8).trim().split(' ')),
+      ...folders('test', ['cat', 'owl', 'owl', 'owl']),
+    ]),
+  }))
+    test(`count as wrong in ${kind}`, async (t) => {
+      const { train } = await setUp(t);
+      const data = await temporaryDirectory(t);
+      await writeFiles(data, files);
+      const run = await train('--data', data, '--recipe', 'classifier', '--evaluate-every', '0');
+      const [line] = await run.evaluations();
+      assert.equal(line!['samples'], 4);
+      assert.ok((line!['metrics'] as { accuracy: number }).accuracy <= 0.25);
+    });
 });

@@ -38,6 +38,11 @@ export interface Field {
    * in the file.
    */
   readonly missing?: { readonly line: number; readonly count: number };
+  /**
+   * Samples of a test split have classes that the training split lacks. Their numbers are those of
+   * no class, so they count as wrong answers.
+   */
+  readonly hasUnknownClasses?: true;
   /** The field is a table's column of dates. Its first number is the day since 1970. */
   readonly isDate?: true;
   /** How a table writes the numbers of the column, if it fills them with zeros. */

@@ -262,6 +262,7 @@ export function checkValues(
       notes.push(...noteUnreadLabels(recipe, input, dataset));
       continue;
     }
+    if (field.hasUnknownClasses) continue;
     if (field.vocabulary !== undefined && (classes ?? Infinity) >= field.vocabulary) continue;
     const isChecked =
       dataset.isResident && (input.dtype === 'float32' || isConverted(field, input));

@@ -8,7 +8,13 @@ import type { SampleSet } from '../layouts/sample-set.ts';
 export function withLabels(samples: Dataset, { directory, labels }: SampleSet): Dataset {
   if (labels === undefined) return samples;
   const { classes, numbers, areFolders } = labels;
-  const field: Field = { name: 'label', shape: [], dtype: 'int32', names: classes };
+  const field: Field = {
+    name: 'label',
+    shape: [],
+    dtype: 'int32',
+    names: classes,
+    ...(numbers.some((number) => number >= classes.length) && { hasUnknownClasses: true }),
+  };
   const columns = [columnInMemory(field, directory, Int32Array.from(numbers))];
   const stored = fileDataset({ source: directory, count: samples.count, columns });
   return {

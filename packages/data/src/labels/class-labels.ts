@@ -4,7 +4,6 @@ import { type Dataset, distinguished, type Field } from '../common/dataset.ts';
 import { columnInMemory, fileDataset } from '../common/file-dataset.ts';
 import { labelsTopic, readLabelValues } from '../common/label-values.ts';
 import { shortList } from '../common/refuse-data.ts';
-import { selectSamples } from '../common/selection.ts';
 import type { Decision } from '../common/understanding.ts';
 import { counted, present } from '../common/wording.ts';
 import type { LabelSource, LabelsSpec } from '../specs/labels.ts';
@@ -34,7 +33,7 @@ export function withClassLabels(dataset: Dataset, spec: LabelsSpec): Dataset {
   ]);
   const named = withImages({ ...dataset, decisions }, images);
   if (source !== undefined)
-    return isStoredAsIndices(named, source) ? named : withIndices(named, source);
+    return (isStoredAsIndices(named, source) ? withStoredIndices : withIndices)(named, source);
   // A damaged array `label` stays an error for a recipe that reads it, except with --labels none.
   const isDamaged = named.unusable?.some(isLabel) && !named.stringArrays?.some(isLabel);
   return isDamaged && leftOut.length > 0 ? named : withoutLabels(named);
@@ -61,6 +60,16 @@ function isStoredAsIndices({ fields }: Dataset, source: LabelSource): boolean {
   );
 }
 
+/** The labels of a test split may go beyond the classes of the training split. */
+function withStoredIndices(dataset: Dataset, { field, values }: LabelSource): Dataset {
+  if (readLabelValues(dataset, field)!.every((label) => Number(label) < values.length))
+    return dataset;
+  const fields = dataset.fields.map((each): Field =>
+    each.name === field ? { ...each, hasUnknownClasses: true } : each,
+  );
+  return { ...dataset, fields };
+}
+
 /** The images come first, since recipes read the first images as `real`. */
 function withImages(dataset: Dataset, name: string | undefined): Dataset {
   const field = dataset.fields.find((each) => each.name === name);
@@ -84,18 +93,21 @@ function withoutLabels(dataset: Dataset, source = 'label'): Dataset {
   };
 }
 
-/** A test split may have classes that the training split lacks. Their samples are left out. */
+/** A test split may have classes that the training split lacks. Their samples get the index -1. */
 function withIndices(dataset: Dataset, source: LabelSource): Dataset {
   const labels = readLabelValues(dataset, source.field) ?? [];
   const indexOf = new Map(source.values.map((value, index) => [value, index]));
   const indices = Int32Array.from(labels, (label) => indexOf.get(label) ?? -1);
-  const known = Uint32Array.from(indices.keys()).filter((id) => indices[id]! >= 0);
+  const { length: unknownCount } = indices.filter((index) => index < 0);
   const others = withoutLabels(dataset, source.field);
-  if (known.length === 0) {
+  if (unknownCount === indices.length) {
     const reason = `${dataset.source} has a split whose '${source.field}' has no label of a trained class. Add such labels, or evaluate on a share of the training samples: --hold-out 0.1.`;
     return { ...others, unusable: [...others.unusable!, { name: 'label', reason }] };
   }
-  const field = labelField(source);
+  const field: Field = {
+    ...labelField(source),
+    ...(unknownCount > 0 && { hasUnknownClasses: true }),
+  };
   const columns = [columnInMemory(field, dataset.source, indices)];
   const stored = fileDataset({ source: dataset.source, count: dataset.count, columns });
   const labelled: Dataset = {
@@ -103,10 +115,10 @@ function withIndices(dataset: Dataset, source: LabelSource): Dataset {
     fields: [...others.fields, field],
     read: (name, ...rest) => (name === field.name ? stored : dataset).read(name, ...rest),
   };
-  if (known.length === dataset.count) return labelled;
+  if (unknownCount === 0) return labelled;
   const unknown = [...new Set(labels)].filter((label) => !indexOf.has(label)).map(String);
-  const note = `${dataset.source}: ${counted(dataset.count - known.length, 'sample is', 'samples are')} left out, whose classes are not trained: ${nameFirst(unknown.toSorted(), 10)}.`;
-  return { ...selectSamples(labelled, known), notes: [...(dataset.notes ?? []), note] };
+  const note = `${dataset.source}: ${counted(unknownCount, 'sample counts', 'samples count')} as wrong, whose classes are not trained: ${nameFirst(unknown.toSorted(), 10)}.`;
+  return { ...labelled, notes: [...(dataset.notes ?? []), note] };
 }
 
 function labelField(source: LabelSource): Field {

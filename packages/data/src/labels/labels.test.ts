@@ -151,9 +151,8 @@ describe('labels of arrays', () => {
       y_test: integers(1, 10, 5, 7),
     });
     const dataset = await open(t, files, { split: 'test' });
-    assert.equal(labelsOf(dataset), '10 7');
-    assert.deepEqual([...new Set(valuesOf(dataset, 'image'))], [1, 3]);
-    assert.match(said(dataset), /2 samples are left out, whose classes are not trained: 1, 5\./);
+    assert.deepEqual(valuesOf(dataset, 'label'), [-1, 2, -1, 1]);
+    assert.match(said(dataset), /2 samples count as wrong, whose classes are not trained: 1, 5\./);
   });
 
   test('keeps raw label values for other recipes, private runs and specs without labels', async (t) => {

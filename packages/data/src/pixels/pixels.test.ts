@@ -290,6 +290,16 @@ describe('an array for each class', () => {
     assert.equal(classesOf(await open(t, files, { split: 'test' })), 'dog dog');
   });
 
+  test('the test split keeps the images of a class that training lacks', async (t) => {
+    const files = {
+      'cat_train.npy': part(0, 2),
+      'dog_train.npy': part(2, 3),
+      'dog_test.npy': part(3, 4),
+      'owl_test.npy': part(4, 6),
+    };
+    assert.deepEqual(valuesOf(await open(t, files, { split: 'test' }), 'label'), [1, -1, -1]);
+  });
+
   test('more than 64 files of many images are classes too', async (t) => {
     const drawings = npy('|u1', [100, 784], new Uint8Array(78_400));
     const names = range(65).map((index) => `${'q'.repeat(index + 1)}.npy`);
