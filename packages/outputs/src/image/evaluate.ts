@@ -19,7 +19,7 @@ import type { GenerateResult, TrainedModel } from '../common/trained-model.ts';
 import { type ReportImage, type Score, scoreTitle } from '../common/report.ts';
 import { asRows, type Rows } from '../scores/distances.ts';
 import { type ClassifierFacts, classifierScores, readClassifier } from './classifier-scores.ts';
-import { defaultFeatures, evaluateFlags } from './flags.ts';
+import { evaluateFlags } from './flags.ts';
 import { type ImageLayout, imageLayout } from './layout.ts';
 import { type ImageSets, type PixelScores, pixelScores } from './pixel-scores.ts';
 import { reportQuality } from './quality-scores.ts';
@@ -132,22 +132,14 @@ async function chooseResNet(
   real: RealImages,
   { model, log }: CommandContext,
 ): Promise<ResNet | undefined> {
-  const nameOrPath = features ?? (classifier === undefined ? defaultFeatures : 'none');
-  if (nameOrPath === 'none') return undefined;
+  if (features === 'none' || (features === undefined && classifier !== undefined)) return undefined;
   try {
     if (real.training.count < fewestFeatureImages)
       throw new LockstepError(
         'data-invalid',
         `FID needs ${fewestFeatureImages} training images, and the run has ${real.training.count}.`,
       );
-    const resnet = await readResNet(nameOrPath, log);
-    if (
-      Object.values(model.settings.bases ?? {}).some(({ sha256 }) => sha256 === resnet.facts.sha256)
-    )
-      log.warn(
-        `The model was trained against the features of ${nameOrPath}, so scores in these features are too good. For a fairer score, add --features hf:timm/resnet50.a1_in1k.`,
-      );
-    return resnet;
+    return await readResNet(features, Object.values(model.settings.bases ?? {}), log);
   } catch (error) {
     if (!(error instanceof LockstepError) || features !== undefined || real.test === undefined)
       throw error;

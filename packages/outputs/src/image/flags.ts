@@ -5,7 +5,8 @@ import { styleFlags } from './styles.ts';
 
 export const sampleFlags = { ...classFlag, ...promptFlag, ...styleFlags, ...editingFlags } as const;
 
-export const defaultFeatures = resnetBase().from!;
+/** The first of these that a model was not trained against scores it. */
+export const defaultFeatures = [resnetBase().from!, 'hf:timm/resnet50.a1_in1k'] as const;
 
 export const evaluateFlags = {
   test: {
@@ -14,7 +15,7 @@ export const evaluateFlags = {
     check: whole(1, 1_000_000),
   },
   features: {
-    defaultDescription: `${defaultFeatures}, or none with --classifier`,
+    defaultDescription: `${defaultFeatures[0]}, ${defaultFeatures[1]} for a model that was trained against that, or none with --classifier`,
     describe:
       'Pretrained ResNet for FID, KID, precision and recall: hf:OWNER/NAME, a folder, or none',
     placeholder: 'PLACE',

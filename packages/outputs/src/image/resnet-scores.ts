@@ -10,7 +10,14 @@ import {
   resnetBase,
   resnetFeatures,
 } from '@lockstep/models/core';
-import type { BackendChoice, Base, Logger, Tensor4D, Tf } from '@lockstep/shared';
+import {
+  type BackendChoice,
+  type Base,
+  LockstepError,
+  type Logger,
+  type Tensor4D,
+  type Tf,
+} from '@lockstep/shared';
 import { loadTensorFlow } from '@lockstep/tensorflow';
 import type { ImageShape } from '../common/grid.ts';
 import type { Score } from '../common/report.ts';
@@ -19,6 +26,7 @@ import { wideFrechetDistance } from '../scores/frechet.ts';
 import { kernelDistance } from '../scores/kernel-distance.ts';
 import { precisionRecall } from '../scores/neighbours.ts';
 import { toBytes, sources } from './classifier-scores.ts';
+import { defaultFeatures } from './flags.ts';
 import { type ImageSets, firstRows } from './pixel-scores.ts';
 
 export interface ResNet {
@@ -44,14 +52,28 @@ const side = 128;
 const batchSize = 20;
 
 /**
- * Finds or downloads a ResNet. Throws `init-invalid` if it is none, or the error of the download.
+ * Finds or downloads a ResNet that is none of the model's `bases`: that of `--features`, or a default.
+ * Throws `usage` for one of the bases, `init-invalid` if it is no ResNet, or the error of the download.
  */
-export async function readResNet(nameOrPath: string, log: Logger): Promise<ResNet> {
-  const base = await describeBase(nameOrPath, log);
-  return {
-    facts: { source: base.source ?? nameOrPath, sha256: base.sha256 },
-    weights: await readBaseWeights(nameOrPath, base, resnetBase()),
-  };
+export async function readResNet(
+  nameOrPath: string | undefined,
+  bases: readonly { readonly sha256: string }[],
+  log: Logger,
+): Promise<ResNet> {
+  for (const place of nameOrPath === undefined ? defaultFeatures : [nameOrPath]) {
+    const base = await describeBase(place, log);
+    // A generator that has learned to fool a network scores too well in its features.
+    if (bases.some(({ sha256 }) => sha256 === base.sha256)) continue;
+    return {
+      facts: { source: base.source ?? place, sha256: base.sha256 },
+      weights: await readBaseWeights(place, base, resnetBase()),
+    };
+  }
+  const remedy = nameOrPath === undefined ? 'Give' : 'Leave out --features, or give';
+  throw new LockstepError(
+    'usage',
+    `The model was trained against ${nameOrPath ?? defaultFeatures.join(' and ')}, so scores in these features would be too good. ${remedy} --features another ResNet.`,
+  );
 }
 
 /**
