@@ -75,7 +75,7 @@ export async function flagsFor(name: SubjectName): Promise<Readonly<Record<strin
   );
   if (recipe === 'captions') {
     await writeCaptioned(path, pixels, side);
-    return { recipe: 'pictures', data: path };
+    return { recipe: 'pictures', data: path, set: 'flip=true' };
   }
   await writeFile(join(path, 'image.npy'), npy([pictures, side, side, 3], pixels));
   await writeFile(
@@ -85,7 +85,7 @@ export async function flagsFor(name: SubjectName): Promise<Readonly<Record<strin
       Uint8Array.from({ length: pictures }, (_, index) => index % classes),
     ),
   );
-  if (recipe !== 'stylegan') return { recipe, data: path };
+  if (recipe !== 'stylegan') return { recipe, data: path, set: 'flip=true' };
   const resnet = await writeTinyResNet((await temporaryDirectory()).path, {
     width: 64,
     blocks: [2, 2, 2, 2],

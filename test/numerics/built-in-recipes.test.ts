@@ -30,7 +30,9 @@ describe('stability of built-in recipes', () => {
   test('each recipe has its stored hash and numbers', async () => {
     const present: Record<string, Promised> = {};
     for (const name of recipeNames) {
-      const { recipe, hash } = loadBuiltInRecipe(name);
+      const { recipe, hash } = await loadRecipe(name, (settings) =>
+        mnistArguments({ ...settings, ...('flip' in settings && { flip: true }) }),
+      );
       present[name] = {
         hash,
         ...(largeRecipes.includes(name)

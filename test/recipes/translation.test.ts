@@ -234,7 +234,7 @@ describe('coordinator evaluate for pairs', () => {
     const folder = await writeImagePairs(t);
     const [data, moved] = [join(folder, 'larger/train'), join(folder, 'moved')];
     const args = ['--recipe', 'pix2pix', '--data', data, '--hold-out', '0.25'];
-    const { directory } = await trainBare(t, { args: [...args, ...tinyTranslation, 'flip=false'] });
+    const { directory } = await trainBare(t, { args: [...args, ...tinyTranslation] });
     await cp(data, moved, { recursive: true });
     assert.equal((await evaluateImages(t, directory, '--data', moved)).count, 1);
     await rm(join(data, 'low/0.png'));

@@ -16,12 +16,14 @@ import { planRun } from '../../packages/coordinator/src/planning/plan-run.ts';
 import type { PreparedRun } from '../../packages/coordinator/src/planning/plan.ts';
 import { createCompute } from '../../packages/worker/src/compute/compute.ts';
 import { fixedSamples } from '../../packages/worker/src/compute/inputs/fixed-rows.ts';
-import { busyWeights } from './numerics.ts';
+import { busyWeights, mirroringRecipes } from './numerics.ts';
 import { writeRecipeData } from './recipe-data.ts';
 
 export async function planBuiltIn(t: TestContext, name: string, shards = 1): Promise<PreparedRun> {
   const { argsFor } = await writeRecipeData(t);
   const args = ['--recipe', name, ...argsFor(name), '--batch-size', '4', '--shards', `${shards}`];
+  // So that the stored hashes cover mirroring.
+  if (mirroringRecipes.includes(name)) args.push('--set', 'flip=true');
   const options = resolveOptions(await parseCommandLine(args), undefined);
   const source = await resolveInitFrom(options, undefined, silentLogger);
   const prepared = await planRun(options, { devices: 'cpu', source, log: silentLogger });

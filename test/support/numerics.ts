@@ -23,6 +23,13 @@ export const largeRecipes: readonly string[] = [
   'stylegan',
   'resnet-classifier',
 ];
+/** The recipes that mirror their images with `flip=true`. */
+export const mirroringRecipes: readonly string[] = [
+  'pictures',
+  'pix2pix',
+  'cyclegan',
+  'resnet-classifier',
+];
 let loaded: Promise<Backend> | undefined;
 
 /**

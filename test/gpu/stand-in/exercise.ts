@@ -166,7 +166,9 @@ function smaller(name: string, sizes: Settings): Recipe {
 const adapted: Readonly<Record<string, () => Recipe>> = {
   llama,
   'resnet-classifier': resnetClassifier,
-  pictures: () => smaller('pictures', { width: 8, drawingSteps: 2 }),
+  pictures: () => smaller('pictures', { width: 8, drawingSteps: 2, flip: true }),
+  pix2pix: () => smaller('pix2pix', { flip: true }),
+  cyclegan: () => smaller('cyclegan', { flip: true }),
   stylegan: () => smaller('stylegan', { width: 4 }),
 };
 

@@ -119,7 +119,7 @@ function recipeForFields(
       );
     return defaultRecipes.arrays;
   }
-  // Arrays of these sizes are mostly digits, MNIST's and scikit-learn's, which must not be mirrored.
+  // Arrays of these sizes are mostly digits, MNIST's and scikit-learn's.
   const sizes = nameOf === undefined ? [28 * 28, 8 * 8] : [28 * 28];
   return images.some(({ shape }) => sizes.includes(elementCount(shape)))
     ? defaultRecipes.mnist

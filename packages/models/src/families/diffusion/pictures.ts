@@ -72,10 +72,10 @@ const defaults = {
    */
   drawingSteps: 12,
   /**
-   * Whether half of the training images are mirrored. Not for letters, and whatever else has a left
-   * and a right.
+   * Whether half of the training images are mirrored, as suits most photographs. Not for letters, and
+   * whatever else has a left and a right.
    */
-  flip: true,
+  flip: false,
   /**
    * Share of the noise that sampling keeps over all its steps. 1 makes images as varied as the
    * model can, less makes them cleaner.

@@ -32,10 +32,10 @@ const defaults = {
    */
   largestSide: 128,
   /**
-   * Whether half of the training images are mirrored. Not for letters, and whatever else has a left
-   * and a right.
+   * Whether half of the training images are mirrored, as suits most photographs. Not for letters, and
+   * whatever else has a left and a right.
    */
-  flip: true,
+  flip: false,
 };
 
 export const resnetClassifier = defineRecipe(recipeFor, defaults, {

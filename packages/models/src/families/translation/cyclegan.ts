@@ -40,7 +40,7 @@ const steps = 2400;
 
 export const cyclegan = defineRecipe<Settings>(
   recipeFor,
-  { width: 16, levels: 1, blocks: 3, cropSize: 32, cycleWeight: 3, flip: true },
+  { width: 16, levels: 1, blocks: 3, cropSize: 32, cycleWeight: 3, flip: false },
   {
     imagePairs: 'unpaired',
     cropSize: 'cropSize',

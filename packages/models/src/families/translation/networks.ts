@@ -9,7 +9,7 @@ import { lambdaLayer } from '../../layers/lambda-layer.ts';
 export type Size = Readonly<Record<'width' | 'levels' | 'blocks' | 'cropSize', number>>;
 type SymbolicTensor = LayersModel['inputs'][number];
 
-/** The two images of a sample, from -1 to 1. Both are mirrored alike, unless `flip` is false. */
+/** The two images of a sample, from -1 to 1. With `flip`, both are mirrored alike. */
 export function imageFields({ data, settings }: RecipeArguments): Record<'A' | 'B', RealSpec> {
   const fieldOf = (name: string): RealSpec => ({
     shape: (data[name] ?? data.image).shape,

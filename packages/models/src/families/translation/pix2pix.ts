@@ -8,6 +8,7 @@
  *   larger `cropSize` give it more context.
  * - It has no batch normalization and no dropout, adds its result to the input, and upsamples by
  *   resizing.
+ * - It mirrors images only with `flip`, since a target may have a direction.
  * - The adversarial loss is that of least squares.
  * - It has larger batches and a higher learning rate, which falls after the first 1,500 steps.
  * - It predicts with an exponential moving average (EMA) of the generator's weights.
@@ -39,7 +40,7 @@ const steps = 3000;
 
 export const pix2pix = defineRecipe<Settings>(
   recipeFor,
-  { width: 16, levels: 1, blocks: 3, cropSize: 32, l1Weight: 100, flip: true },
+  { width: 16, levels: 1, blocks: 3, cropSize: 32, l1Weight: 100, flip: false },
   {
     imagePairs: 'paired',
     cropSize: 'cropSize',
