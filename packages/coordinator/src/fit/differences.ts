@@ -216,16 +216,6 @@ export function chooseSharding(
     warnOnce(
       `Batch normalization that is frozen and comes before all trained weights, such as '${ofBase.name}', uses its moving averages, as in Keras. model.fit would use the statistics of each batch, and get other losses. For those, call the frozen part with apply(x, { training: true }), and train the rest on its output.`,
     );
-  if (trained.some((weight) => Reflect.get(weight, 'constraint')))
-    warnOnce(
-      'Weight constraints are applied after each update, as in Keras. model.fit ignores them.',
-    );
-  const listed = internalsOf(model).collectedTrainableWeights;
-  const twice = listed.find((weight, index) => listed.indexOf(weight) !== index);
-  if (twice !== undefined)
-    warnOnce(
-      `The model lists the weight '${twice.originalName}' twice. It is updated once in a step, as in Keras. model.fit would update it twice.`,
-    );
 
   const forNormalization = normalizes
     ? Math.max(1, Math.floor(batchSize / normalizedSamples))

@@ -242,10 +242,6 @@ class EpochLoop {
   private async validate(hash: SampleHash | undefined): Promise<WeightedResults[]> {
     const { call, trainer } = this.context;
     const parts: WeightedResults[] = [];
-    if (this.data.validation !== undefined && call.model.outputs.length > 1)
-      warnOnce(
-        'With several outputs, model.fit reports the results of validation under wrong names. Lockstep reports them under the right names.',
-      );
     for await (const group of inGroups(this.data.validation?.() ?? [], () => false)) {
       parts.push(...(await trainer.evaluate(call, group)));
       for (const rows of group) hash?.add(rows, 'validation');

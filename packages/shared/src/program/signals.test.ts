@@ -12,7 +12,7 @@ function listen(t: TestContext) {
     handlers.set(signal, handler);
     return process;
   });
-  const stop = stopSignals({ info: () => {}, warn: () => {} });
+  const stop = stopSignals({ info: () => {} });
   on.mock.restore();
   t.mock.method(process, 'exit', (code: unknown) => exitCodes.push(code));
   return { stop, exitCodes, deliver: (signal: NodeJS.Signals): void => handlers.get(signal)!() };

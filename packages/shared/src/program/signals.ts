@@ -36,21 +36,21 @@ const copyWindowMs = 1000;
  * kills a process a few seconds after its console has closed, so there the program stops as after
  * SIGTERM, which Windows lacks.
  */
-export function stopSignals(log: Pick<Logger, 'info' | 'warn'>): Promise<Stop> {
+export function stopSignals(log: Pick<Logger, 'info'>): Promise<Stop> {
   return new Promise((resolve) => {
     process.on('SIGHUP', () => {
       if (system.hasSignals)
         return log.info(
           'SIGHUP received and ignored: closing the terminal does not stop this process. SIGTERM does.',
         );
-      log.warn('The console was closed: stopping.');
+      log.info('The console was closed: stopping.');
       resolve({ reason: 'stopped since its console was closed', ...meanings.SIGTERM });
     });
     let stopping = false;
     let expectedCopy: NodeJS.Signals | undefined;
     for (const signal of ['SIGINT', 'SIGTERM', 'SIGUSR2'] as const) {
       process.on(signal, () => {
-        if (signal === 'SIGUSR2') log.warn('SIGUSR2 received: stopping.');
+        if (signal === 'SIGUSR2') log.info('SIGUSR2 received: stopping.');
         else {
           if (signal === expectedCopy) return;
           if (stopping) process.exit(128 + constants.signals[signal]);
@@ -58,7 +58,7 @@ export function stopSignals(log: Pick<Logger, 'info' | 'warn'>): Promise<Stop> {
           expectedCopy = signal;
           // Timers run before signals: a copy that came while this thread computed is heard first.
           setTimeout(() => setImmediate(() => (expectedCopy = undefined)), copyWindowMs).unref();
-          log.warn(`${signal} received: stopping. A second signal ends this process at once.`);
+          log.info(`${signal} received: stopping. A second signal ends this process at once.`);
         }
         resolve({ reason: `stopped by ${signal}`, ...meanings[signal] });
       });
