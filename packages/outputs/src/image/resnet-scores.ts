@@ -4,7 +4,7 @@
  */
 import { setImmediate } from 'node:timers/promises';
 import {
-  describeBase,
+  describeResNet,
   plainBase,
   readBaseWeights,
   resnetBase,
@@ -61,7 +61,7 @@ export async function readResNet(
   log: Logger,
 ): Promise<ResNet> {
   for (const place of nameOrPath === undefined ? defaultFeatures : [nameOrPath]) {
-    const base = await describeBase(place, log);
+    const base = await describeResNet(place, log);
     // A generator that has learned to fool a network scores too well in its features.
     if (bases.some(({ sha256 }) => sha256 === base.sha256)) continue;
     return {

@@ -4,7 +4,14 @@
  */
 import { readFile } from 'node:fs/promises';
 import { dirname, join, resolve } from 'node:path';
-import { describeBase, findBaseFile, isRemote, readBaseConfig } from '@lockstep/models/core';
+import {
+  describeBase,
+  describeResNet,
+  findBaseFile,
+  isRemote,
+  isResNet,
+  readBaseConfig,
+} from '@lockstep/models/core';
 import {
   type BaseFile,
   type BaseSpec,
@@ -118,6 +125,7 @@ export async function findBases(
     const nameOrPath =
       named?.name === name ? named.nameOrPath : (nameOrPathOf(spec, sources) ?? adapter?.base);
     const before = known?.[name];
+    const describe = isResNet(spec) ? describeResNet : describeBase;
     const advice = `name it with --init-from ${specs.length === 1 ? '' : `${name}=`}hf:OWNER/NAME, or with a folder that has model.safetensors`;
     if (before !== undefined)
       bases[name] = await findAgain(
@@ -128,7 +136,7 @@ export async function findBases(
         log,
       );
     else if (nameOrPath !== undefined)
-      log.info(sentenceOn(name, nameOrPath, (bases[name] = await describeBase(nameOrPath, log))));
+      log.info(sentenceOn(name, nameOrPath, (bases[name] = await describe(nameOrPath, log))));
     else
       throw new LockstepError(
         'usage',

@@ -4,7 +4,7 @@ import type { BaseWeight, BaseWeights } from '@lockstep/shared';
 /** The epsilon that PyTorch's batch normalization adds to the variance. */
 const normEpsilon = 1e-5;
 const convolutionName = /^(conv1|layer[1-4]\.\d+\.(?:conv[1-3]|downsample\.0))\.weight$/;
-const supportedResNets = 'such as hf:timm/resnet18.a1_in1k or hf:timm/resnet50.a1_in1k';
+export const supportedResNets = 'such as hf:timm/resnet18.a1_in1k or hf:timm/resnet50.a1_in1k';
 
 /**
  * Folds each batch normalization into the convolution before it: `NAME.kernel` [height, width,
