@@ -327,6 +327,23 @@ describe(
       assert.deepEqual(errors, []);
     });
 
+    test('corrects the operations that TensorFlow.js gets wrong, as workers do', async (t) => {
+      // Both a negative axis of `cumsum` and a negative padding need a correction.
+      const drawn = 'tf.cumsum(networks.generator(z).reshape([-1, 28, 28]), -2).div(28)';
+      const cropped = `tf.pad(${drawn}, [[0, 0], [-2, 2], [0, 0]]).reshape([-1, 784])`;
+      const recipe = await recipeFile(t, (tiny) =>
+        tiny.replace(
+          '({ networks, z }) => networks.generator(z)',
+          `({ tf, networks, z }) => ${cropped}`,
+        ),
+      );
+      const exported = await trainAndExport(t, ['--recipe', recipe]);
+      const { page, errors } = await openPage(t, browser, exported.url);
+      await state(page, 'Image 0.');
+      assertSame(await pixels(page), bytesOf(await sampled(t, exported, 0, 784), -1, 1), 'image');
+      assert.deepEqual(errors, []);
+    });
+
     test('generates an image for a typed prompt like coordinator sample --prompt', async (t) => {
       const data = join(await temporaryDirectory(t), 'captioned');
       await writeCaptioned(data);

@@ -18,7 +18,7 @@ import {
 } from '@lockstep/shared';
 import * as tf from '@tensorflow/tfjs';
 import { setWasmPaths } from '@tensorflow/tfjs-backend-wasm';
-import { repairKernels } from '@lockstep/tensorflow';
+import { repairKernels, useRepairs } from '@lockstep/tensorflow';
 import {
   applyOf,
   buildTrained,
@@ -73,6 +73,7 @@ export async function withNetworks<T>(
   // Threads would need headers that a plain web server does not send.
   tf.env().set('WASM_HAS_MULTITHREAD_SUPPORT', false);
   repairKernels(tf);
+  useRepairs(tf);
   registerLayers(tf);
   let fault: unknown;
   for (const backend of ['wasm', 'cpu']) {
