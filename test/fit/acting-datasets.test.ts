@@ -68,7 +68,7 @@ describe('a generator of fitDataset', () => {
     test(`that ${name} only later is refused, and trains with a callback`, async () => {
       const model = dense(optimizer);
       await assert.rejects(fitDataset(model, datasetOf(model, deed, 3), { ...args, lockstep }), {
-        message: new RegExp(`^The dataset .*${message.source}.*onBatchEnd\\(\\) \\{\\}`),
+        message: new RegExp(`^The dataset, .*${message.source}.*onBatchEnd\\(\\) \\{\\}`),
       });
       await assertAsTensorFlow(optimizer, deed, 3, { callbacks: { onBatchEnd() {} } });
     });
@@ -77,16 +77,35 @@ describe('a generator of fitDataset', () => {
   test('may read the settings of the optimizer at any time', () =>
     assertAsTensorFlow(sgd, ({ optimizer }) => Number(optimizer.getConfig()['learningRate']), 3));
 
-  test('is not blamed for other code that predicts meanwhile', async () => {
+  test('is refused also behind a prefetch, and after it has waited', async () => {
+    const model = dense(sgd);
+    const lower = (): void => (model.optimizer as SGDOptimizer).setLearningRate(0.01);
+    let batches = 0;
+    const prefetched = datasetOf(model, lower, 5)
+      .map((batch) => batch)
+      .prefetch(2);
+    const waiting = datasetOf(model, () => {}, 0).mapAsync(async (batch) => {
+      await setImmediate();
+      if ((batches += 1) === 4) lower();
+      return batch;
+    });
+    for (const dataset of [prefetched, waiting])
+      await assert.rejects(
+        fitDataset(model, dataset, { ...args, lockstep }),
+        /changes the optimizer/,
+      );
+  });
+
+  test('is not blamed for other code that predicts between its batches', async () => {
     const [ours, theirs] = twins(() => dense(sgd));
-    const slow = () => datasetOf(ours, () => {}, 0).mapAsync((batch) => setImmediate(batch));
+    const dataset = datasetOf(ours, () => {}, 0);
     const stop = new AbortController();
     const predicting = (async () => {
       for (; !stop.signal.aborted; await setImmediate()) tf.dispose(ours.predict(x));
     })();
-    await fitDataset(ours, slow(), { ...args, lockstep }).finally(() => stop.abort());
+    await fitDataset(ours, dataset, { ...args, lockstep }).finally(() => stop.abort());
     await predicting;
-    await theirs.fitDataset(slow(), args);
+    await theirs.fitDataset(dataset, args);
     assertClose(weightsOf(ours), weightsOf(theirs));
   });
 });

@@ -1,16 +1,11 @@
 /**
  * Notices when the code of a dataset, such as its generator, acts on the training: it reads what steps
- * change, or changes what they read. Other code of the script runs meanwhile, and does not count.
+ * change, or changes what they read. Other code of the script counts only if it runs while the
+ * dataset waits for something, such as a file.
  */
-import { AsyncLocalStorage } from 'node:async_hooks';
 import { weightsInOrder } from '@lockstep/models/core';
 import type { LayersModel } from '@lockstep/shared';
-
-export interface DatasetWatch {
-  /** Runs code that reads the dataset. All that it starts counts as the dataset's too. */
-  reading<Result>(read: () => Result): Result;
-  close(): void;
-}
+import { isUnwatched } from './weight-watch.ts';
 
 /** Calls the listeners before a field is read or set. Returns the function that ends this. */
 function watchField(
@@ -42,11 +37,17 @@ function watchField(
   };
 }
 
-/** `onUse` gets what the dataset is about to do, such as 'changes the optimizer'. */
-export function watchDataset(model: LayersModel, onUse: (deed: string) => void): DatasetWatch {
-  const ofDataset = new AsyncLocalStorage<true>();
+/**
+ * `onUse` gets what the dataset is about to do, such as 'changes the optimizer'. Returns the function
+ * that ends the watch.
+ */
+export function watchDataset(
+  model: LayersModel,
+  isReading: () => boolean,
+  onUse: (deed: string) => void,
+): () => void {
   const telling = (deed: string) => (): void => {
-    if (ofDataset.getStore()) onUse(deed);
+    if (isReading() && !isUnwatched()) onUse(deed);
   };
   const changesOptimizer = telling('changes the optimizer');
   const closers = [
@@ -64,11 +65,5 @@ export function watchDataset(model: LayersModel, onUse: (deed: string) => void):
     watchField(model, 'optimizer_', changesOptimizer),
     watchField(model, 'stopTraining_', telling('sets stopTraining')),
   ];
-  return {
-    reading: (read) => ofDataset.run(true, read),
-    close(): void {
-      for (const close of closers) close();
-      ofDataset.disable();
-    },
-  };
+  return () => closers.forEach((close) => close());
 }

@@ -22,6 +22,8 @@ export interface EpochData {
   readonly rows: Rows | undefined;
   /** The batches of the next epoch, which begins after so many steps of the model. */
   batches(steps: number): Batches;
+  /** Whether the code of a dataset is making a batch for training. */
+  readonly isReading: () => boolean;
   /** Leaves out an epoch with so many batches. */
   skip(batchCount: number): Promise<void>;
   readonly validation: (() => Batches) | undefined;
@@ -77,6 +79,7 @@ export function tensorEpochs(
     batchCount: Math.ceil(samples / batchSize),
     rows,
     batches: (steps) => inBatches({ ...rows, ids: idsAt(steps) }, batchSize),
+    isReading: () => false,
     skip: async () => {},
     validation: held && (() => inBatches(held, batchSize)),
   };
@@ -129,8 +132,21 @@ export async function datasetEpochs(
 ): Promise<EpochData> {
   // TF.js opens one iterator in any case, which counts where each has another seeded order.
   const lasting = await dataset.iterator();
-  const open = async (): Promise<DatasetIterator> =>
-    batchCount === undefined ? dataset.iterator() : lasting;
+  let pendingReads = 0;
+  const open = async (): Promise<DatasetIterator> => {
+    const iterator = batchCount === undefined ? await dataset.iterator() : lasting;
+    return {
+      async next() {
+        pendingReads += 1;
+        try {
+          return await iterator.next();
+        } finally {
+          // `prefetch` reads on in microtasks, which all run before the next tick.
+          process.nextTick(() => (pendingReads -= 1));
+        }
+      },
+    };
+  };
   return {
     params: {
       samples: null,
@@ -140,6 +156,7 @@ export async function datasetEpochs(
     batchCount,
     rows: undefined,
     batches: () => readDataset(tf, model, open(), batchCount, reading),
+    isReading: () => pendingReads > 0,
     async skip(count) {
       const opening = open();
       await opening;

@@ -211,18 +211,19 @@ class EpochLoop {
     // The first batch goes alone: it shows whether reading uses the model.
     let isFirst = true;
     let earlyDeed: string | undefined;
-    const watch = watchDataset(call.model, (deed) => {
+    const endWatch = watchDataset(call.model, this.data.isReading, (deed) => {
       if (!isFirst && !isStepwise()) earlyDeed ??= deed;
       this.dataUsesModel = true;
     });
     const groups = inGroups(batches, () => isFirst || isStepwise());
     const read = async (): Promise<Rows[] | undefined> => {
-      const { value } = await watch.reading(() => groups.next());
+      const { value } = await groups.next();
       isFirst = false;
       return value;
     };
     try {
-      for (let group = await read(); group !== undefined && earlyDeed === undefined;) {
+      for (let group = await read(); group !== undefined;) {
+        if (earlyDeed !== undefined) return;
         const ahead = isStepwise() ? undefined : read();
         // If training fails, nobody awaits it.
         ahead?.catch(() => {});
@@ -230,11 +231,11 @@ class EpochLoop {
         group = await (ahead ?? read());
       }
     } finally {
-      watch.close();
+      endWatch();
       // Also if the loop has ended early, since the dataset may have stopped it.
       if (earlyDeed !== undefined)
         refuse(
-          `The dataset ${earlyDeed}, but its batches are read ahead of training, so that happens too early. To have one batch read at a time, give any callback for batches, such as callbacks: { onBatchEnd() {} }.`,
+          `The dataset, or code that runs while it is read, ${earlyDeed}. Its batches are read ahead of training, so that happens too early. To have one batch read at a time, give any callback for batches, such as callbacks: { onBatchEnd() {} }.`,
         );
     }
   }

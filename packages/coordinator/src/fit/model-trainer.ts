@@ -107,7 +107,7 @@ export class ModelTrainer {
     const isFirst = call.first === undefined;
     const batches = this.conformed(call, given);
     for (const { ids } of batches) call.batchSize = Math.max(call.batchSize, ids.length);
-    const sharding = this.prepare(call, batches[0]!);
+    const sharding = unwatched(() => this.prepare(call, batches[0]!));
     if (isFirst && this.isChecking) {
       const { tf } = this;
       this.checkedCalls += 1;

@@ -6,13 +6,17 @@ let isPaused = false;
 
 /** Runs synchronous code whose use of weights is Lockstep's own, and does not count. */
 export function unwatched<Result>(run: () => Result): Result {
+  const wasPaused = isPaused;
   isPaused = true;
   try {
     return run();
   } finally {
-    isPaused = false;
+    isPaused = wasPaused;
   }
 }
+
+/** Whether the code that is running is within `unwatched`. */
+export const isUnwatched = (): boolean => isPaused;
 
 const watchers = new WeakSet<object>();
 

@@ -7,6 +7,7 @@ import type { ModelSource } from '../model-source.ts';
 import type { FitOptions } from '../options.ts';
 import { gather, type Rows, sampleBytesOf, sliceRows } from '../rows.ts';
 import type { WeightSync } from '../weight-sync.ts';
+import { unwatched } from '../weight-watch.ts';
 
 /** The loss of a batch, and then its metrics. */
 export type Results = readonly number[];
@@ -80,9 +81,9 @@ export async function trainBatches(
       if (all[index] === undefined) onStep(results);
       all[index] = results;
     },
-    { round, changed: sync.push(model) },
+    { round, changed: unwatched(() => sync.push(model)) },
   );
-  sync.pull(model, batches.length);
+  unwatched(() => sync.pull(model, batches.length));
   return all;
 }
 
@@ -107,6 +108,7 @@ export async function evaluateBatches(
   const samples = batches.reduce((sum, { ids }) => sum + ids.length, 0);
   const isCheck = purpose === 'check';
   const request = { evaluation: 0, samples, source, isReported: !isCheck, isOnce: isCheck };
-  const { metrics } = await pool.evaluate(request, { round, changed: sync.push(model) });
+  const changed = unwatched(() => sync.push(model));
+  const { metrics } = await pool.evaluate(request, { round, changed });
   return listResults(turn, metrics);
 }
