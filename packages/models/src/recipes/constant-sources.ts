@@ -53,15 +53,14 @@ const shapeKernels: ReadonlySet<unknown> = new Set(['ZerosLike', 'OnesLike']);
 /** Patches the class of TF.js's engine, once. Replaced methods of the engine itself end up in these. */
 export function followConstants(tf: Tf, loading: Loading): void {
   const prototype = Object.getPrototypeOf(tf.engine()) as Record<string, Method>;
-  function after<Given extends unknown[], Result>(
+  function after(
     name: string,
-    note: (engine: Engine, result: Result, ...given: Given) => void,
+    note: (engine: Engine, result: never, ...given: never[]) => void,
   ): void {
     const method = prototype[name]!;
     prototype[name] = function (...given) {
       const result = method.apply(this, given);
-      if (loading.isActive() && this.state.kernelDepth === 0)
-        note(this, result as Result, ...(given as unknown as Given));
+      if (loading.isActive() && this.state.kernelDepth === 0) note(this, result as never, ...given);
       return result;
     };
     Reflect.set(prototype[name], Symbol.for('lockstep.repair'), true);
