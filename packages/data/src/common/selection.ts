@@ -113,7 +113,7 @@ export function withHeldOut(
 export const heldOutVariant = (share: number): string => `without ${share}`;
 
 /** Returns a data set of the samples with the ids `chosen`. */
-export function selectSamples(dataset: Dataset, chosen: Uint32Array): Dataset {
+function selectSamples(dataset: Dataset, chosen: Uint32Array): Dataset {
   return {
     ...dataset,
     count: chosen.length,
