@@ -93,6 +93,19 @@ const refused: Readonly<Record<string, readonly [Parts, deed: string, keyof type
     'calls tf.keep()',
     'loss',
   ],
+  'a kept copy of a weight': [
+    {
+      top: 'let first;',
+      loss: 'first ??= tf.keep(Object.values(networks.line.weights)[0].mul(2));',
+    },
+    'calls tf.keep()',
+    'loss',
+  ],
+  "a layer's kept noise": [
+    { layer: 'this.first ??= tf.keep(tf.randomNormal([inputs].flat()[0].shape));' },
+    'calls tf.keep()',
+    'layer',
+  ],
   'a counter with a long period': [
     { top: 'let calls = 0;', loss: `if (++calls % 5000 === 0) ${flip}` },
     "changes the variable 'calls'",
@@ -133,6 +146,13 @@ const harmless: Readonly<Record<string, Parts>> = {
   },
   'a tensor that a layer hands to the loss': { top: 'let hidden;', layer: 'hidden = inputs;' },
   'a kept tensor that the call disposes': { loss: 'tf.keep(y.clone()).dispose();' },
+  'a cached constant': {
+    top: 'let scales;',
+    loss: 'y = tf.mul(y, (scales ??= tf.keep(tf.exp(tf.range(1, 3)))));',
+  },
+  'a constant that a layer caches': {
+    layer: 'inputs = tf.mul([inputs].flat()[0], (this.scales ??= tf.keep(tf.tensor1d([1, 2]))));',
+  },
   'a seeded constant': { loss: "y = tf.add(y, tf.randomNormal([2], 0, 1, 'float32', 7));" },
   "a layer's seeded noise": {
     layer: 'inputs = tf.add([inputs].flat()[0], tf.randomNormal([inputs].flat()[0].shape));',
@@ -164,6 +184,8 @@ for (const execution of ['graph', 'eager'] as const)
       if (!requireBuild(t)) return;
       const noisy = { loss: 'y = tf.add(y, tf.randomNormal([2]));' };
       await assert.rejects(warningOf(t, execution, noisy), at('calls tf.randomNormal()', 'loss'));
+      const decaying = { top: 'let rate;', loss: 'rate = tf.keep(tf.mul(rate ?? 1, 0.5));' };
+      await assert.rejects(warningOf(t, execution, decaying), at('calls tf.keep()', 'loss'));
       const scaled = { top: 'let calls = 0;', loss: 'y = tf.mul(y, ++calls);' };
       await assert.rejects(
         warningOf(t, execution, scaled),
@@ -171,6 +193,12 @@ for (const execution of ['graph', 'eager'] as const)
       );
     });
   });
+
+it('refuses a kept tensor that is made of values that the loss has read', async (t) => {
+  if (!requireBuild(t)) return;
+  const parts = { top: 'let last;', loss: 'last = tf.keep(tf.tensor(y.dataSync()));' };
+  await assert.rejects(warningOf(t, 'eager', parts), at('calls tf.keep()', 'loss'));
+});
 
 describe('a loss that cannot be traced', () => {
   it('is rejected with the line that reads a tensor value', async (t) => {

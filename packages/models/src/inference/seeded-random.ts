@@ -3,6 +3,7 @@
  * builder gets a `tf` whose random functions take their numbers from the pass that is running.
  */
 import type { InputSpec, Tensor, Tf } from '@lockstep/shared';
+import { varying } from './literals.ts';
 
 /** Draws standard normal numbers, or uniform ones in [0, 1). */
 type Noise = (distribution: InputSpec['distribution'], shape: readonly number[]) => Tensor;
@@ -56,7 +57,7 @@ export function withNoise<Result>(tf: Tf, given: Noise | undefined, run: () => R
     return draw([...shape], 0, 1, 'float32', (seed += 1));
   };
   const before = noise;
-  noise = given ?? fixed;
+  noise = (distribution, shape) => varying(tf, (given ?? fixed)(distribution, shape));
   try {
     return run();
   } finally {

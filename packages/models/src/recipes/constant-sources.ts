@@ -3,6 +3,7 @@
  * constant was computed from: a weight, whose values come only later, or random numbers.
  */
 import type { Tensor, Tf } from '@lockstep/shared';
+import { noteLiterals } from '../inference/literals.ts';
 
 export interface Sources {
   /** The variables of layers, as they were before any run had given them values. */
@@ -60,7 +61,9 @@ export function followConstants(tf: Tf, loading: Loading): void {
     const method = prototype[name]!;
     prototype[name] = function (...given) {
       const result = method.apply(this, given);
-      if (loading.isActive() && this.state.kernelDepth === 0) note(this, result as never, ...given);
+      if (this.state.kernelDepth > 0) return result;
+      if (loading.isActive()) note(this, result as never, ...given);
+      noteLiterals(this, name, result, given[0]);
       return result;
     };
     Reflect.set(prototype[name], Symbol.for('lockstep.repair'), true);

@@ -3,6 +3,7 @@
  * tensors that it keeps. The calls still do what they did. Both `fit` and workers watch with this.
  */
 import type { Tensor, Tf } from '@lockstep/shared';
+import { followLiterals } from '../inference/literals.ts';
 
 export interface StatefulCall {
   /** `operation`: one of TF.js that draws random numbers without a seed. */
@@ -74,7 +75,9 @@ export function watchCalls<Result>(
   const watch = (kind: StatefulCall['kind'], name: string, owner: object, key: string) =>
     intercept(owner, key, (callee) => note(kind, name, callee));
   let isSaving = false;
+  const literals = followLiterals(tf);
   const restorers = [
+    literals.end,
     intercept(Math, 'random', (callee) => {
       const operation = runningOperation(tf);
       if (operation === undefined) note('random', 'Math.random', callee);
@@ -109,8 +112,8 @@ export function watchCalls<Result>(
     return run();
   } finally {
     for (const restore of restorers.toReversed()) restore();
-    for (const call of calls)
-      if (call.tensor?.isDisposed !== true)
+    for (const { tensor, ...call } of calls)
+      if (tensor === undefined || !(tensor.isDisposed || literals.has(tensor)))
         notice({ kind: call.kind, name: call.name, frames: call.frames() });
   }
 }
