@@ -96,6 +96,44 @@ describe('a generator of fitDataset', () => {
       );
   });
 
+  test('is not blamed for a timer that acts while it waits', async (t) => {
+    const [ours, theirs] = twins(() => dense(sgd));
+    let acted = (): void => {};
+    let batches = 0;
+    const waiting = datasetOf(ours, () => {}, 0).mapAsync(async (batch) => {
+      if ((batches += 1) % 4 === 0) await new Promise<void>((resolve) => (acted = resolve));
+      return batch;
+    });
+    let act = (): void => tf.dispose(ours.predict(x));
+    const timer = setInterval(() => {
+      act();
+      acted();
+    }, 5);
+    t.after(() => clearInterval(timer));
+    await fitDataset(ours, waiting, { ...args, lockstep });
+    await theirs.fitDataset(
+      datasetOf(theirs, () => {}, 0),
+      args,
+    );
+    assertClose(weightsOf(ours), weightsOf(theirs));
+
+    batches = 0;
+    act = () => void (ours.stopTraining = batches >= 4);
+    const { epoch } = await fitDataset(ours, waiting, { ...args, lockstep });
+    assert.deepEqual(epoch, [0]);
+  });
+
+  test('is refused if it acts in a timer of its own', async () => {
+    const model = dense(sgd);
+    let batches = 0;
+    const waiting = datasetOf(model, () => {}, 0).mapAsync(async (batch) => {
+      if ((batches += 1) === 4)
+        await new Promise((resolve) => setTimeout(() => resolve(model.predict(x))));
+      return batch;
+    });
+    await assert.rejects(fitDataset(model, waiting, { ...args, lockstep }), /uses the weight/);
+  });
+
   test('is not blamed for other code that predicts between its batches', async () => {
     const [ours, theirs] = twins(() => dense(sgd));
     const dataset = datasetOf(ours, () => {}, 0);

@@ -1,8 +1,10 @@
 /**
  * Notices when the code of a dataset, such as its generator, acts on the training: it reads what steps
  * change, or changes what they read. Other code of the script counts only if it runs while the
- * dataset waits for something, such as a file.
+ * dataset waits for something, such as a file, and cannot be told from the dataset's.
  */
+// oxlint-disable-next-line no-restricted-imports -- These enable no hook, so `await` stays as fast.
+import { AsyncResource, executionAsyncId, executionAsyncResource } from 'node:async_hooks';
 import { weightsInOrder } from '@lockstep/models/core';
 import type { LayersModel } from '@lockstep/shared';
 import { isUnwatched } from './weight-watch.ts';
@@ -38,6 +40,16 @@ function watchField(
 }
 
 /**
+ * Whether the running code is the callback of a timer or a signal that is older than the resource with
+ * this id. Node knows that without hooks, which would slow down every `await`.
+ */
+function isInOlderHandler(asyncId: number): boolean {
+  const running = executionAsyncId();
+  if (running === 0 || running > asyncId) return false;
+  return ['Timeout', 'Signal'].includes(executionAsyncResource().constructor.name);
+}
+
+/**
  * `onUse` gets what the dataset is about to do, such as 'changes the optimizer'. Returns the function
  * that ends the watch.
  */
@@ -46,8 +58,9 @@ export function watchDataset(
   isReading: () => boolean,
   onUse: (deed: string) => void,
 ): () => void {
+  const start = new AsyncResource('DatasetWatch').asyncId();
   const telling = (deed: string) => (): void => {
-    if (isReading() && !isUnwatched()) onUse(deed);
+    if (isReading() && !isUnwatched() && !isInOlderHandler(start)) onUse(deed);
   };
   const changesOptimizer = telling('changes the optimizer');
   const closers = [
