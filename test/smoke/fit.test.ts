@@ -219,6 +219,33 @@ describe('fit against model.fit', () => {
     assertClose(weightsOf(ours), weightsOf(theirs));
   });
 
+  test('with batch normalization, splits only the batches that it has shuffled', async (t) => {
+    const warnings = warningsOf(t);
+    const [ours, theirs] = twins(() => {
+      const layers = [
+        tf.layers.dense({ inputShape: [3], units: 4, useBias: false }),
+        tf.layers.batchNormalization({ momentum: 0.6 }),
+        tf.layers.dense({ units: 1 }),
+      ];
+      const model = tf.sequential({ layers });
+      model.compile({ optimizer: tf.train.sgd(0.05), loss: 'meanSquaredError' });
+      return model;
+    });
+    const ys = tf.concat([tf.ones([32, 1]), tf.zeros([32, 1])]);
+    const xs = tf.add(normal([64, 3], 5), ys);
+    const args = { verbose: 0, epochs: 1 };
+    await trainOnBatch(ours, xs, ys);
+    await theirs.trainOnBatch(xs, ys);
+    await fit(ours, xs, ys, { ...args, batchSize: 64, shuffle: false });
+    await theirs.fit(xs, ys, { ...args, batchSize: 64, shuffle: false });
+    await fitDataset(ours, tf.data.array([{ xs, ys }]), args);
+    await theirs.fitDataset(tf.data.array([{ xs, ys }]), args);
+    assertClose(weightsOf(ours), weightsOf(theirs));
+    assert.doesNotMatch(warnings(), /each of 2 shards/);
+    await fit(ours, xs, ys, { ...args, batchSize: 64 });
+    assert.match(warnings(), /each of 2 shards/);
+  });
+
   test('matches a shared tower with batch normalization, and class weights in fitDataset', async (t) => {
     warningsOf(t);
     const [ours, theirs] = twins(() => {

@@ -69,6 +69,7 @@ export async function inCall<Result>(
       model,
       options,
       batchSize: 0,
+      isShuffled: false,
       samples: 1,
       lastStep: trainer.steps + 1,
       announce: () => {},

@@ -199,11 +199,18 @@ function warnOfShards(reason: string, shards: number): void {
   );
 }
 
+/** The batches of a call. */
+export interface Batches {
+  readonly batchSize: number;
+  /** Whether Lockstep has shuffled their samples, so that every shard is like the whole batch. */
+  readonly isShuffled: boolean;
+}
+
 /** Decides how batches are cut, and warns of each difference from `model.fit` that remains. */
 export function chooseSharding(
   model: LayersModel,
   { obstacle: reason }: Divisibility,
-  batchSize: number,
+  { batchSize, isShuffled }: Batches,
   wanted: number | undefined,
 ): Sharding {
   const layers = allLayers(model);
@@ -217,9 +224,10 @@ export function chooseSharding(
       `Batch normalization that is frozen and comes before all trained weights, such as '${ofBase.name}', uses its moving averages, as in Keras. model.fit would use the statistics of each batch, and get other losses. For those, call the frozen part with apply(x, { training: true }), and train the rest on its output.`,
     );
 
-  const forNormalization = normalizes
-    ? Math.max(1, Math.floor(batchSize / normalizedSamples))
-    : Infinity;
+  // A batch in the script's order may be sorted, as real samples before fake ones are. Normalizing
+  // each part by itself would remove the difference that the model is to learn.
+  const alike = isShuffled ? Math.max(1, Math.floor(batchSize / normalizedSamples)) : 1;
+  const forNormalization = normalizes ? alike : Infinity;
   const usual = reason === undefined ? Math.min(defaultShardCount(batchSize), forNormalization) : 1;
   const fewestSamples = normalizes && reason === undefined ? 2 : 1;
   const shards = Math.min(wanted ?? usual, Math.max(1, Math.floor(batchSize / fewestSamples)));
@@ -230,7 +238,9 @@ export function chooseSharding(
     );
   if (shards === 1 && wanted === undefined && batchSize > 1)
     warnOnce(
-      `${reason ?? `Batch normalization needs ${normalizedSamples} samples in a shard`}, so one worker computes each batch. To use more workers, give lockstep: { shards: 4 }; the results then differ from model.fit's.`,
+      reason === undefined
+        ? `Batch normalization needs ${normalizedSamples} shuffled samples in a shard, so one worker computes each batch. To use more workers, call fit with shuffling and a batchSize of at least ${2 * normalizedSamples}.`
+        : `${reason}, so one worker computes each batch.`,
     );
   return { shards, fewestSamples, isMean: reason === undefined };
 }

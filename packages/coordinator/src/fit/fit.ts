@@ -93,8 +93,8 @@ export function fit(model: AnyModel, x: unknown, y: unknown, args: FitArgs = {})
       held = { ...sliceRows(rows, first), fields: withoutClassWeights(rows.fields) };
       rows = sliceRows(rows, 0, first);
     }
-    const seed =
-      (args.shuffle ?? true) ? (call.options.seed ?? optionTable.seed.default) : undefined;
+    call.isShuffled = args.shuffle ?? true;
+    const seed = call.isShuffled ? (call.options.seed ?? optionTable.seed.default) : undefined;
     return runEpochs(context, tensorEpochs(rows, held, batchSize, seed), args);
   });
 }

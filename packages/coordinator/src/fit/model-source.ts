@@ -1,6 +1,7 @@
 /** What is known of a kind of model: of all that have the same layers, loss, optimizer and fields. */
 import type { LayersModel, Tf } from '@lockstep/shared';
 import {
+  type Batches,
   chooseSharding,
   type Divisibility,
   probeDivisibility,
@@ -19,7 +20,7 @@ export interface ModelSource {
   readonly metricNames: readonly string[];
   readonly weightBytes: number;
   divisibility?: Divisibility;
-  /** By batch size and wanted number of shards. */
+  /** By batch size, shuffling and wanted number of shards. */
   readonly shardings: Map<string, Sharding>;
 }
 
@@ -55,18 +56,19 @@ export function findSource(
   return source;
 }
 
-/** Decides how batches are cut, once for each size. `wanted`: the option `shards`. */
+/** Decides how batches are cut, once for each size and order. `wanted`: the option `shards`. */
 export function findSharding(
-  { tf, model, fields, batchSize }: ModelWithBatch,
+  { tf, model, fields, batchSize, isShuffled }: ModelWithBatch & Batches,
   source: ModelSource,
   wanted: number | undefined,
 ): Sharding {
-  const key = `${batchSize} ${wanted}`;
+  const key = `${batchSize} ${isShuffled} ${wanted}`;
   if (!source.shardings.has(key))
     unwatched(() => {
       if (source.divisibility?.dependsOnSize !== false)
         source.divisibility = probeDivisibility(tf, model, fields, batchSize);
-      source.shardings.set(key, chooseSharding(model, source.divisibility, batchSize, wanted));
+      const batches = { batchSize, isShuffled };
+      source.shardings.set(key, chooseSharding(model, source.divisibility, batches, wanted));
     });
   return source.shardings.get(key)!;
 }

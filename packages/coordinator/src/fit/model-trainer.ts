@@ -36,6 +36,8 @@ export interface Call {
   lastChange?: string;
   /** The size of the largest batch so far. */
   batchSize: number;
+  /** Whether Lockstep shuffles the samples of this call. */
+  isShuffled: boolean;
   /** Estimates for progress reports: the samples in an epoch, and the step at the call's end. */
   samples: number;
   lastStep: number;
@@ -176,7 +178,7 @@ export class ModelTrainer {
   /** Checks the script's model as it is now, and decides how batches like this one are cut. */
   private prepare(call: Call, { fields }: Rows): Sharding {
     const { tf } = this;
-    const { model, batchSize } = call;
+    const { model, batchSize, isShuffled } = call;
     const description = describeModel(tf, model);
     const change = call.first && firstChange(call.first.description, description);
     if (change !== undefined && call.isReadingAhead === true)
@@ -193,7 +195,7 @@ export class ModelTrainer {
     }
     const { first, options } = call;
     return findSharding(
-      { tf, model, fields: first.fields, batchSize },
+      { tf, model, fields: first.fields, batchSize, isShuffled },
       first.source,
       options.shards,
     );
