@@ -160,7 +160,7 @@ describe('check that losses are batch means', () => {
     });
   }
 
-  test('warns of broadcasting [n] against [n, 1], also for standardized data', async () => {
+  test('refuses broadcasting [n] against [n, 1], also for standardized data', async () => {
     const column = {
       shape: [],
       dtype: 'float32',
@@ -192,8 +192,56 @@ describe('check that losses are batch means', () => {
       ],
       optimizers: { net: { kind: 'sgd', learningRate: 1 } },
     });
-    const [warning] = await warningsOf(recipe);
-    assert.match(warning ?? '', /broadcasts \[n\] against \[n, 1\]/);
+    for (const shardCount of [4, 1])
+      await assert.rejects(
+        warningsOf(recipe, 16, shardCount),
+        /phase 'fit': Sub broadcasts \[n\] against \[n, 1\].*squeeze.*isPerShard/,
+      );
+    const phases = recipe.phases.map((phase) => ({ ...phase, isPerShard: true }));
+    assert.deepEqual(await warningsOf({ ...recipe, phases }), []);
+  });
+
+  test('a column times as many features as samples is no such broadcast', async () => {
+    for (const features of [5, 7]) {
+      const recipe = recipeWith(({ tf, losses }) => ({
+        loss: tf.sum(tf.mul(tf.expandDims(losses, 1), tf.ones([features]))),
+      }));
+      assert.match((await warningsOf(recipe)).join(), /depend on --shards/);
+    }
+  });
+
+  const evaluating = (metric: (tf: Tf, values: Tensor) => Tensor): Recipe => ({
+    ...fine['a mean over all']!,
+    evaluations: [
+      {
+        name: 'test',
+        inputs: ['mask'],
+        metrics: ({ tf, mask }) => {
+          const values = tf.square(mask as Tensor);
+          return { mean: tf.mean(values), other: metric(tf, values) };
+        },
+      },
+    ],
+  });
+  const functionsOfMeans: Record<string, Parameters<typeof evaluating>[0]> = {
+    root: (tf, values) => tf.sqrt(tf.mean(values)),
+    logarithm: (tf, values) => tf.log1p(tf.mean(values)),
+    ratio: (tf, values) => tf.div(tf.mean(values), tf.mean(tf.add(values, 1))),
+    variance: (tf, values) => tf.moments(values).variance,
+    maximum: (tf, values) => tf.max(values),
+  };
+  for (const [what, metric] of Object.entries(functionsOfMeans))
+    test(`refuses an evaluation of a ${what}, also with one shard`, async () => {
+      for (const shardCount of [4, 1])
+        await assert.rejects(
+          warningsOf(evaluating(metric), 16, shardCount),
+          /evaluation 'test': metric 'other' is not a mean over samples.*summarize/,
+        );
+    });
+
+  test('accepts an evaluation of a mean of roots, scaled and shifted', async () => {
+    const recipe = evaluating((tf, values) => tf.add(tf.mul(tf.mean(tf.sqrt(values)), 3), 1));
+    for (const shardCount of [4, 1]) assert.deepEqual(await warningsOf(recipe, 16, shardCount), []);
   });
 
   test('accepts means, also with batch normalization or a weight', async () => {

@@ -71,6 +71,36 @@ export async function areMeansOfShards(
 }
 
 /**
+ * Names a metric that is a function of means, such as a root or a ratio. With two groups of samples
+ * A and B, a mean has the same total over the batches AB and BA as over AA and BB. Both sides have
+ * the same samples in the same places, so noise and the choice of kernels cancel out.
+ */
+export async function findFunctionOfMeans(
+  recipe: Recipe,
+  inputs: readonly string[],
+  count: number,
+  meansOf: MeansOf,
+): Promise<string | undefined> {
+  const whole = fixedRows(unscaled(recipe), inputs, 2 * count, (input) => halfPadded(input, count));
+  const [a, b] = [part(whole, 0, count), part(whole, count, count)];
+  const all: Stats[] = [];
+  for (const rows of [whole, joined(b, a), joined(a, a), joined(b, b)]) {
+    // The recipe may refuse a batch that is all padding.
+    const stats = await meansOf(2 * count, rows).catch(() => undefined);
+    if (stats === undefined) return undefined;
+    all.push(stats);
+  }
+  return Object.keys(all[0]!.metrics).find((name) => {
+    const totals = all.map(({ metrics, weight = 1 }) =>
+      weight === 0 ? 0 : weight * metrics[name]!,
+    );
+    const difference = totals[0]! + totals[1]! - totals[2]! - totals[3]!;
+    const largest = Math.max(...totals.map(Math.abs));
+    return Math.abs(difference) > dependenceTolerance * largest + roundingTolerance;
+  });
+}
+
+/**
  * Tests whether the recipe counts none of these samples: adding them to others leaves the loss and
  * metrics of the others unchanged. False if the recipe takes no other number of samples.
  */
