@@ -239,6 +239,13 @@ describe('check that losses are batch means', () => {
         );
     });
 
+  test('accepts an evaluation that compares samples if a phase has isPerShard', async () => {
+    const recipe = evaluating((tf, values) => tf.logSumExp(values));
+    await assert.rejects(warningsOf(recipe, 16, 1), /metric 'other'.*isPerShard/);
+    const phases = recipe.phases.map((phase) => ({ ...phase, isPerShard: true }));
+    assert.deepEqual(await warningsOf({ ...recipe, phases }, 16, 1), []);
+  });
+
   test('accepts an evaluation of a mean of roots, scaled and shifted', async () => {
     const recipe = evaluating((tf, values) => tf.add(tf.mul(tf.mean(tf.sqrt(values)), 3), 1));
     for (const shardCount of [4, 1]) assert.deepEqual(await warningsOf(recipe, 16, shardCount), []);
