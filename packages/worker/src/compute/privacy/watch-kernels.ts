@@ -11,6 +11,14 @@ export interface KernelCall {
   readonly outputs: readonly Tensor[];
 }
 
+/** One call of an operation with a gradient of its own, from `tf.customGrad`. */
+export interface CustomCall {
+  readonly inputs: KernelCall['inputs'];
+  readonly output: Tensor;
+  /** Computes the gradient of each input, given that of the output. */
+  readonly backward: (dy: Tensor) => Record<string, () => Tensor>;
+}
+
 interface KernelParameters {
   /** Absent for an operation with a gradient of its own, which calls kernels. */
   readonly kernelName?: string;
@@ -18,7 +26,14 @@ interface KernelParameters {
   readonly attrs?: KernelCall['attributes'];
 }
 
+interface CustomParameters {
+  readonly inputs: KernelCall['inputs'];
+  readonly forwardFunc: (backend: unknown, save: (tensors: Tensor[]) => void) => Tensor;
+  readonly backwardsFunc: (dy: Tensor, saved: Tensor[]) => Record<string, () => Tensor>;
+}
+
 interface Engine {
+  runKernel(name: string, inputs: KernelCall['inputs'], attributes?: object): Tensor | Tensor[];
   runKernelFunc(parameters: KernelParameters): Tensor | Tensor[];
   readSync(dataId: object): unknown;
 }
@@ -26,6 +41,13 @@ interface Engine {
 export interface Watcher {
   /** Called after each kernel, except those that another kernel or the watcher itself calls. */
   ran(call: KernelCall): void;
+  /**
+   * Called after `ran`, with the call as an operation has made it. A correction may have answered it
+   * with other kernels.
+   */
+  answered?(call: KernelCall): void;
+  /** Called after an operation with a gradient of its own. `ran` has been told its kernels. */
+  ranCustom?(call: CustomCall): void;
   /** Called when JavaScript reads the values of a tensor. */
   read?(dataId: object): void;
 }
@@ -34,9 +56,10 @@ export interface Watcher {
 export function watchKernels<T>(tf: Tf, watcher: Watcher, run: () => T): T {
   const engine = tf.engine() as unknown as Engine;
   // oxlint-disable-next-line typescript/unbound-method -- they are called on the engine, and put back.
-  const { runKernelFunc, readSync } = engine;
+  const { runKernel, runKernelFunc, readSync } = engine;
+  const methods = { runKernel, runKernelFunc, readSync };
   const own = Object.fromEntries(
-    Object.entries({ runKernelFunc, readSync }).filter(([name]) => Object.hasOwn(engine, name)),
+    Object.entries(methods).filter(([name]) => Object.hasOwn(engine, name)),
   );
   /**
    * While a kernel runs: the copies that the tape makes for its gradient, which are told after it.
@@ -53,8 +76,33 @@ export function watchKernels<T>(tf: Tf, watcher: Watcher, run: () => T): T {
       made: { name, inputs: Object.fromEntries(given), attributes, outputs: [result].flat() },
     };
   };
+  function callCustom(parameters: CustomParameters): Tensor {
+    let saved: Tensor[] = [];
+    const forwardFunc: CustomParameters['forwardFunc'] = (backend, save) =>
+      parameters.forwardFunc(backend, (tensors) => {
+        saved = tensors.map((each) => tf.keep(each.clone()));
+        save(tensors);
+      });
+    try {
+      const saving = { ...parameters, forwardFunc };
+      const output = runKernelFunc.call(engine, saving) as Tensor;
+      const backward: CustomCall['backward'] = (dy) => parameters.backwardsFunc(dy, saved);
+      watcher.ranCustom!({ inputs: parameters.inputs, output, backward });
+      return output;
+    } finally {
+      tf.dispose(saved);
+    }
+  }
+  engine.runKernel = (name, inputs, attributes) => {
+    const result = runKernel.call(engine, name, inputs, attributes);
+    if (copies === undefined)
+      watcher.answered?.({ name, inputs, attributes: { ...attributes }, outputs: [result].flat() });
+    return result;
+  };
   engine.runKernelFunc = (parameters) => {
     const { kernelName } = parameters;
+    if (kernelName === undefined && copies === undefined && watcher.ranCustom !== undefined)
+      return callCustom(parameters as CustomParameters);
     if (kernelName === undefined || (copies !== undefined && kernelName !== 'Identity'))
       return runKernelFunc.call(engine, parameters);
     if (copies !== undefined) {
@@ -81,7 +129,7 @@ export function watchKernels<T>(tf: Tf, watcher: Watcher, run: () => T): T {
     return run();
   } finally {
     // Own properties hide the class's methods; deleting them restores the methods.
-    for (const name of ['runKernelFunc', 'readSync']) Reflect.deleteProperty(engine, name);
+    for (const name of Object.keys(methods)) Reflect.deleteProperty(engine, name);
     Object.assign(engine, own);
   }
 }

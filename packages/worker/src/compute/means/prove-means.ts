@@ -1,0 +1,134 @@
+/**
+ * Proves that the results of a function are means over independent samples, from its traces at the
+ * size of the batch and at those of its shards. `flow.ts` has the invariants.
+ */
+import { isDeepStrictEqual } from 'node:util';
+import { weightName } from '../inputs/tensors.ts';
+import { asCount } from './divisors.ts';
+import { type Divisor, Obstacle } from './flow.ts';
+import { type Flows, followFlows, gradientFlow } from './follow-flows.ts';
+import { kernelSet } from './layout-rules.ts';
+import type { Operand } from './operands.ts';
+import { isZero } from './scale-rules.ts';
+import type { Step, Trace } from './trace.ts';
+
+export interface Verdict {
+  /** For each result, why it is not known to be a mean; undefined if it is one. */
+  readonly obstacles: Readonly<Record<string, Obstacle | undefined>>;
+  /** Whether that holds only if the statistics of batch normalization are taken as given. */
+  readonly normalizes: boolean;
+}
+
+/** Attributes that may differ between traces: the shape of the output shows them, or a rule checks them. */
+const sizeAttributes = kernelSet('begin end inputShape numOrSizeSplits paddings reps size');
+/**
+ * The backward pass of a weighted shard is scaled by an unknown factor. As a degree that no kernel can
+ * cancel, it lets only those custom gradients pass that are linear.
+ */
+const unknownFactor = 2 ** -10;
+/** The largest guards that a recipe's own `weight` may leave out: max(count, 1) and count + 1e-5. */
+const negligible: Readonly<Record<Divisor['guard'], number>> = {
+  none: 0,
+  floor: 1,
+  epsilon: Math.fround(1e-5),
+};
+
+/**
+ * `traces`: at least two, the largest first. The result `weightName` is the weight of the others, and
+ * `loss` is the one whose gradient is taken.
+ */
+export function proveMeans(traces: readonly [Trace, ...Trace[]]): Verdict {
+  const [whole] = traces;
+  const names = Object.keys(whole.results).filter((name) => name !== weightName);
+  const difference = findDifference(traces);
+  // Spectral normalization reports a vector too, but no mean.
+  const normalizes = whole.steps.some(
+    ({ name, outputs }) => name === 'Mean' && whole.statistics.has(outputs[0]!.slot),
+  );
+  if (difference !== undefined)
+    return { obstacles: Object.fromEntries(names.map((name) => [name, difference])), normalizes };
+  const isWeighted = weightName in whole.results;
+  const flows = followFlows(traces, isWeighted ? unknownFactor : 0);
+  const resultOf = (name: string): Operand | Obstacle =>
+    flows.operandAt(({ results }) => results[name]!);
+
+  function check(name: string): Obstacle | undefined {
+    const result = resultOf(name);
+    if (result instanceof Obstacle) return result;
+    if (result.degree !== 0) return new Obstacle('it is a sum, or is scaled by the batch size');
+    if (isWeighted) return checkWeight(flows, result, resultOf(weightName));
+    if (result.divisor === undefined) return undefined;
+    return new Obstacle("it divides by a count that it does not return as 'weight'");
+  }
+
+  const obstacles = Object.fromEntries(names.map((name) => [name, check(name)]));
+  if (whole.gradients.length > 0) obstacles['loss'] ??= checkGradients(flows);
+  return { obstacles, normalizes };
+}
+
+/** Finds where the traces call different kernels, as after a branch on the batch size. */
+function findDifference([whole, ...others]: readonly [Trace, ...Trace[]]): Obstacle | undefined {
+  const outline = (step: Step | undefined): unknown =>
+    step && [
+      step.name,
+      Object.keys(step.inputs),
+      step.outputs.length,
+      Object.entries(step.attributes).filter(([name]) => !sizeAttributes.has(name)),
+    ];
+  const index = whole.steps.findIndex((step, at) =>
+    others.some(({ steps }) => !isDeepStrictEqual(outline(steps[at]), outline(step))),
+  );
+  if (index >= 0) {
+    const obstacle = new Obstacle(`its ${whole.steps[index]!.name} depends on the batch size`);
+    obstacle.step = index;
+    return obstacle;
+  }
+  const extent = ({ steps, gradients, results }: Trace): unknown => [
+    steps.length,
+    gradients.length,
+    Object.keys(results),
+  ];
+  if (others.every((each) => isDeepStrictEqual(extent(each), extent(whole)))) return undefined;
+  return new Obstacle('its operations depend on the batch size');
+}
+
+/** Checks that a result divides by the weight that the recipe returns. */
+function checkWeight(
+  flows: Flows,
+  { kind, divisor }: Operand,
+  weight: Operand | Obstacle,
+): Obstacle | undefined {
+  if (weight instanceof Obstacle) return new Obstacle(`in its 'weight', ${weight.reason}`);
+  const count = asCount(flows, weight);
+  if (weight.degree !== 1 || (count === undefined && weight.kind !== 'shared'))
+    return new Obstacle("its 'weight' is no count of samples or of their elements");
+  if (kind === 'shared') return undefined;
+  const isGuardSmall = divisor === undefined || divisor.amount <= negligible[divisor.guard];
+  if (divisor?.totalOf === count?.totalOf && isGuardSmall) return undefined;
+  return new Obstacle("it does not divide by its 'weight'");
+}
+
+/** Checks that custom gradients give each sample its own gradient, and each weight a sum over samples. */
+function checkGradients(flows: Flows): Obstacle | undefined {
+  const { whole, operandAt } = flows;
+  for (const index of whole.gradients.keys()) {
+    const x = operandAt(({ gradients }) => gradients[index]!.x);
+    const dx = operandAt(({ gradients }) => gradients[index]!.dx);
+    if (dx instanceof Obstacle) {
+      const obstacle = new Obstacle(`in a custom gradient, ${dx.reason}`);
+      obstacle.step = dx.step;
+      return obstacle;
+    }
+    if (isZero(dx) || whole.makers[dx.slot!]?.name === 'ZerosLike') continue;
+    const wanted = x instanceof Obstacle ? undefined : gradientFlow(flows, x);
+    const fits =
+      dx.kind === wanted?.kind &&
+      dx.degree === wanted.degree &&
+      (dx.stride ?? wanted.stride) === wanted.stride &&
+      !dx.hasMean &&
+      !dx.divisor;
+    if (!fits)
+      return new Obstacle('a custom gradient depends on other samples, or on their number');
+  }
+  return undefined;
+}

@@ -1,0 +1,193 @@
+/**
+ * Whether a phase or an evaluation of a recipe may be computed in shards, found without computing it.
+ * `fit` writes a recipe too.
+ */
+import { dataInputs, shardSizes, stepName, type Tensor } from '@lockstep/shared';
+import type { Backend } from '@lockstep/tensorflow';
+import type { ForwardPass } from '../../networks/pass.ts';
+import { sourceLineOf } from '../../networks/subjects.ts';
+import { withWeight } from '../inputs/tensors.ts';
+import {
+  applyAll,
+  callLoss,
+  callMetrics,
+  type Model,
+  type WeightsByNetwork,
+} from '../recipe/recipe-functions.ts';
+import type { Cause, Obstacle } from './flow.ts';
+import { proveMeans } from './prove-means.ts';
+import { type Recorder, recordTrace, type TraceOptions } from './record-trace.ts';
+import type { Trace } from './trace.ts';
+
+export type Subject = { readonly phase: number } | { readonly evaluation: number };
+
+export interface Proof {
+  /**
+   * For `loss` and each metric, why it is not known to be a mean over independent samples, such as
+   * 'its Max combines samples in recipe.ts:48'; undefined if it is one. A function that cannot be
+   * traced has only `loss`.
+   */
+  readonly obstacles: Readonly<Record<string, string | undefined>>;
+  /** The kind of each obstacle. */
+  readonly causes: Readonly<Record<string, Cause | undefined>>;
+  /** Whether batch normalization takes statistics of the samples. The proof takes these as given. */
+  readonly normalizes: boolean;
+}
+
+/** Enough frames of a stack trace to get from a kernel to the recipe. */
+const stackDepth = 100;
+
+/** Without `dryRun` in the backend, the function is computed on zeros. Only the weights' shapes matter. */
+export function proveSplit(
+  backend: Backend,
+  model: Model,
+  weights: WeightsByNetwork,
+  subject: Subject,
+  batchSize: number,
+  shardCount: number,
+): Proof {
+  const { recipe } = model;
+  const counts = countsToTrace(batchSize, shardCount);
+  // Tests check the custom gradients of Lockstep's own recipes and layers.
+  const hasGradients = 'phase' in subject && recipe.isPure !== true;
+  const trace = (options: Omit<TraceOptions, 'hasGradients'>): Trace =>
+    traceSubject(backend, model, weights, subject, { ...options, hasGradients });
+
+  /** Adds the recipe's line and the layer, which an error from within the step is told. */
+  function locate({ reason, step }: Obstacle): string {
+    if (step === undefined) return reason;
+    let error: Error | undefined;
+    function onStep(index: number): void {
+      if (index !== step) return;
+      const { stackTraceLimit } = Error;
+      Error.stackTraceLimit = stackDepth;
+      error = new Error();
+      Error.stackTraceLimit = stackTraceLimit;
+      error.message = `${reason}${sourceLineOf(recipe, error)}`;
+      throw error;
+    }
+    try {
+      trace({ count: counts[0]!, onStep });
+    } catch {
+      // It is the error from above.
+    }
+    return error?.message ?? reason;
+  }
+
+  let traces: Trace[];
+  try {
+    traces = counts.map((count) => trace({ count }));
+  } catch (error) {
+    const message = error instanceof Error ? error.message : String(error);
+    const reason = `it cannot be traced${sourceLineOf(recipe, error)}: ${message.replace(/\.$/, '')}`;
+    return { obstacles: { loss: reason }, causes: { loss: 'untraceable' }, normalizes: false };
+  }
+  const { obstacles, normalizes } = proveMeans(traces as [Trace, ...Trace[]]);
+  // Locating takes another trace, so only the obstacle that matters most is located.
+  const foremost =
+    'phase' in subject || recipe.isFromScript
+      ? obstacles['loss']
+      : Object.values(obstacles).find(Boolean);
+  const located = foremost && locate(foremost);
+  const forEach = <Value>(read: (obstacle: Obstacle) => Value): Record<string, Value | undefined> =>
+    Object.fromEntries(Object.entries(obstacles).map(([name, each]) => [name, each && read(each)]));
+  return {
+    obstacles: forEach((each) => (each === foremost ? located : each.reason)),
+    causes: forEach(({ cause }) => cause),
+    normalizes,
+  };
+}
+
+/** The sizes of the batch and its shards, largest first. One shard is compared with twice the samples. */
+function countsToTrace(batchSize: number, shardCount: number): number[] {
+  if (shardCount === 1) return [2 * batchSize, batchSize];
+  return [...new Set([batchSize, ...shardSizes(batchSize, shardCount)])];
+}
+
+function traceSubject(
+  { dryRun, lazyZeros }: Backend,
+  model: Model,
+  weights: WeightsByNetwork,
+  subject: Subject,
+  options: TraceOptions,
+): Trace {
+  const { tf, recipe, networks } = model;
+  const { inputs: names } =
+    'phase' in subject ? recipe.phases[subject.phase]! : recipe.evaluations![subject.evaluation]!;
+  const data = new Map(dataInputs(recipe).map((input) => [input.name, input]));
+  // Frozen weights keep their values: a layer may cache what it computes from them.
+  const trained = Object.entries(networks).flatMap(([name, { frozen }]) =>
+    frozen === undefined ? weights[name]! : [],
+  );
+
+  function zerosFor(name: string): Tensor {
+    if (name === stepName) return tf.scalar(0);
+    const shape = [options.count, ...(data.get(name)?.spec ?? recipe.inputs[name]!).shape];
+    if (data.get(name)?.dtype === 'int32') return tf.zeros(shape, 'int32');
+    return lazyZeros?.(shape) ?? tf.zeros(shape);
+  }
+
+  function call(recorder: Recorder, tensors: readonly Tensor[]): Record<string, Tensor> {
+    const inputs = Object.fromEntries(names.map((name, index) => [name, tensors[index]!]));
+    const replaced = new Map(trained.map((each, index) => [each, tensors[names.length + index]!]));
+    const own = Object.fromEntries(
+      Object.entries(weights).map(([name, all]) => [
+        name,
+        all.map((each) => replaced.get(each) ?? each),
+      ]),
+    );
+    for (const [name, tensor] of Object.entries(inputs)) {
+      const spec = data.get(name)?.spec;
+      const classes = spec !== undefined && 'classes' in spec ? spec.classes : undefined;
+      recorder.source(name === stepName ? 'StepNumber' : 'Samples', tensor, classes);
+    }
+    for (const tensor of Object.values(own).flat()) recorder.source('Weights', tensor);
+    return callSubject(model, subject, own, inputs, recorder);
+  }
+
+  let trace: Trace | undefined;
+  function record(tensors: readonly Tensor[]): void {
+    trace = recordTrace(tf, options, (recorder) => call(recorder, tensors));
+  }
+  tf.tidy(() => {
+    const given = [...names.map(zerosFor), ...trained];
+    try {
+      if (dryRun === undefined) record(given);
+      else dryRun(given, record);
+    } catch (error) {
+      // A layer may keep a tensor for the loss, as in a VAE. A dry run objects to that at its end.
+      if (trace === undefined) throw error;
+    }
+  });
+  return trace!;
+}
+
+/** Calls an evaluation, or a phase's loss with its penalties. */
+function callSubject(
+  model: Model,
+  subject: Subject,
+  weights: WeightsByNetwork,
+  inputs: Record<string, Tensor>,
+  recorder: Recorder,
+): Record<string, Tensor> {
+  const { tf, recipe, networks } = model;
+  const pass: ForwardPass = {
+    training: 'phase' in subject,
+    noise(_, shape) {
+      const noise = tf.mul(tf.ones([...shape]), 0.5);
+      recorder.noise(noise);
+      return noise;
+    },
+    moment: (_, value) => recorder.statistic(value),
+  };
+  const applied = applyAll(networks, weights, pass);
+  if ('evaluation' in subject) return callMetrics(model, subject.evaluation, applied, inputs);
+  const phase = recipe.phases[subject.phase]!;
+  const { loss, metrics, weight } = callLoss(model, phase, applied, inputs);
+  // `addLoss` may use the samples.
+  const penalties = [phase.updates]
+    .flat()
+    .flatMap((name) => networks[name]!.penalty(weights[name]!) ?? []);
+  const total = penalties.reduce((sum, penalty) => tf.add(sum, penalty), loss);
+  return withWeight({ ...metrics, loss: total }, weight);
+}
