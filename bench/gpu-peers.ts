@@ -199,7 +199,7 @@ const outcomes = Array.from({ length: Number(count) }, (_, index) => {
     reconnectTimeoutMs: 60_000,
     stopTimeoutMs: 25_000,
     sharing: createSharing(),
-    openMesh: async () => createMesh(await openListener(endpoint, peer, undefined), systemClock),
+    openMesh: async () => createMesh(await openListener(endpoint, peer, false), systemClock),
     createCompute: async (run) => computeOf(run),
     clock: systemClock,
     log: createLogger({ level: 'error' }),

@@ -62,8 +62,8 @@ export async function measureStep(run: Run, { repeats, slowdown }: Options): Pro
     [
       ...run.flags,
       ...flagsOf({ workers, topology, steps: 1_000_000, ...timeouts }),
-      // Replaying workers have no fingerprint, and must not be given the real one's shards.
-      ...(isReplayed ? ['--allow-mixed-numerics'] : []),
+      // Replaying workers have no fingerprint and no keys, and must not be given the real one's shards.
+      ...(isReplayed ? ['--allow-mixed-numerics', '--insecure'] : []),
     ],
     `ipc://${directory}/coordinator`,
     directory,

@@ -90,7 +90,7 @@ const { code, reason } = await runWorker({
   reconnectTimeoutMs: 60_000,
   stopTimeoutMs: 25_000,
   sharing: createSharing(),
-  openMesh: async () => createMesh(await openListener(endpoint, peer, undefined), systemClock),
+  openMesh: async () => createMesh(await openListener(endpoint, peer, false), systemClock),
   createCompute: async (run) => computeNothing(run, Number(length)),
   clock: systemClock,
   log: createLogger({ level: 'error' }),

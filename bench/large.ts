@@ -159,7 +159,8 @@ async function measure(setting: Setting): Promise<Sample> {
   let serving: Serving | undefined;
   try {
     serving = await serve(
-      flagsOf({ ...flags, topology, 'worker-timeout': 600 }),
+      // The stand-ins for workers have no keys.
+      [...flagsOf({ ...flags, topology, 'worker-timeout': 600 }), '--insecure'],
       carrier.bind(directory.path),
       directory.path,
       {

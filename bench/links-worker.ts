@@ -102,7 +102,7 @@ const { code, reason } = await runWorker({
   reconnectTimeoutMs: 60_000,
   stopTimeoutMs: 25_000,
   sharing: noSharing,
-  openMesh: async () => createMesh(await openListener(endpoint, peer, undefined), systemClock),
+  openMesh: async () => createMesh(await openListener(endpoint, peer, false), systemClock),
   createCompute: async (run) => sleeping(run, Number(milliseconds)),
   clock: systemClock,
   log: createLogger({ level: 'error' }),

@@ -90,7 +90,8 @@ export async function measureScaling(setting: ScalingSetting): Promise<ScalingSa
     ...(await setting.training?.flags(directory.path)),
   };
   const flags = flagsOf({ ...run, topology, wire, carrier: carrier.choice, 'log-level': 'info' });
-  const args = network === undefined ? flags : [...flags, '--insecure'];
+  // The stand-ins for workers have no keys.
+  const args = [...flags, '--insecure'];
   const bind =
     network === undefined ? carrier.bind(directory.path) : `tcp://${network.hosts[0]!.address}:0`;
   let serving: Serving | undefined;

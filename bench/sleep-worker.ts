@@ -101,7 +101,7 @@ async function main(endpoint: string, name: string, milliseconds: number): Promi
     reconnectTimeoutMs: 60_000,
     stopTimeoutMs: 25_000,
     sharing: createSharing(),
-    openMesh: async () => createMesh(await openListener(endpoint, peer, undefined), systemClock),
+    openMesh: async () => createMesh(await openListener(endpoint, peer, false), systemClock),
     createCompute: async (run) => {
       const { recipe } = await loadRecipe(run.recipe.name);
       // Images are not measured, and TF.js's plain `cpu` backend, chosen for its short start-up,

@@ -10,6 +10,8 @@ x-lockstep: &lockstep
   network_mode: host
   read_only: true
   tmpfs: [/tmp]
+  # The coordinator makes its keys there, and the workers find theirs.
+  environment: { XDG_CONFIG_HOME: /runs/.config }
   cap_drop: [ALL]
   security_opt: ['no-new-privileges:true']
   # Time to return a lent model (--stop-timeout), and for a checkpoint.
@@ -18,7 +20,8 @@ x-lockstep: &lockstep
 services:
   coordinator:
     <<: *lockstep
-    command: [coordinator, --resume, --run-dir, /runs/run, --workers, '2', --stop-timeout, '90']
+    # Tensors stay on this machine, so they need no encryption.
+    command: [coordinator, --resume, --run-dir, /runs/run, --workers, '2', --encrypt, control, --stop-timeout, '90']
     volumes: ['runs:/runs']
     healthcheck:
       test: [CMD, node, --eval, "fetch('http://127.0.0.1:9464/healthz').then(({ ok }) => process.exit(ok ? 0 : 1), () => process.exit(1))"]
@@ -27,8 +30,10 @@ services:
   worker-0:
     <<: *lockstep
     command: [worker, --name, worker-0, --backend, tensorflow, --stop-timeout, '90']
+    volumes: ['runs:/runs:ro']
   worker-1:
     <<: *lockstep
     command: [worker, --name, worker-1, --backend, tensorflow, --stop-timeout, '90']
+    volumes: ['runs:/runs:ro']
 volumes:
   runs: {}

@@ -82,8 +82,8 @@ test('container image', timeLimit, async (t) => {
     const steps = 300;
     const runs = await podman.ownDirectory('runs');
     const endpoint = `tcp://127.0.0.1:${await freePort()}`;
-    // Containers are restarted as deploy/compose has it.
-    const restarted = ['--restart', 'on-failure'];
+    // Containers are restarted, and share their keys, as deploy/compose has it.
+    const restarted = ['--restart', 'on-failure', '--env', 'XDG_CONFIG_HOME=/runs/.config'];
     const options = [
       '--resume',
       '--run-dir',
@@ -103,7 +103,7 @@ test('container image', timeLimit, async (t) => {
     const work = (name: string, ...flags: readonly string[]): string =>
       start(
         name,
-        [...restarted, ...flags],
+        [...restarted, '--volume', `${runs}:/runs:ro`, ...flags],
         ['worker', '--connect', endpoint, '--name', name, '--backend', 'wasm'],
       );
     const signal = (name: string, code: NodeJS.Signals): true =>

@@ -131,9 +131,12 @@ async function assertResumesOldestNativeRun(t: TestContext, bin: string): Promis
   await assertResumes(t, releases[0], { directory: run.directory, environment, timeoutMs });
 }
 
-/** Starts a run with one coordinator, and the worker of the release of the other. */
+/**
+ * Starts a run with one coordinator, and the worker of the release of the other. An old worker has
+ * no default key, so only without keys does it come as far as the versions.
+ */
 async function assertWorkerIsRefused(t: TestContext, bin: string, other: string): Promise<void> {
-  const run = await startRun(t, { bin, args: quick, timeoutMs });
+  const run = await startRun(t, { bin, args: [...quick, '--insecure'], timeoutMs });
   const flags = ['--connect', await run.endpoint(), '--backend', 'wasm', '--recipe', tinyRecipe];
   const program = join(other, '../../../worker/bin/worker.js');
   const worker = launch(t, [process.execPath, program, ...flags]);

@@ -35,7 +35,7 @@ describe('connection floods', () => {
 
   test("oversized frames end their connection without changing the run's result", async (t) => {
     const run = await startRun(t, {
-      args: [...quick, ...spawnOne, '--carrier', 'inline', '--steps', String(steps)],
+      args: [...quick, ...spawnOne, '--carrier', 'inline', '--insecure', '--steps', String(steps)],
     });
     const stranger = new Dealer({ routingId: 'stranger', linger: 0 });
     t.after(() => stranger.close());

@@ -50,7 +50,7 @@ export async function makeNetwork(t: TestContext): Promise<Network> {
   return {
     args: [
       ...(traitsAsked.includes('mesh') ? ['--topology', 'mesh'] : []),
-      ...(directory === undefined ? [] : ['--keys', directory]),
+      ...(directory === undefined ? ['--insecure'] : ['--keys', directory]),
     ],
     link: traitsAsked.includes('slow') ? { bytesPerSecond: 125_000_000, delayMs: 10 } : {},
     keys: directory === undefined ? undefined : await keysIn(directory),

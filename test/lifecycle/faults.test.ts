@@ -238,7 +238,9 @@ describe('faults', { concurrency: 2, skip: needsProc }, () => {
   });
 
   test('refuses workers with a wrong recipe, protocol or duplicate name, and keeps training', async (t) => {
-    const run = await startRun(t, { args: [...quick, '--workers', '2', '--steps', String(steps)] });
+    const run = await startRun(t, {
+      args: [...quick, '--workers', '2', '--insecure', '--steps', String(steps)],
+    });
     const endpoint = await run.endpoint();
     const changed = await startWorker(t, run, [
       '--name',

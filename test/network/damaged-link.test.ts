@@ -37,6 +37,8 @@ async function runOver(
   const run = await startRun(t, {
     args: [
       ...quick,
+      // With keys, a damaged message ends its connection.
+      '--insecure',
       '--carrier',
       'inline',
       '--topology',

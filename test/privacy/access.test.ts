@@ -1,9 +1,9 @@
-/** Who can join a private run and read its pages, if no flag says so. */
+/** Who can join a run, and read the pages of a private one, if no flag says so. */
 import assert from 'node:assert/strict';
-import { readdir, writeFile } from 'node:fs/promises';
+import { copyFile, mkdir, readdir, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { describe, test, type TestContext } from 'node:test';
-import { readToken, silentLogger } from '@lockstep/shared';
+import { defaultKeyFolders, readToken, silentLogger } from '@lockstep/shared';
 import { openDefaultKeys } from '../../packages/coordinator/src/machine/keys/default-keys.ts';
 import {
   eventually,
@@ -17,14 +17,16 @@ import {
 } from '../support/harness.ts';
 import { freePort } from '../support/processes.ts';
 import { eventsNamed } from '../support/scenarios.ts';
+import { windowsDisk } from '../support/windows-disk.ts';
 
 const ordinary = ['--steps', '2', '--grid-every', '0', '--workers', '1'];
 const secretly = [...ordinary, '--epsilon', '3'];
 
 /** Stands for an account, by its folder of settings. */
-async function account(t: TestContext) {
+async function account(t: TestContext, onDisk: typeof windowsDisk = () => ({})) {
   const folder = await temporaryDirectory(t);
-  const environment = { XDG_CONFIG_HOME: join(folder, 'config') };
+  const settings = join(folder, 'config');
+  const environment = { ...onDisk(settings), XDG_CONFIG_HOME: settings };
   const work = (endpoint: string, ...args: string[]): Program =>
     start(
       t,
@@ -44,10 +46,10 @@ function become(t: TestContext, { environment }: Awaited<ReturnType<typeof accou
 const statusOf = async (run: Run, headers = {}): Promise<number> =>
   (await fetch(`${await run.metricsUrl()}/status`, { headers })).status;
 
-describe('access to a private run', { concurrency: false }, () => {
+describe('access to a run', { concurrency: false }, () => {
   test('is refused to other accounts, until they have the key that they are told of', async (t) => {
     const [owner, stranger, colleague] = [await account(t), await account(t), await account(t)];
-    const run = await startRun(t, { args: secretly, environment: owner.environment });
+    const run = await startRun(t, { args: ordinary, environment: owner.environment });
     const endpoint = await run.endpoint();
     become(t, colleague);
     await openDefaultKeys(false, silentLogger);
@@ -56,11 +58,29 @@ describe('access to a private run', { concurrency: false }, () => {
       assert.match(worker.output(), /Give --key FILE.*lockstep\/keys\/worker\.key/);
     }
     assert.deepEqual(await eventsNamed(run, 'worker-joined'), []);
-    const token = await readToken(join(owner.keys, 'metrics.token'));
-    assert.equal(await statusOf(run), 401);
-    assert.equal(await statusOf(run, { authorization: `Bearer ${token}` }), 200);
+    assert.equal(await statusOf(run), 200);
+    await eventually(run, 'a warning', () => /it has no key.*older release/.test(run.output()));
+    for (const [{ environment }, code] of [
+      [owner, 0],
+      [stranger, 15],
+    ] as const) {
+      const doctor = start(t, 'coordinator', ['doctor', '--connect', endpoint], environment);
+      assert.equal((await within(doctor, 'its end', doctor.exited)).code, code);
+    }
 
-    stranger.work(endpoint, '--key', join(owner.keys, 'worker.key'));
+    const copy = join(await temporaryDirectory(t), 'worker.key');
+    await copyFile(join(owner.keys, 'worker.key'), copy);
+    stranger.work(endpoint, '--key', copy);
+    await run.completed();
+  });
+
+  test('needs a token for the pages of a private one', async (t) => {
+    const owner = await account(t);
+    const run = await startRun(t, { args: secretly, environment: owner.environment });
+    assert.equal(await statusOf(run), 401);
+    const token = await readToken(join(owner.keys, 'metrics.token'));
+    assert.equal(await statusOf(run, { authorization: `Bearer ${token}` }), 200);
+    owner.work(await run.endpoint());
     await run.completed();
     const watching = start(t, 'coordinator', ['watch', run.directory, '--metrics-port', '0']);
     const [page] = await eventually(watching, 'a link', () =>
@@ -75,11 +95,12 @@ describe('access to a private run', { concurrency: false }, () => {
     const workers = [work(bind, '--persistent'), work(bind, '--persistent')];
     for (const worker of workers)
       await eventually(worker, 'its start', () => /Looking for/.test(worker.output()));
-    for (const flags of [ordinary, secretly, ordinary]) {
+    const open = [...ordinary, '--insecure'];
+    for (const flags of [open, ordinary, open]) {
       const args = [...flags, '--workers', '2', '--topology', 'mesh'];
       const run = await startRun(t, { args, bind, environment });
       await run.completed();
-      if (flags === secretly) assert.doesNotMatch(run.output(), /was refused/);
+      if (flags === ordinary) assert.doesNotMatch(run.output(), /was refused/);
     }
   });
 
@@ -90,15 +111,27 @@ describe('access to a private run', { concurrency: false }, () => {
     await run.completed();
   });
 
-  test('needs no writable home with --spawn', async (t) => {
+  test('needs neither a writable home nor one with modes', async (t) => {
+    const [homeless, onWindowsDisk] = [await account(t), await account(t, windowsDisk)];
+    await writeFile(homeless.environment.XDG_CONFIG_HOME, 'no folder');
+    await mkdir(onWindowsDisk.environment.XDG_CONFIG_HOME);
+    for (const { environment, work } of [homeless, onWindowsDisk]) {
+      const run = await startRun(t, { args: ordinary, environment });
+      const stranger = (await account(t)).work(await run.endpoint());
+      assert.equal((await within(stranger, 'its end', stranger.exited)).code, 15);
+      work(await run.endpoint());
+      await run.completed();
+    }
+  });
+
+  test('is left to spawned workers if no folder can hold keys', async (t) => {
     const user = await account(t);
-    const { environment } = user;
-    await writeFile(environment.XDG_CONFIG_HOME, 'no folder');
-    const args = [...secretly, '--spawn', '--backend', 'wasm'];
-    const run = await startRun(t, { args, environment });
+    await writeFile(user.environment.XDG_CONFIG_HOME, 'no folder');
+    become(t, user);
+    await writeFile(defaultKeyFolders()[1], 'no folder');
+    const run = await startRun(t, { args: [...ordinary, '--spawn', '--backend', 'wasm'] });
     await run.completed();
     assert.match(run.output(), /Only this run's own workers can join/);
-    become(t, user);
     await assert.rejects(openDefaultKeys(false, silentLogger), /XDG_CONFIG_HOME/);
   });
 

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { chmod, readdir, readFile, rename, stat, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { describe, test, type TestContext } from 'node:test';
-import { defaultKeyFolder, type Privacy, readToken } from '@lockstep/shared';
+import { defaultKeyFolders, type Privacy, readToken } from '@lockstep/shared';
 import { tinyChats, writeTinyLlama } from '../../packages/models/src/families/llama/testing.ts';
 import { isLong } from '../support/form.ts';
 import {
@@ -41,7 +41,7 @@ describe('differentially private runs', () => {
       args: [...args, '--spawn', '--backend', 'jit', '--workers', '2', '--checkpoint-every', '2'],
     });
     const metrics = `${await killed.metricsUrl()}/metrics`;
-    const token = await readToken(join(defaultKeyFolder(), 'metrics.token'));
+    const token = await readToken(join(defaultKeyFolders()[0], 'metrics.token'));
     const headers = { authorization: `Bearer ${token}` };
     await eventually(killed, 'the budget in the metrics', async () =>
       (await (await fetch(metrics, { headers })).text()).includes(

@@ -98,6 +98,9 @@ function optionsOf({ run, earlyStopping, checkpointEveryMs, ...settings }: Setti
   } as const;
 }
 
+/** The simulated network has no handshakes, and the default keys would be on the real disk. */
+const withoutKeys = { insecure: true };
+
 /** Checks that the options, or on a resume those of config.json, have reached the state machine. */
 function checkPlan({ settings }: World, plan: Plan): void {
   const { workersWanted, minWorkers, auditRate, checkpointEverySteps, checkpointEveryMs } =
@@ -120,7 +123,9 @@ function checkPlan({ settings }: World, plan: Plan): void {
 async function train(world: World, program: TrainingProgram, ledger: Ledger): Promise<End> {
   const { coordinator, settings, random } = world;
   const options = coordinator.term > 0 && random.chance(50) ? {} : optionsOf(settings);
-  const request = await readRequest(commandLineOf({ ...options, runDir: runPath, resume: true }));
+  const request = await readRequest(
+    commandLineOf({ ...options, runDir: runPath, resume: true, ...withoutKeys }),
+  );
   const summary = await runTraining(request, program);
   checkOutcome(ledger, summary === undefined ? 'stopped' : 'completed');
   if (summary === undefined) return 'stopped';
@@ -144,7 +149,16 @@ async function drivePool(world: World, program: TrainingProgram): Promise<End> {
   const { log, logFile } = program;
   const run = { ...reference.settings, onNonfinite: settings.run.onNonfinite };
   const { workers, minWorkers, audit, topology, wire, seed } = optionsOf(settings);
-  const options = { ...defaultsOf(optionTable), workers, minWorkers, audit, topology, wire, seed };
+  const options = {
+    ...defaultsOf(optionTable),
+    ...withoutKeys,
+    workers,
+    minWorkers,
+    audit,
+    topology,
+    wire,
+    seed,
+  };
   const watched = { path: runPath, logFile, samples: dataset.count, onBegin() {} };
   const first = { recipe, run };
   const setup = { options, runId: 'pool', first, recipeFile: undefined, watched };

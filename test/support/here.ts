@@ -9,7 +9,13 @@ import { readFile } from 'node:fs/promises';
 import { hostname } from 'node:os';
 import { join } from 'node:path';
 import type { TestContext } from 'node:test';
-import { silentLogger, type Stop, systemClock } from '@lockstep/shared';
+import {
+  connectToCoordinator,
+  type CoordinatorClient,
+  silentLogger,
+  type Stop,
+  systemClock,
+} from '@lockstep/shared';
 import { runTraining } from '../../packages/coordinator/src/session/train.ts';
 import { parseCommandLine } from '../../packages/coordinator/src/options/command-line.ts';
 import { createConsole } from '../../packages/coordinator/src/reporting/console.ts';
@@ -24,10 +30,6 @@ import type { Ballot } from '../../packages/worker/src/mesh/bucket-vote.ts';
 import { createMesh } from '../../packages/worker/src/mesh/mesh.ts';
 import { openListener } from '../../packages/worker/src/mesh/listener.ts';
 import { runWorker } from '../../packages/worker/src/runtime.ts';
-import {
-  connectToCoordinator,
-  type CoordinatorClient,
-} from '../../packages/worker/src/wire/connect-to-coordinator.ts';
 import { createSharing } from '../../packages/worker/src/wire/sharing.ts';
 import { jit, usualBackend, wasm } from './numerics.ts';
 import {
@@ -215,7 +217,7 @@ async function work(
     },
     openMesh: async () =>
       createMesh(
-        await openListener(endpoint, peer, client.key()),
+        await openListener(endpoint, peer, client.key() !== undefined),
         systemClock,
         ballot && { newBallot: () => ballot },
       ),

@@ -3,6 +3,8 @@ import { hostname } from 'node:os';
 import {
   type BackendName,
   backendTable,
+  connectToCoordinator,
+  type CoordinatorClient,
   createLogger,
   errorTable,
   killFirst,
@@ -26,7 +28,6 @@ import { choosePort } from './metrics/choose-port.ts';
 import { openBackend } from './backend/open-backend.ts';
 import { defaultName, resolveOptions } from './options/resolve-options.ts';
 import { runWorker } from './runtime.ts';
-import { connectToCoordinator, type CoordinatorClient } from './wire/connect-to-coordinator.ts';
 import { createSharing } from './wire/sharing.ts';
 
 async function main(): Promise<number> {
@@ -86,8 +87,8 @@ async function main(): Promise<number> {
         address,
       };
       const shown = client.key();
-      const listener = await openListener(options.connect, peer, shown, where);
-      // A persistent worker may go from a run without keys to a private one, and back.
+      const listener = await openListener(options.connect, peer, shown !== undefined, where);
+      // A persistent worker may go from a run with keys to one without, and back.
       const hasMoved = async (): Promise<boolean> => client.key() !== shown || listener.hasMoved();
       return createMesh({ ...listener, hasMoved }, systemClock);
     },

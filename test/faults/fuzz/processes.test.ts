@@ -79,7 +79,7 @@ const residentBytes = async (run: Run): Promise<number> => {
 describe('hostile frames and real processes', { concurrency: false }, () => {
   test('a run flooded with garbage trains to the same weights', async (t) => {
     const run = await startRun(t, {
-      args: [...quick, ...spawnTwo, '--carrier', 'inline', ...endless],
+      args: [...quick, ...spawnTwo, '--carrier', 'inline', '--insecure', ...endless],
     });
     await stepsDone(run, 2);
     const before = await residentBytes(run);

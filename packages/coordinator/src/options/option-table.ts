@@ -334,8 +334,7 @@ const changeableTable = {
   },
   keys: {
     group: 'workers',
-    defaultDescription:
-      'yours in ~/.config/lockstep/keys with --epsilon; else whoever reaches --bind can join',
+    defaultDescription: 'yours in ~/.config/lockstep/keys, for workers on this machine',
     describe:
       'Folder of keys made by `coordinator keys`. Only workers with one of them can join, and messages are encrypted',
     check: filePath,
@@ -344,7 +343,7 @@ const changeableTable = {
     group: 'workers',
     default: 'all',
     describe:
-      'What --keys encrypts. control: everything except tensors, which use the next port, where others can read but not change them',
+      'What keys encrypt. control: everything except tensors, which use the next port, where others can read but not change them',
     check: choice(encryptionChoices),
   },
   privacySecret: {
@@ -357,7 +356,7 @@ const changeableTable = {
   insecure: {
     group: 'workers',
     describe:
-      'Let other hosts connect to --bind without keys, and open the ports of a private run. Whoever reaches them can join the run',
+      'Use no keys: whoever reaches --bind can join the run. A private run also opens its pages',
     check: truth,
   },
   metricsPort: {

@@ -43,6 +43,7 @@ export interface Addresses {
 export interface Announcement {
   readonly addresses: Addresses;
   readonly options: Pick<Options, 'bind' | 'data' | 'metricsPort' | 'spawn'> &
+    Partial<Pick<Options, 'epsilon'>> &
     Invitation['options'];
   readonly devices: Invitation['devices'];
   readonly prepared: PreparedRun;
@@ -132,9 +133,13 @@ export function announceAddresses(
       msg`${option({ bind })} is ${endpoint} on this machine (see /etc/hosts), which other hosts cannot reach. To let them join, use ${option({ bind: bind.replace(/\/\/.*:/, '//0.0.0.0:') })}, or this machine's address in their network.`,
     );
   if (hasKeys) log.info('Only workers with a key can join (--key), and messages are encrypted.');
-  else if (defaultKeys !== undefined)
+  else if (defaultKeys !== undefined && options.epsilon !== undefined)
     log.info(
       `Only you can join this run or read its pages. Workers of other accounts need --key with a copy of worker.key, and Prometheus needs metrics.token, both in ${defaultKeys}.`,
+    );
+  else if (defaultKeys !== undefined && !spawn)
+    log.info(
+      `Only you can join this run. Workers of other accounts or containers need --key with a copy of worker.key in ${defaultKeys}.`,
     );
   else if (leavesHost(endpoint))
     log.warn(

@@ -31,8 +31,8 @@ export function dryRun(
       options,
       origin: { resumes },
     } = planned;
-    // Checks the keys and the token that are given. The default ones of a private run would be written.
-    await readAccess({ ...options, epsilon: undefined }, log);
+    // Checks the keys and the token that are given. The default ones would be written.
+    await readAccess({ ...options, epsilon: undefined, insecure: true }, log);
     const stored = withStoredBases(planned);
     const start = await (resumes === undefined
       ? planNewStart(stored, log)

@@ -73,24 +73,29 @@ export interface Access {
   readonly metricsToken: string | undefined;
 }
 
-/** A private run is its user's alone, unless `--insecure` says otherwise. */
+/**
+ * Only its user can join a run, or read the pages of a private one, unless `--insecure` says
+ * otherwise.
+ */
 export async function readAccess(options: Options, log: Logger): Promise<Access> {
-  const isClosed = options.epsilon !== undefined && !options.insecure;
-  const keys =
-    options.keys === undefined
-      ? isClosed
-        ? await openDefaultKeys(options.spawn, log)
-        : undefined
-      : await openRunKeys(options.keys, log);
+  const keys = await openKeys(options, log);
   if (options.metricsToken !== undefined)
     return { keys, metricsToken: await readToken(options.metricsToken) };
-  if (!isClosed) return { keys, metricsToken: undefined };
-  const file = keys?.directory && keyFilesIn(keys.directory).token;
+  if (keys === undefined || options.epsilon === undefined) return { keys, metricsToken: undefined };
+  const file = keys.directory && keyFilesIn(keys.directory).token;
   // Without a file, only the printed link opens the pages.
   return {
     keys,
     metricsToken: file && (await exists(file)) ? await readToken(file) : createToken(),
   };
+}
+
+async function openKeys(
+  { keys, insecure, spawn }: Options,
+  log: Logger,
+): Promise<RunKeys | undefined> {
+  if (keys !== undefined) return openRunKeys(keys, log);
+  return insecure ? undefined : openDefaultKeys(spawn, log);
 }
 
 export function createHost(

@@ -1,4 +1,5 @@
 import {
+  canShareMemory,
   type HandshakeRefusal,
   listen,
   type ListenOptions,
@@ -13,10 +14,13 @@ import type { Options } from '../options/option-table.ts';
 import type { RunKeys } from '../machine/keys/run-keys.ts';
 
 interface Listening extends Pick<ListenOptions, 'whenNeeded'> {
-  readonly options: Pick<Options, 'bind' | 'encrypt'>;
+  readonly options: Pick<Options, 'bind' | 'carrier' | 'encrypt' | 'keys' | 'spawn'>;
   readonly keys: RunKeys | undefined;
   readonly log: Logger;
 }
+
+/** A worker that has not come back with a key after this time has none. */
+const keyTimeoutMs = 10_000;
 
 /** Opens the address at which workers connect. With `keys`, only those with a key can. */
 export async function listenForWorkers(
@@ -24,17 +28,37 @@ export async function listenForWorkers(
   count: NonNullable<ListenOptions['refused']>,
 ): Promise<ZmqServer> {
   const logRefusal = createRefusalLog(keys, log);
-  const refused = (why: HandshakeRefusal): void => {
-    // The user's own workers ask without a key first.
-    if (why === 'other-mechanism' && keys?.isDefault === true) return;
+  const report = (why: HandshakeRefusal): void => {
     count(why);
     logRefusal(why);
   };
-  if (keys === undefined) return listen(options.bind, { refused, whenNeeded });
+  if (keys === undefined) return listen(options.bind, { refused: report, whenNeeded });
+  // The user's own workers ask without a key first, and then show the default one.
+  let awaitingKey: NodeJS.Timeout | undefined;
+  const stopAwaiting = (): void => {
+    clearTimeout(awaitingKey);
+    awaitingKey = undefined;
+  };
+  const reportKeyless = (): void => {
+    stopAwaiting();
+    report('other-mechanism');
+  };
   const transport = await listenWithKeys(options.bind, {
-    keys: keys.server,
-    encryption: options.encrypt,
-    refused,
+    keys: {
+      secretKey: keys.server.secretKey,
+      allows(publicKey) {
+        stopAwaiting();
+        return keys.server.allows(publicKey);
+      },
+    },
+    ...(sendsTensorsLocally(options)
+      ? { encryption: 'control', isLocal: true }
+      : { encryption: options.encrypt }),
+    refused(why) {
+      if (why !== 'other-mechanism' || keys.isDefault !== true) report(why);
+      else awaitingKey ??= setTimeout(reportKeyless, keyTimeoutMs).unref();
+    },
+    whenNeeded,
   });
   // ZeroMQ cannot break one connection alone. If this fails, no worker can join any more.
   const dropAll = () =>
@@ -45,6 +69,16 @@ export async function listenForWorkers(
   return transport;
 }
 
+/**
+ * Whether tensors go to the coordinator's own workers in messages, as on macOS. Encrypting them
+ * would add a fifth to a step, and only an administrator can read the loopback interface. A run with
+ * keys but without `--keys` listens nowhere else.
+ */
+function sendsTensorsLocally({ bind, carrier, keys, spawn }: Listening['options']): boolean {
+  if (!spawn || keys !== undefined || !bind.startsWith('tcp:')) return false;
+  return carrier === 'inline' || !canShareMemory();
+}
+
 /** A worker with the wrong coordinator's key tries again twice a second. */
 const repeatAfterMs = 60_000;
 
@@ -53,14 +87,14 @@ function createRefusalLog(keys: RunKeys | undefined, log: Logger): (why: Handsha
   const hasKeys = keys !== undefined;
   const remedy =
     keys?.isDefault === true
-      ? `Give it --key with a copy of worker.key in ${keys.directory}.`
+      ? `If it runs under another account or in a container, give it --key with a copy of worker.key in ${keys.directory}. If it is of an older release, upgrade it.`
       : msg`Give it --key with a copy of a worker key from the folder of ${option('keys')}.`;
   const sentences: Partial<Record<HandshakeRefusal, UserMessage>> = {
     'unknown-key': msg`its key is revoked, or was never added. ${remedy}`,
     'wrong-coordinator-key': msg`its key belongs to another coordinator. ${remedy}`,
     'other-mechanism': hasKeys
       ? msg`it has no key. ${remedy}`
-      : msg`it has a key, and this run uses none. Drop its --key, or give the coordinator ${option('keys')}.`,
+      : msg`it has a key, and this run uses none. Drop its --key, or the coordinator's ${option('insecure')}.`,
   };
   const loggedMs = new Map<HandshakeRefusal, number>();
   return (why) => {

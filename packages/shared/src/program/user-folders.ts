@@ -20,8 +20,7 @@ export function cacheFolderOfUser(): string {
   return process.env['XDG_CACHE_HOME'] || join(homeFolder() ?? '/', '.cache');
 }
 
-/** The folder of the keys with which a user's private runs and workers know each other by default. */
-export function defaultKeyFolder(): string {
-  const settings = process.env['XDG_CONFIG_HOME'] || join(homeFolder() || '/', '.config');
-  return join(settings, 'lockstep', 'keys');
+/** The user's folder for settings. Without a home folder, only an administrator can write to it. */
+export function settingsFolderOfUser(): string {
+  return process.env['XDG_CONFIG_HOME'] || join(homeFolder() || '/', '.config');
 }

@@ -1,14 +1,13 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { createKeyPair, systemClock } from '@lockstep/shared';
+import { systemClock } from '@lockstep/shared';
 import { createLinks } from './links.ts';
 import { openListener } from './listener.ts';
 
 test('a mesh peer that connects too early is admitted once its key is known', async (t) => {
-  const key = { ...createKeyPair(), serverKey: createKeyPair().publicKey };
-  const early = await openListener('ipc://x', 'early', key);
-  const late = await openListener('ipc://x', 'late', key);
+  const early = await openListener('ipc://x', 'early', true);
+  const late = await openListener('ipc://x', 'late', true);
   let refusals = 0;
   const links = createLinks(
     (contact, events) =>

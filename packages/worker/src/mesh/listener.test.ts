@@ -7,7 +7,7 @@ async function open(
   coordinator: string,
   options: ListenerOptions = {},
 ): Promise<MeshListener> {
-  const listener = await openListener(coordinator, 'worker', undefined, options);
+  const listener = await openListener(coordinator, 'worker', false, options);
   t.after(() => listener.server.close(0));
   return listener;
 }

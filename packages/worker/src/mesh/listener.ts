@@ -8,7 +8,6 @@ import { lookup } from 'node:dns/promises';
 import { isIPv6 } from 'node:net';
 import {
   type ClientEvents,
-  type ClientKeys,
   type ClientTransport,
   connect,
   connectWithKey,
@@ -57,13 +56,13 @@ export interface ListenerOptions {
 }
 
 /**
- * Opens the port at which other workers of the mesh connect. `coordinator`: its address. `key`:
- * this worker's key for the run, if it has keys.
+ * Opens the port at which other workers of the mesh connect. `coordinator`: its address.
+ * `hasKeys`: whether only admitted workers may connect, which is so unless the run is `--insecure`.
  */
 export async function openListener(
   coordinator: string,
   peer: PeerId,
-  key: ClientKeys | undefined,
+  hasKeys: boolean,
   {
     encryption = 'all',
     wildcard,
@@ -72,7 +71,7 @@ export async function openListener(
     target = () => coordinator,
   }: ListenerOptions = {},
 ): Promise<MeshListener> {
-  const own = key === undefined ? undefined : createKeyPair();
+  const own = hasKeys ? createKeyPair() : undefined;
   let admitted = new Set<string | undefined>();
   const keys = own && {
     secretKey: own.secretKey,

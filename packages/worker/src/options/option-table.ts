@@ -28,7 +28,7 @@ export const optionTable = {
   },
   key: {
     describe:
-      'Key file, if the coordinator has --keys. The file must be readable only by its owner (-: standard input)',
+      'Key file, if the coordinator has --keys or runs under another account. The file must be readable only by its owner (-: standard input)',
     check: filePath,
   },
   gpu: {

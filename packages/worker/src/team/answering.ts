@@ -34,7 +34,7 @@ export function createAnswering(
   const { warn } = createLogger({ level: 'warn' });
   // On this host alone, as for a coordinator that is no network's.
   const openMesh = async (peer: string): Promise<Mesh> =>
-    createMesh(await openListener('', peer, undefined), systemClock);
+    createMesh(await openListener('', peer, true), systemClock);
   const replicas = createReplicaAnswering({ sharing, openMesh, clock: systemClock, warn });
   let backend: Backend;
   let settings: RunSettings;

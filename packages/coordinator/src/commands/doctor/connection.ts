@@ -2,7 +2,7 @@
 import { randomBytes } from 'node:crypto';
 import {
   type ClientKeys,
-  connect,
+  connectToCoordinator,
   describeObstacle,
   diagnose,
   type ErrorCode,
@@ -28,11 +28,11 @@ export async function tryConnection(
   const unreachable = (reason: string): void => end({ code: 'coordinator-unreachable', reason });
   async function examine(): Promise<void> {
     if (splitEndpoint(endpoint) === undefined) return end(undefined);
-    const { obstacle, endpoint: found } = await diagnose(client.target!());
+    const { obstacle, endpoint: found } = await diagnose(client.target());
     if (obstacle === undefined) end(undefined);
     else unreachable(describeObstacle({ endpoint: found, obstacle }));
   }
-  const client = connect(
+  const client = connectToCoordinator(
     endpoint,
     randomBytes(8).toString('hex'),
     {

@@ -25,6 +25,8 @@ const oneWorker = {
   topology: 'star',
   bind: 'tcp://127.0.0.1:0',
   keys: undefined,
+  insecure: false,
+  encrypt: 'all',
   metricsHost: '127.0.0.1',
   metricsToken: undefined,
   // The worker first builds the networks, and loads their bases.

@@ -5,7 +5,7 @@
 import { rewordForScript, warnOnce } from '../notices.ts';
 import type { FitOptions } from '../options.ts';
 import { ModelLabels } from './model-labels.ts';
-import { isInBackground, ScriptPool } from './script-pool.ts';
+import { ScriptPool } from './script-pool.ts';
 import type { Turn, TurnRequest } from './turn.ts';
 
 /** The options that may differ between the calls on one pool. */
@@ -18,8 +18,6 @@ const callOptions: ReadonlySet<string> = new Set<keyof FitOptions>([
 ]);
 /** After this time idle local workers end, which frees their memory and their GPUs. */
 const idleMs = 60_000;
-/** After this time idle local workers end if their pool keeps the script from ending. */
-const foregroundIdleMs = 1000;
 /** Most pools that are remembered, and so most that a script can alternate between. */
 const maximumPools = 4;
 
@@ -86,10 +84,10 @@ export class SharedPool {
     if (!this.isIdle || started === undefined) return;
     started.setNeeded(false);
     // Workers that the user has started would not come back.
-    if (options.spawn === false && isInBackground(options)) return;
+    if (options.spawn === false) return;
     // A script that computes for longer than that has made its next call before the second timer.
     const close = (): void => void (this.idleTimer = setTimeout(() => void this.close(), 100));
-    this.idleTimer = setTimeout(close, isInBackground(options) ? idleMs : foregroundIdleMs).unref();
+    this.idleTimer = setTimeout(close, idleMs).unref();
   }
 
   /** Calls `work` when earlier turns are over, and the workers are ready for this model. */

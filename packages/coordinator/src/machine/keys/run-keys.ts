@@ -83,6 +83,7 @@ export async function openRunKeys(directory: string, log: Logger): Promise<RunKe
   const { publicKey, secretKey } = await readCoordinatorKey(files.coordinator);
   const spawned: ClientKeys = { ...createKeyPair(), serverKey: publicKey };
   let authorized = await readAuthorizedWorkers(files.authorized);
+  let onChange = (): void => {};
 
   async function readAgain(revoked: () => void): Promise<void> {
     const before = authorized;
@@ -111,12 +112,11 @@ export async function openRunKeys(directory: string, log: Logger): Promise<RunKe
     },
     spawned: workerKeyText(spawned),
     directory,
-    watch: (revoked: () => void) =>
-      void watchFile(
-        files.authorized,
-        { interval: lookEveryMs, persistent: false },
-        () => void readAgain(revoked),
-      ),
-    close: () => unwatchFile(files.authorized),
+    watch(revoked: () => void) {
+      onChange = () => void readAgain(revoked);
+      watchFile(files.authorized, { interval: lookEveryMs, persistent: false }, onChange);
+    },
+    // Other pools of a script may watch the same file.
+    close: () => unwatchFile(files.authorized, onChange),
   };
 }

@@ -41,6 +41,9 @@ let loaded: { readonly calls: SystemCalls | undefined } | undefined;
 /** Loads native code at the first call: a process that shares no memory needs none. */
 const systemCalls = () => (loaded ??= { calls: loadCalls() }).calls;
 
+/** Whether this system and installation can share memory between processes. */
+export const canShareMemory = (): boolean => systemCalls() !== undefined;
+
 /** Has the simulator's calls used in place of the system's, or with undefined those again. */
 export function useSystemCalls(calls: SystemCalls | undefined): void {
   loaded = calls && { calls };

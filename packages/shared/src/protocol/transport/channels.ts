@@ -107,21 +107,31 @@ function takeInTurn(
   else session.turns.take(() => deliver(pieces), byteLengthOf(pieces));
 }
 
+interface KeyedListenOptions extends ListenOptions {
+  readonly keys: ServerKeys;
+  readonly encryption: Encryption;
+  /** Whether the channel for tensors may have any free port, since no firewall has to know it. */
+  readonly isLocal?: boolean;
+}
+
 export async function listenWithKeys(
   endpoint: string,
-  {
-    encryption,
-    ...options
-  }: ListenOptions & { readonly keys: ServerKeys; readonly encryption: Encryption },
+  { encryption, isLocal = false, ...options }: KeyedListenOptions,
 ): Promise<ZmqServer> {
   const encrypted = await listen(endpoint, options);
   let password = newSecret();
   // Use the port after the encrypted channel's, or any free port if that one was given as 0.
-  const at = endpoint.replace(/:([1-9]\d*)$/, (_, port: string) => `:${Number(port) + 1}`);
+  const at = endpoint.replace(
+    /:([1-9]\d*)$/,
+    (_, port: string) => `:${isLocal ? 0 : Number(port) + 1}`,
+  );
   const listening =
     encryption === 'all'
       ? undefined
-      : listen(at, { keys: { accepts: (shown) => shown === password } });
+      : listen(at, {
+          keys: { accepts: (shown) => shown === password },
+          whenNeeded: options.whenNeeded,
+        });
   const second = await listening?.catch(async (error: unknown) => {
     await encrypted.close(0);
     throw error;

@@ -5,6 +5,7 @@
  * everybody (`zapEnforceDomain`).
  */
 import { Context, curveKeyPair, type Event, Reply } from 'zeromq';
+import { withPauses } from './socket-messages.ts';
 
 /**
  * A public key and its secret one, in Z85 (ZeroMQ RFC 32): 40 printable characters for 32 bytes.
@@ -82,20 +83,28 @@ export type ServerSecurity = Awaited<ReturnType<typeof createServerSecurity>>;
 /**
  * Creates the ZAP handler, which tells ZeroMQ whether a client may connect. It gets its own
  * context, since a context has only one handler, and a process may listen at several addresses.
+ * For `whenNeeded`, see `ListenOptions`.
  */
-export async function createServerSecurity(who: ServerKeys | ServerPassword) {
+export async function createServerSecurity(
+  who: ServerKeys | ServerPassword,
+  whenNeeded?: () => Promise<void>,
+) {
   const context = new Context();
   const handler = new Reply({ context, linger: 0 });
   await handler.bind(handlerAddress);
-  void answer(handler, who);
+  void answer(handler, whenNeeded === undefined ? handler : withPauses(handler, whenNeeded), who);
   const mechanism =
     'accepts' in who ? { plainServer: true } : { curveServer: true, curveSecretKey: who.secretKey };
   const options = { context, ...mechanism, zapDomain: domain, zapEnforceDomain: true };
   return { options, close: () => handler.close() };
 }
 
-async function answer(handler: Reply, who: ServerKeys | ServerPassword): Promise<void> {
-  for await (const [, request, , , , mechanism, ...credentials] of handler) {
+async function answer(
+  handler: Reply,
+  requests: AsyncIterable<Buffer[]>,
+  who: ServerKeys | ServerPassword,
+): Promise<void> {
+  for await (const [, request, , , , mechanism, ...credentials] of requests) {
     if (handler.closed) return;
     const isAllowed = isKnown(String(mechanism), credentials, who);
     await handler.send([

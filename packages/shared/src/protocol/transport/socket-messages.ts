@@ -1,6 +1,6 @@
 /** Messages in and out of ZeroMQ's sockets, which `zmq.ts` opens and closes. */
 import { setImmediate as nextTurn } from 'node:timers/promises';
-import type { Dealer, Router } from 'zeromq';
+import type { Dealer, Reply, Router } from 'zeromq';
 import { free } from '../../numbers/tensor/free.ts';
 import { createBacklog, messageBytes } from './backlog.ts';
 import { byteLengthOf, cut } from './pieces.ts';
@@ -166,14 +166,17 @@ async function receive(
 const quietMs = 50;
 
 /** Yields a socket's messages, and awaits `pause` whenever none has come for a while. */
-async function* withPauses(router: Router, pause: () => Promise<void>): AsyncIterable<Buffer[]> {
-  router.receiveTimeout = quietMs;
-  while (!router.closed) {
-    const message = await router.receive().catch((error: NodeJS.ErrnoException) => {
+export async function* withPauses(
+  socket: Router | Reply,
+  pause: () => Promise<void>,
+): AsyncIterable<Buffer[]> {
+  socket.receiveTimeout = quietMs;
+  while (!socket.closed) {
+    const message = await socket.receive().catch((error: NodeJS.ErrnoException) => {
       if (error.code !== 'EAGAIN') throw error;
     });
     if (message !== undefined) yield message;
-    else if (!router.closed) await pause();
+    else if (!socket.closed) await pause();
   }
 }
 

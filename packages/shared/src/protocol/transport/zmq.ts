@@ -84,8 +84,8 @@ export interface ListenOptions {
   /** Called with the reason of every handshake that failed. */
   readonly refused?: (why: HandshakeRefusal) => void;
   /**
-   * For a socket without keys that must not keep the process alive, which a pending `receive`
-   * would. When messages pause, the socket stops reading until this promise resolves. `refused` is
+   * For a socket that must not keep the process alive, which a pending `receive` would. When
+   * messages or handshakes pause, it stops reading them until this promise resolves. `refused` is
    * not called.
    */
   readonly whenNeeded?: (() => Promise<void>) | undefined;
@@ -105,7 +105,7 @@ export async function listen(
 ): Promise<ZmqServer> {
   requireVersion();
   if (await isSocketTaken(endpoint)) throw inUse(endpoint);
-  const security = keys === undefined ? undefined : await createServerSecurity(keys);
+  const security = keys === undefined ? undefined : await createServerSecurity(keys, whenNeeded);
   const open = (at: string): Promise<Router> =>
     openRouter(at, security, whenNeeded === undefined ? refused : undefined);
   /** Closes the ZAP handler, which would keep the process alive. */
@@ -307,8 +307,8 @@ function reasonFor(
   if (refusal === 'unknown-key')
     return 'its key is not on the list of authorized workers: it was revoked, or never added.';
   if (keys !== undefined)
-    return 'it uses no keys. Drop --key, or start the coordinator with --keys.';
-  return 'it accepts only workers that have a key. Give --key FILE, a file that `coordinator keys` made for this run. For a private run without --keys, that is a copy of ~/.config/lockstep/keys/worker.key of the user who started it.';
+    return 'it uses no keys. Drop --key, or start the coordinator without --insecure.';
+  return 'it accepts only workers that have a key. Give --key FILE: your own copy (chmod 600) of ~/.config/lockstep/keys/worker.key of the user who started the run. If the coordinator has --keys, or prints another folder, copy worker.key from there.';
 }
 
 /**

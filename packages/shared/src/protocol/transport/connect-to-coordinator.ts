@@ -1,22 +1,13 @@
 /**
  * A worker's connection to its coordinator. Without `--key`, it shows the user's default key to a
- * coordinator of this machine that wants a key, and none to one that does not. The key is read only
- * then, so the worker may start before the coordinator that makes it.
+ * coordinator that wants a key, and none to one that does not. The key is read only then, so the
+ * worker may start before the coordinator that makes it.
  */
-import { join } from 'node:path';
-import {
-  type ClientEvents,
-  type ClientKeys,
-  type ClientTransport,
-  connect,
-  connectWithKey,
-  defaultKeyFolder,
-  type Encryption,
-  type KeyedClient,
-  leavesHost,
-  type PeerId,
-  readWorkerKey,
-} from '@lockstep/shared';
+import { readDefaultKey } from '../keys/default-key.ts';
+import { connectWithKey, type Encryption, type KeyedClient } from './channels.ts';
+import type { ClientKeys } from './curve.ts';
+import type { ClientEvents, ClientTransport, PeerId } from './transport.ts';
+import { connect } from './zmq.ts';
 
 export interface CoordinatorClient extends ClientTransport {
   target(): string;
@@ -32,7 +23,6 @@ export function connectToCoordinator(
   given: ClientKeys | undefined,
   warn?: (sentence: string) => void,
 ): CoordinatorClient {
-  const mayChange = given === undefined && !leavesHost(endpoint);
   let key = given;
   /** Why the worker has changed its key, until the coordinator lets it in. */
   let refusal: string | undefined;
@@ -58,7 +48,7 @@ export function connectToCoordinator(
       },
       refused(reason, why) {
         if (!isCurrent()) return;
-        if (mayChange && why === 'other-mechanism' && refusal === undefined)
+        if (given === undefined && why === 'other-mechanism' && refusal === undefined)
           changing = change(reason);
         else events.refused?.(reason, why);
       },
@@ -72,13 +62,10 @@ export function connectToCoordinator(
     changes += 1;
     refusal = reason;
     await client.close(0);
-    try {
-      key =
-        key === undefined ? await readWorkerKey(join(defaultKeyFolder(), 'worker.key')) : undefined;
-    } catch {
-      // This user has no default key, so the run is another's, or has keys of its own.
-      return events.refused?.(reason);
-    }
+    const hadKey = key !== undefined;
+    key = hadKey ? undefined : await readDefaultKey();
+    // This user has no default key, so the run is another's, or has keys of its own.
+    if (!hadKey && key === undefined) return events.refused?.(reason);
     if (!isClosed) client = open();
   }
 
