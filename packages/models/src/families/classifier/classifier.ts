@@ -8,10 +8,10 @@ import {
   type RecipeArguments,
   type Recipe,
   type LayersModel,
-  type Scalar,
   type Tensor,
   type Tf,
 } from '@lockstep/shared';
+import { classScores, heldOutClassScores } from '../../layers/class-scores.ts';
 
 const batchSize = 128;
 const features = 128;
@@ -37,7 +37,7 @@ function recipeFor({ data: { image, label }, samples }: RecipeArguments): Recipe
         inputs: ['image', 'label', 'dice'],
         loss({ tf, networks, image, label, dice }) {
           const [logits] = networks.classifier<[Tensor, Tensor]>(shifted(tf, image, dice));
-          const { loss, accuracy } = lossAndAccuracy(tf, logits, label);
+          const { loss, accuracy } = classScores(tf, logits, label);
           return { loss, metrics: { accuracy } };
         },
       },
@@ -47,7 +47,7 @@ function recipeFor({ data: { image, label }, samples }: RecipeArguments): Recipe
         name: 'test',
         inputs: ['image', 'label'],
         metrics: ({ tf, networks, image, label }) =>
-          lossAndAccuracy(tf, networks.classifier<[Tensor, Tensor]>(image)[0], label),
+          heldOutClassScores(tf, networks.classifier<[Tensor, Tensor]>(image)[0], label),
       },
     ],
     describe: {
@@ -108,15 +108,4 @@ function shifted(tf: Tf, images: Tensor, dice: Tensor): Tensor {
     tf.range(0, count, 1, 'int32'),
     [height, width],
   );
-}
-
-function lossAndAccuracy(
-  tf: Tf,
-  logits: Tensor,
-  label: Tensor,
-): { loss: Scalar; accuracy: Scalar } {
-  return {
-    loss: tf.losses.softmaxCrossEntropy(tf.oneHot(label, logits.shape[1]!), logits),
-    accuracy: tf.mean(tf.cast(tf.equal(tf.argMax(logits, 1), label), 'float32')),
-  };
 }

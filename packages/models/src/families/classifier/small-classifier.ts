@@ -3,13 +3,8 @@
  * every parameter, so it has few: 22,000 for MNIST. Its activations are tanh, which keeps gradients
  * short (Papernot et al. 2021, arXiv:2007.14191), and its batches are large.
  */
-import {
-  defineRecipe,
-  type LayersModel,
-  type Scalar,
-  type Tensor,
-  type Tf,
-} from '@lockstep/shared';
+import { defineRecipe, type LayersModel, type Tf } from '@lockstep/shared';
+import { classScores, heldOutClassScores } from '../../layers/class-scores.ts';
 
 export const smallClassifier = defineRecipe(
   ({ data: { image, label }, samples }) =>
@@ -26,7 +21,7 @@ export const smallClassifier = defineRecipe(
           updates: 'classifier',
           inputs: ['image', 'label'],
           loss({ tf, networks, image, label }) {
-            const { loss, accuracy } = lossAndAccuracy(tf, networks.classifier(image), label);
+            const { loss, accuracy } = classScores(tf, networks.classifier(image), label);
             return { loss, metrics: { accuracy } };
           },
         },
@@ -36,7 +31,7 @@ export const smallClassifier = defineRecipe(
           name: 'test',
           inputs: ['image', 'label'],
           metrics: ({ tf, networks, image, label }) =>
-            lossAndAccuracy(tf, networks.classifier(image), label),
+            heldOutClassScores(tf, networks.classifier(image), label),
         },
       ],
       predict: {
@@ -78,15 +73,4 @@ function network(tf: Tf, shape: readonly number[], classes: number): LayersModel
       layers.dense({ name: 'logits', units: classes }),
     ],
   });
-}
-
-function lossAndAccuracy(
-  tf: Tf,
-  logits: Tensor,
-  label: Tensor,
-): { loss: Scalar; accuracy: Scalar } {
-  return {
-    loss: tf.losses.softmaxCrossEntropy(tf.oneHot(label, logits.shape[1]!), logits),
-    accuracy: tf.mean(tf.cast(tf.equal(tf.argMax(logits, 1), label), 'float32')),
-  };
 }

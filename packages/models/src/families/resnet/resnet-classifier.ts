@@ -8,11 +8,11 @@ import {
   defineRecipe,
   type RecipeArguments,
   type Recipe,
-  type Scalar,
   type Tensor,
   type Tensor4D,
   type Tf,
 } from '@lockstep/shared';
+import { classScores, heldOutClassScores } from '../../layers/class-scores.ts';
 import { resnetBase, resnetFeatures } from './resnet.ts';
 
 const batchSize = 32;
@@ -91,7 +91,7 @@ function recipeFor({
         updates: 'head',
         inputs: ['image', 'label'],
         loss({ tf, networks, image, label }) {
-          const { loss, accuracy } = scoresOf(tf, outputs(tf, networks, image).logits, label);
+          const { loss, accuracy } = classScores(tf, outputs(tf, networks, image).logits, label);
           return { loss, metrics: { accuracy } };
         },
       },
@@ -101,7 +101,7 @@ function recipeFor({
         name: 'test',
         inputs: ['image', 'label'],
         metrics: ({ tf, networks, image, label }) =>
-          scoresOf(tf, outputs(tf, networks, image).logits, label),
+          heldOutClassScores(tf, outputs(tf, networks, image).logits, label),
       },
     ],
     describe: {
@@ -133,11 +133,4 @@ function pooledFeatures(tf: Tf, resnet: Base, images: Tensor): Tensor {
     return tf.mul(centred, tf.rsqrt(tf.add(tf.mean(tf.square(centred), 1, true), 1e-5)));
   };
   return tf.concat(resnetFeatures(tf, resnet, enlarged).slice(1).map(standardized), 1);
-}
-
-function scoresOf(tf: Tf, logits: Tensor, label: Tensor): { loss: Scalar; accuracy: Scalar } {
-  return {
-    loss: tf.losses.softmaxCrossEntropy(tf.oneHot(label, logits.shape[1]!), logits),
-    accuracy: tf.mean(tf.cast(tf.equal(tf.argMax(logits, 1), label), 'float32')),
-  };
 }
