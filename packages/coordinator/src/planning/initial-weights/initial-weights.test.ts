@@ -67,7 +67,7 @@ describe('initial weights from a source', () => {
       ],
       other: [],
     });
-    const { sentence, isWhole, fill } = takeWeights(source, manifests);
+    const { sentence, fill } = takeWeights(source, manifests);
     const weights = Float32Array.of(-1, -2, -3, -4, -5);
     const state = Float32Array.of(-6, -7);
     const head = Float32Array.of(-8);
@@ -80,11 +80,27 @@ describe('initial weights from a source', () => {
       sentence,
       'Starting from the weights of old: base takes 4 of 5 (missing, so newly initialized: new; not used: gone); head takes 0 of 1. Not used: other.',
     );
-    assert.equal(isWhole, false);
-    assert.equal(
-      takeWeights(initialWeightsOf({ head: [weight('a', 1)] }), { head: manifests.head }).isWhole,
-      true,
-    );
+  });
+
+  test('a frozen layer under another name is rejected, since it would stay random', () => {
+    const source = initialWeightsOf({ base: [weight('a', 1), weight('old/kernel', 2, 3)] });
+    const take = (name: string, size: number, isFrozen = true): string => {
+      const { state, ...trained } = manifest([['a', 1]], [[name, size]]);
+      const parameters = state!.parameters.map((parameter) => ({
+        ...parameter,
+        initializer: { kind: 'uniform', min: -1, max: 1 } as const,
+        ...(isFrozen && { frozen: true as const }),
+      }));
+      const base = { ...trained, state: { ...state!, parameters } };
+      return takeWeights(source, { base }).sentence;
+    };
+    assert.throws(() => take('new/kernel', 2), {
+      code: 'init-invalid',
+      message: /'new\/kernel' is frozen .* their 'old\/kernel' .* Name its layer as in/,
+    });
+    assert.match(take('old/kernel', 2), /takes all 2/);
+    assert.match(take('new/kernel', 3), /takes 1 of 2/);
+    assert.match(take('new/kernel', 2, false), /takes 1 of 2/);
   });
 
   test('a shape mismatch is rejected with file, network, weight and both shapes', () => {

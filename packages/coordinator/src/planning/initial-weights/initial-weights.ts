@@ -4,6 +4,7 @@ import {
   free,
   initialPlateau,
   LockstepError,
+  type Manifest,
   type Manifests,
   nameFirst,
   type Optimizer,
@@ -78,17 +79,13 @@ export function takeWeights(
       `none of its weights (${there}) has the name of one in the recipe (${here}). Name the networks and layers of the recipe as in the loaded weights.`,
     );
   }
+  for (const pair of pairs) checkFrozen(pair, pair.network, pair.manifest, refuse);
   const parts = pairs.map(({ network, ...pair }) => `${network} ${described(pair)}`);
   const others = [...networks.keys()].filter((network) => !Object.hasOwn(manifests, network));
   const unused = others.length === 0 ? '' : ` Not used: ${others.join(', ')}.`;
   const rest = `${optimizers === undefined ? '' : ' Its optimizers go on.'}${unused}${describeNew(axes)}`;
   return {
     sentence: `Starting from the weights of ${nameOrPath}: ${parts.join('; ')}.${rest}`,
-    /**
-     * Whether every weight of the recipe was taken from the source, and none of the source was left
-     * out.
-     */
-    isWhole: others.length === 0 && pairs.every(isTakenWhole),
     /** Overwrites the randomly drawn weights of a network with the given ones. */
     fill(network: string, weights: Float32Array, state: Float32Array | undefined): void {
       const { manifest, matches } = pairOf(network);
@@ -261,9 +258,26 @@ interface Pair {
   readonly wanted: readonly Parameter[];
 }
 
-/** A given weight may be taken twice: by its layer, and by a copy of that. */
-function isTakenWhole({ weights, matches, wanted }: Pair): boolean {
-  return matches.size === wanted.length && new Set(matches.values()).size === weights.length;
+/**
+ * Refuses a frozen weight that would stay random for good, although the source has an unused one of
+ * its shape: their layers were probably meant to have one name.
+ */
+function checkFrozen(
+  { weights, matches, wanted }: Pair,
+  network: string,
+  { state }: Manifest,
+  refuse: (problem: string) => never,
+): void {
+  const used = new Set(matches.values());
+  for (const { name, shape, frozen, initializer } of state?.parameters ?? []) {
+    if (!frozen || initializer.kind === 'constant' || matches.has(name)) continue;
+    if (!wanted.some((each) => each.name === name)) continue;
+    const twin = weights.find((each) => !used.has(each) && each.shape.join() === shape.join());
+    if (twin !== undefined)
+      refuse(
+        `network '${network}', weight '${name}' is frozen and not among the loaded weights, so it would stay random, while their '${twin.name}' of the same shape is not used. Name its layer as in the loaded weights, or make it trainable.`,
+      );
+  }
 }
 
 /**

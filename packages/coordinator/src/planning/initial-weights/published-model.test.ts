@@ -93,7 +93,7 @@ describe('published models as initial weights', () => {
     assert.throws(() => takeWeights(initial, { net: manifestWith(4) }), {
       message: /has the shape \[3, 1\] in the loaded weights, but \[4, 1\] in the recipe/,
     });
-    const { sentence, isWhole, fill, release } = takeWeights(initial, { net: manifestWith(2) });
+    const { sentence, fill, release } = takeWeights(initial, { net: manifestWith(2) });
     const weights = new Float32Array(2);
     fill('net', weights, undefined);
     assert.deepEqual([...weights], [1, 2]);
@@ -101,7 +101,6 @@ describe('published models as initial weights', () => {
       sentence,
       /: net takes all 1 \(of positions\/embeddings the first 2 of 3 rows\)\.$/,
     );
-    assert.equal(isWhole, true);
     release();
     assert.equal(initial.networks.get('net')![0]!.values.length, 0);
   });
@@ -111,8 +110,8 @@ describe('published models as initial weights', () => {
     writeSafetensors(join(folder, 'model.safetensors'), { 'wpe.weight': float32([2, 1], 1, 2) });
     const take = async (config: object): Promise<boolean> => {
       writeFileSync(join(folder, 'config.json'), JSON.stringify(config));
-      return takeWeights(await readInitFrom(folder, ['net'], silent), { net: manifestWith(2) })
-        .isWhole;
+      const initial = await readInitFrom(folder, ['net'], silent);
+      return takeWeights(initial, { net: manifestWith(2) }).sentence.includes('takes all 1');
     };
     const same = {
       n_head: 2,
