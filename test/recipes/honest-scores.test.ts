@@ -75,6 +75,13 @@ describe('the held-out scores of a second stage', () => {
     assert.match(await evaluate(second, '--data', other), /^0 .*on 60 samples/s);
   });
 
+  test('are left out for a sorted copy of the table', async (t) => {
+    const { coins, other, train, goOn } = await setUp(t);
+    const first = await train('--data', coins, '--hold-out', '0.2');
+    await writeFile(other, `a,b,label\n${rows(0, 60).trim().split('\n').toSorted().join('\n')}\n`);
+    assert.deepEqual(await scored(await goOn(first, '--data', other, '--hold-out', '0.2')), []);
+  });
+
   test('end in a stored run that was never checked', async (t) => {
     const { coins, train, goOn } = await setUp(t);
     const first = await train('--data', coins, '--hold-out', '0.2');
@@ -134,6 +141,8 @@ describe('test samples of a class that training lacks', () => {
       const run = await train('--data', data, '--recipe', 'classifier', '--evaluate-every', '0');
       const [line] = await run.evaluations();
       assert.equal(line!['samples'], 4);
-      assert.ok((line!['metrics'] as { accuracy: number }).accuracy <= 0.25);
+      const { accuracy, loss } = line!['metrics'] as { accuracy: number; loss: number };
+      assert.ok(accuracy <= 0.25);
+      assert.ok(loss > -0.75 * Math.log(1e-7) && loss < 14, `${loss}`);
     });
 });

@@ -1,4 +1,5 @@
 import assert from 'node:assert/strict';
+import { join } from 'node:path';
 import { describe, test } from 'node:test';
 import type { StageData } from '@lockstep/data/core';
 import { mayHaveLearned } from './learned-samples.ts';
@@ -29,6 +30,16 @@ describe('mayHaveLearned', () => {
   ] as const)
     test(`is ${expected} for a held-out share after ${what}`, () =>
       assert.equal(mayHaveLearned({ ...own, ...differences }, own, 'share'), expected));
+
+  test('sees a folder of many files that contains the data of the other stage', () => {
+    const many = Array.from({ length: 16 }, (_, index) => `mark ${index}`);
+    const all = { ...own, place: 'photos', fileMarks: many };
+    const part = { ...own, ...elsewhere, place: join('photos', 'summer') };
+    assert.equal(mayHaveLearned(all, part, 'share'), true);
+    assert.equal(mayHaveLearned(part, all, 'share'), true);
+    assert.equal(mayHaveLearned(all, { ...part, place: 'photos-2' }, 'share'), false);
+    assert.equal(mayHaveLearned({ ...all, fileMarks: ['a'] }, part, 'share'), false);
+  });
 
   test('trusts test files unless an earlier stage has trained on them', () => {
     const after = (differences: Partial<StageData>, fileMarks = ['t']): boolean =>

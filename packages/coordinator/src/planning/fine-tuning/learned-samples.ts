@@ -1,4 +1,5 @@
 /** Tells whether an earlier stage of a model has trained on samples that a run holds out. Pure. */
+import { sep } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
 import type { StageData, StoredData } from '@lockstep/data/core';
 import { sha256 } from '@lockstep/shared';
@@ -49,10 +50,21 @@ export function describeStage({ samples, data, ...facts }: RunData): StageData {
   return { ...known, trainingPart, splitRule };
 }
 
+/** Whether the data of `inner` lies in a folder of which `outer` may have read unmarked files. */
+function mayContain(outer: StageData, inner: StageData): boolean {
+  return (
+    outer.place !== undefined &&
+    inner.place?.startsWith(outer.place + sep) === true &&
+    !areAllMarked(outer.fileMarks)
+  );
+}
+
 /** Whether two runs have files in common. Data in the same place may have grown since. */
-function sharesData(one: StageData, other: StageData): boolean {
+export function sharesData(one: StageData, other: StageData): boolean {
   return (
     one.place === other.place ||
+    mayContain(one, other) ||
+    mayContain(other, one) ||
     one.sha256 === other.sha256 ||
     one.fileMarks.some((mark) => other.fileMarks.includes(mark))
   );

@@ -1,12 +1,19 @@
 /** Keeps a run from scoring samples that a run which it began from has trained on. */
 import { resolve } from 'node:path';
-import { cutsTestSplit, type DataPlan, type StageData, testPathsOf } from '@lockstep/data/core';
+import {
+  cutsTestSplit,
+  type DataPlan,
+  type StageData,
+  testPathsOf,
+  trainingPathsOf,
+} from '@lockstep/data/core';
 import { LockstepError } from '@lockstep/shared';
 import { formatFlags } from '../../options/advice.ts';
 import type { Options } from '../../options/option-table.ts';
 import { fileMarksOf } from '../../training/data/file-marks.ts';
 import { type Ancestor, listAncestors, longestAncestry } from '../fine-tuning/ancestors.ts';
-import { describeStage, mayHaveLearned } from '../fine-tuning/learned-samples.ts';
+import { describeStage, mayHaveLearned, sharesData } from '../fine-tuning/learned-samples.ts';
+import { sharesRows } from '../fine-tuning/shared-rows.ts';
 import { parseInitFrom } from '../initial-weights/source.ts';
 import type { ConfiguredModel, PlanContext, TrainingData } from '../plan.ts';
 
@@ -45,7 +52,13 @@ export async function checkHeldOut(
   const test = (await cutsTestSplit(plan))
     ? 'share'
     : { fileMarks: await fileMarksOf(testPathsOf(plan)) };
-  const learner = earlierStages.find((stage) => mayHaveLearned(stage, own, test));
+  const learner =
+    earlierStages.find((stage) => mayHaveLearned(stage, own, test)) ??
+    (await findCopied(
+      earlierStages,
+      own,
+      (test === 'share' ? trainingPathsOf : testPathsOf)(plan),
+    ));
   if (learner === undefined) return { ...data, earlierStages };
 
   const isSplitAsIn = (stage: StageData): boolean =>
@@ -64,6 +77,22 @@ export async function checkHeldOut(
   const learned = { ...spec, hasLearnedTest: true as const };
   const request = { ...plan, spec: learned };
   return { ...data, request, spec: learned, earlierStages };
+}
+
+/**
+ * Finds a stage whose file has rows in common with the first of `paths`, under another name.
+ * Epsilon would not cover a decision by the rows of a private run.
+ */
+async function findCopied(
+  stages: readonly StageData[],
+  own: StageData,
+  [path]: readonly string[],
+): Promise<StageData | undefined> {
+  if (path === undefined || own.isPrivate) return undefined;
+  for (const stage of stages)
+    if (!stage.isPrivate && !sharesData(stage, own) && (await sharesRows(stage.place, path)))
+      return stage;
+  return undefined;
 }
 
 /** The nearest ancestor that has recorded its own earlier stages stands for all before it. */
