@@ -55,12 +55,7 @@ export function goTemplate(
       : undefined;
   };
   const plain = probed(false, false);
-  if (plain === undefined) {
-    log.warn(
-      "The Modelfile has no TEMPLATE, since the model's chat template formats turns in several ways. For Ollama, add a TEMPLATE to the Modelfile.",
-    );
-    return undefined;
-  }
+  if (plain === undefined) return undefined;
   const withSystem = probed(true, false);
   if (withSystem === undefined)
     log.warn(

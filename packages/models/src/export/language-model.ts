@@ -241,16 +241,11 @@ export async function ggufFiles(
   const stops = tokenizer.stops.flatMap((id) => tokens[id] ?? []);
   const type = dtype ?? 'float16';
   const weights = ggufFile(metadata, llamaTensors(config, type, merged), type);
-  return {
-    weightsName,
-    weights,
-    texts: {
-      Modelfile: modelfileOf(
-        { ggufName: weightsName, chat: withoutBos, systemPrompt: model.systemPrompt, stops },
-        log,
-      ),
-    },
-  };
+  const modelfile = modelfileOf(
+    { ggufName: weightsName, chat: withoutBos, systemPrompt: model.systemPrompt, stops },
+    log,
+  );
+  return { weightsName, weights, texts: modelfile === undefined ? {} : { Modelfile: modelfile } };
 }
 
 function refuseGguf(what: string): never {

@@ -19,7 +19,7 @@ function written(
     { ggufName: 'model.gguf', chat, systemPrompt, stops: ['<end>'] },
     plainLogger((sentence) => warnings.push(sentence)),
   );
-  return { text, warnings: warnings.join() };
+  return { text: text ?? '', warnings: warnings.join() };
 }
 
 const turns: RenderPrompt = (messages) =>
@@ -78,19 +78,26 @@ describe('Ollama Modelfile', () => {
         '\nSYSTEM """Say "yes".\nBe brief."""\n',
       ),
     );
-    const { text, warnings } = written(turns, 'Say """');
-    assert.deepEqual(
-      [text.includes('SYSTEM'), /send the system prompt with each chat/.test(warnings)],
-      [false, true],
-    );
+    for (const prompt of ['Say "yes"', 'Say """'])
+      assert.ok(written(turns, prompt).text.includes(`\nSYSTEM """${prompt}"""\n`));
+    const { text, warnings } = written(turns, 'Say """ \nFROM other');
+    assert.deepEqual([text, /no Modelfile .* three quotes/.test(warnings)], ['', true]);
   });
 
-  test('omits a template that numbers its turns, with a warning', () => {
+  test("is not written if Ollama would drop the training data's system prompt", () => {
+    const { text, warnings } = written(
+      (messages) => turns(messages.filter(({ role }) => role !== 'system')),
+      'Be brief.',
+    );
+    assert.deepEqual([text, /no Modelfile .* system prompt/.test(warnings)], ['', true]);
+  });
+
+  test('is not written for a template that numbers its turns', () => {
     const { text, warnings } = written((messages) =>
       messages.map(({ content }, index) => `${index}: ${content}`).join(''),
     );
-    assert.doesNotMatch(text, /TEMPLATE/);
-    assert.match(warnings, /has no TEMPLATE/);
+    assert.equal(text, '');
+    assert.match(warnings, /no Modelfile .* several ways/);
     assert.match(written(undefined).text, /TEMPLATE """\{\{ \.Prompt \}\}"""/);
   });
 

@@ -12,18 +12,26 @@ interface Model {
   readonly stops: readonly string[];
 }
 
-export function modelfileOf({ ggufName, chat, systemPrompt, stops }: Model, log: Logger): string {
-  // A Modelfile has no way to escape quotes.
-  const isQuotable = systemPrompt !== undefined && !/"""|"$/.test(systemPrompt);
-  if (systemPrompt !== undefined && !isQuotable)
-    log.warn(
-      'The system prompt contains quotes that a Modelfile cannot hold: send the system prompt with each chat.',
-    );
+/** Undefined if Ollama would prompt the model otherwise than its training did. Logs why. */
+export function modelfileOf(
+  { ggufName, chat, systemPrompt, stops }: Model,
+  log: Logger,
+): string | undefined {
+  const omit = (reason: string): undefined => {
+    log.warn(`There is no Modelfile for Ollama, since ${reason}. Use llama.cpp.`);
+  };
   const template = chat === undefined ? '{{ .Prompt }}' : goTemplate(chat, log);
+  if (template === undefined)
+    return omit("the model's chat template formats turns in several ways");
+  if (systemPrompt !== undefined && chat !== undefined && !template.includes('$.System'))
+    return omit('it would leave out the system prompt of the training');
+  // A Modelfile has no way to escape quotes. Its texts end with a line that ends in three.
+  if (/"""\s*[\r\n]/.test(systemPrompt ?? ''))
+    return omit('a line of the system prompt ends in three quotes');
   const lines = [
     `FROM ./${ggufName}`,
-    ...(template === undefined ? [] : [`TEMPLATE """${template}"""`]),
-    ...(isQuotable ? [`SYSTEM """${systemPrompt}"""`] : []),
+    `TEMPLATE """${template}"""`,
+    ...(systemPrompt === undefined ? [] : [`SYSTEM """${systemPrompt}"""`]),
     ...stops.map((stop) => `PARAMETER stop "${stop}"`),
     // Ollama's default punishes tokens of the prompt, which an answer often has to repeat.
     'PARAMETER repeat_penalty 1',

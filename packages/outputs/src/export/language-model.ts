@@ -32,11 +32,13 @@ import {
 import type { StoredNetwork, StoredRun } from '../common/stored-run.ts';
 import { fillDirectory } from './export-directory.ts';
 
+type Written = ReturnType<typeof peftFiles>;
+
 /** For each format, its files, and how its tool opens the directory or the file of weights. */
 const formats = {
   peft: {
     filesOf: peftFiles,
-    usage: (directory: string, _: string, multimodalBase?: string) =>
+    usage: (directory: string, _: string, { multimodalBase }: Written) =>
       multimodalBase === undefined
         ? `In Python: peft.AutoPeftModelForCausalLM.from_pretrained(${JSON.stringify(directory)})`
         : `In Python: peft.PeftModel.from_pretrained(transformers.AutoModelForImageTextToText.from_pretrained(${JSON.stringify(multimodalBase)}), ${JSON.stringify(directory)})`,
@@ -48,8 +50,11 @@ const formats = {
   },
   gguf: {
     filesOf: ggufFiles,
-    usage: (directory: string, weights: string) =>
-      `Run it with: llama-cli -m ${shellWord(weights)}   or: ollama create my-model -f ${shellWord(join(directory, 'Modelfile'))}`,
+    usage: (directory: string, weights: string, { texts }: Written) => {
+      const llamaCpp = `Run it with: llama-cli -m ${shellWord(weights)}`;
+      const ollama = `ollama create my-model -f ${shellWord(join(directory, 'Modelfile'))}`;
+      return 'Modelfile' in texts ? `${llamaCpp}   or: ${ollama}` : llamaCpp;
+    },
   },
 } as const;
 
@@ -91,7 +96,8 @@ export async function exportLanguageModel(
 ): Promise<void> {
   const { filesOf, usage } = formats[format];
   const model = await fineTunedOf(run, format, basename(directory));
-  const { weightsName, weights, texts, multimodalBase } = await filesOf(model, dtype, log);
+  const files = await filesOf(model, dtype, log);
+  const { weightsName, weights, texts } = files;
   const path = join(directory, weightsName);
   const bytes = await fillDirectory(directory, async (staging) => {
     for (const [name, text] of Object.entries(texts))
@@ -111,7 +117,7 @@ export async function exportLanguageModel(
     );
   const [file] = model.base.paths as [string];
   if (format === 'peft' && (await isGguf(file))) log.info(peftOnGguf(directory, file));
-  else log.info(usage(directory, path, multimodalBase));
+  else log.info(usage(directory, path, files));
   if (model.systemPrompt !== undefined)
     log.info(
       `Give it the system prompt that it was trained with: ${JSON.stringify(model.systemPrompt)}`,
