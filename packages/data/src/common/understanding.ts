@@ -14,6 +14,8 @@ export interface Decision {
   /** The option that overrides the decision: `--labels`. */
   readonly option?: string | undefined;
   readonly isWarning?: boolean | undefined;
+  /** For pairs whose direction is a guess: why a new run that depends on it cannot start. */
+  readonly refusal?: string;
   /** Whether there was nothing to choose from, so that the log leaves the decision out. */
   readonly isObvious?: boolean | undefined;
   /** JSON that is stored with the decision. No reader follows it: they follow the spec. */

@@ -26,10 +26,13 @@ export function describePairs(
   const example =
     train.isPaired && input !== target ? ` The first pair is ${input} and ${target}.` : '';
   // An input has only one target, which is at least as large.
-  const reverse =
-    'leadingWords' in sides[0] || spec.fields[0].shape[0] !== spec.fields[1].shape[0]
-      ? ''
-      : ` For the other direction: --fields ${shellWord(fieldsFor(names, [sides[1], sides[0]]))}`;
+  const isReversible =
+    !('leadingWords' in sides[0]) && spec.fields[0].shape[0] === spec.fields[1].shape[0];
+  const [forward, backward] = [sides, [sides[1], sides[0]] as const].map(
+    (order) => `--fields ${shellWord(fieldsFor(names, order))}`,
+  );
+  const reverse = isReversible ? ` For the other direction: ${backward}` : '';
+  const refusal = `The names of the files do not tell the input, ${names[0]}, from the target, ${names[1]}. Give ${forward}, or for the other direction ${backward}.`;
   const sizeOf = ({ files, isPaired }: PairSet): string =>
     isPaired
       ? counted(files[0].length, 'pair')
@@ -40,6 +43,7 @@ export function describePairs(
     {
       topic: 'pairs',
       isWarning: isOrderGuessed && train.isPaired,
+      ...(isOrderGuessed && isReversible && { refusal }),
       summary: `${names[0]} is ${places[0]}, and ${names[1]} is ${places[1]}${isOrderGuessed ? ', in an order that is a guess' : ''}: ${sizeOf(train)} for training, ${testing}.${example}${reverse}`,
     },
     unmatched.length > 0 && {
