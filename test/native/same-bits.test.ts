@@ -92,6 +92,8 @@ describe('determinism on TensorFlow', () => {
         '--spawn',
         '--batch-size',
         '16',
+        '--shards',
+        '4',
         '--steps',
         '4',
         '--grid-every',

@@ -25,6 +25,8 @@ import { changedCopy, smallGpt } from '../support/small-gpt.ts';
 const file = join(root, 'test/fixtures/conditional.mjs');
 const layers = join(root, 'test/fixtures/layers.mjs');
 const frozen = join(root, 'test/fixtures/frozen.mjs');
+/** By default, batch normalization would keep these small batches whole. */
+const fourShards = ['--shards', '4'];
 const gpt = smallGpt();
 /**
  * The recipe `diffusion` with fewer images, drawn in fewer steps: drawing them takes longer than
@@ -75,9 +77,9 @@ for (const [name, args, workerArgs, length = short] of [
     ['--recipe', 'conditional-gan'],
   ],
   ['classifier', ['--recipe', 'classifier', '--batch-size', '6'], ['--recipe', 'classifier']],
-  ['layers', ['--recipe', layers], ['--recipe', layers], long],
-  ['frozen layers', ['--recipe', frozen], ['--recipe', frozen], isLong ? long : short],
-  ['dcgan', ['--recipe', 'dcgan', '--batch-size', '8'], ['--recipe', 'dcgan'], shortest],
+  ['layers', ['--recipe', layers, ...fourShards], ['--recipe', layers], long],
+  ['frozen layers', ['--recipe', frozen, ...fourShards], ['--recipe', frozen], isLong ? long : short],
+  ['dcgan', ['--recipe', 'dcgan', '--batch-size', '8', ...fourShards], ['--recipe', 'dcgan'], shortest],
   ['dense-gan', ['--recipe', 'dense-gan', '--batch-size', '16'], ['--recipe', 'dense-gan']],
   ['conv-gan', ['--recipe', 'conv-gan', '--batch-size', '8'], ['--recipe', 'conv-gan']],
   ['diffusion', ['--recipe', diffusion, '--batch-size', '8'], ['--recipe', diffusion], shortest],

@@ -24,6 +24,8 @@ import { readRequest } from '../../packages/coordinator/src/planning/request.ts'
 import { generatedLength } from '../../packages/coordinator/src/training/arithmetic/generation.ts';
 import type { Backend } from '../../packages/tensorflow/src/backend/backend.ts';
 import { backendFor } from '../../packages/tensorflow/src/backend/execution.ts';
+import { withProof } from '../../packages/worker/src/backend/check-split.ts';
+import { judgeSplit } from '../../packages/worker/src/compute/checks/judge-split.ts';
 import { createCompute } from '../../packages/worker/src/compute/compute.ts';
 import { findRecipe } from '../../packages/worker/src/compute/find-recipe.ts';
 import type { Ballot } from '../../packages/worker/src/mesh/bucket-vote.ts';
@@ -206,7 +208,11 @@ async function work(
     sharing: createSharing(),
     createCompute: async (run) => {
       const recipe = await findRecipe(run.recipe, recipeFile);
-      const compute = await createCompute({ backend: backendFor(run, backend), recipe, run, warn });
+      const create = (built: typeof run) =>
+        createCompute({ backend: backendFor(built, backend), recipe, run: built, warn });
+      const compute = await (run.checksSplit && !skipsFingerprint
+        ? withProof(run, create, () => judgeSplit(backend, run, recipeFile))
+        : create(run));
       return {
         ...compute,
         ...(skipsFingerprint && { fingerprint: async () => '0'.repeat(64) }),

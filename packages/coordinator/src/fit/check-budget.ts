@@ -50,10 +50,6 @@ export function countActivations(model: LayersModel, fields: Shapes): number {
   );
 }
 
-/** Estimates the elements that a model returns for one sample. */
-export const countOutputs = (model: LayersModel, fields: Shapes): number =>
-  sumOf(model.outputs.map(sampleSize)) * growthOf(model, fields);
-
 /** The samples of this size that the budget has room for: at least `fewest`, and at most `most`. */
 export const affordableSamples = (elements: number, fewest: number, most: number): number =>
   Math.min(most, Math.max(fewest, Math.floor(budgetElements / elements)));

@@ -12,7 +12,6 @@ import {
 import type { LayersModel, Tensor, Tf } from '@lockstep/shared';
 import { staysInJavaScript, withCompiledKernels } from '@lockstep/tensorflow';
 import { affordableSamples, countActivations, isLarge } from './check-budget.ts';
-import { checkRealTargets } from './differences.ts';
 import { warnOnce } from './notices.ts';
 import { evaluateBatches, type Results, type Turn } from './pool/turn.ts';
 import { headLength, type Rows, tensorsOf, withoutClassWeights } from './rows.ts';
@@ -49,11 +48,11 @@ export async function compareLosses(
     fields,
     ids: Uint32Array.from({ length: Math.min(count, batch.ids.length) }, (_, id) => id),
   });
-  // The mean over shards is the script's loss only if that is a mean over samples.
-  const isMean = unwatched(() => checkRealTargets(tf, model, first(headLength), sharding));
   const { length } = batch.ids;
   const affordable = affordableSamples(countActivations(model, fields), 1, headLength);
-  const rows = first(sharding.isMean ? largestDivisor(length, isMean ? affordable : 1) : length);
+  // A loss that is no mean over samples can only be compared on a shard, if all have one size.
+  if (!sharding.isMean && length % sharding.shards !== 0) return { scriptMs: 0 };
+  const rows = first(sharding.isMean ? largestDivisor(length, affordable) : length / sharding.shards);
   // Repeated to a whole batch, they have the same mean, and a shape that workers have compiled.
   const repeated = { fields, ids: batch.ids.map((_, index) => index % rows.ids.length) };
   let scriptMs = 0;
@@ -71,7 +70,7 @@ export async function compareLosses(
   const agrees = (loss: number): boolean =>
     !Number.isFinite(ours) || Math.abs(loss - ours) <= lossTolerance * Math.abs(ours) + 1e-5;
   if (agrees(ofRepeated!)) return { scriptMs };
-  // The loss may depend on the number of samples in a way that no probe has shown.
+  // The proof covers the sizes of the batch and its shards, and the loss may be another for fewer samples.
   const [theirs] = await evaluate(rows);
   // A model that draws noise outside of training differs from itself, and cannot be compared.
   if (!agrees(theirs!) && compute() === ours)

@@ -142,6 +142,14 @@ export function hashFacts(model: LayersModel, { facts }: Description): string {
   return sha256(text.replace(anyName, (name) => name.replace(/\d+$/, `#${numbers.get(name)}`)));
 }
 
+const isBuiltIn = (model: LayersModel, hasScriptCode: boolean): boolean =>
+  !hasScriptCode && hasBuiltInLosses(model) && !allLayers(model).some(hasOwnCode);
+
+/** Whether tests have proved all parts of a model to be means. TF.js's `precision` is a ratio of sums. */
+export const isKnownMean = (tf: Tf, model: LayersModel): boolean =>
+  isBuiltIn(model, writeModel(tf, model).hasScriptCode) &&
+  !JSON.stringify(model.metrics ?? []).includes('"precision"');
+
 /** Writes the recipe file that trains a model on batches of this size and these fields. */
 export function recipeText(
   tf: Tf,
@@ -154,7 +162,7 @@ export function recipeText(
     optimizer: optimizerSpec(tf, model.optimizer),
     weights,
     metricNames: metricNames(model),
-    isBuiltIn: !hasScriptCode && hasBuiltInLosses(model) && !allLayers(model).some(hasOwnCode),
+    isBuiltIn: isBuiltIn(model, hasScriptCode),
   };
   // As strings, functions may have imports that a recipe must not: workers never run those parts.
   const functions = code.map((expression) => `${JSON.stringify(expression)},`);

@@ -1,15 +1,8 @@
 /** What is known of a kind of model: of all that have the same layers, loss, optimizer and fields. */
 import type { LayersModel, Tf } from '@lockstep/shared';
-import {
-  type Batches,
-  chooseSharding,
-  type Divisibility,
-  probeDivisibility,
-  type Sharding,
-} from './differences.ts';
-import { metricNames, recipeText, weightNames } from './model-recipe.ts';
+import { isKnownMean, metricNames, recipeText, weightNames } from './model-recipe.ts';
 import { type Field, specsOf } from './rows.ts';
-import { unwatched } from './weight-watch.ts';
+import type { Sharding } from './sharding.ts';
 
 export interface ModelSource {
   /** The `modelKey`, which is the same for other shapes. */
@@ -19,8 +12,9 @@ export interface ModelSource {
   readonly weightNames: readonly string[];
   readonly metricNames: readonly string[];
   readonly weightBytes: number;
-  divisibility?: Divisibility;
-  /** By batch size, shuffling and wanted number of shards. */
+  /** Whether it needs no proof that its loss and metrics are means over samples. */
+  readonly isKnownMean: boolean;
+  /** By batch size, shuffling, and the options for shards. */
   readonly shardings: Map<string, Sharding>;
 }
 
@@ -48,27 +42,11 @@ export function findSource(
     weightNames: weightNames(model),
     metricNames: metricNames(model),
     weightBytes: 4 * model.countParams(),
+    isKnownMean: isKnownMean(tf, model),
     shardings: new Map(),
   };
   sources.delete(key);
   sources.set(key, source);
   if (sources.size > maximumSources) sources.delete(sources.keys().next().value!);
   return source;
-}
-
-/** Decides how batches are cut, once for each size and order. `wanted`: the option `shards`. */
-export function findSharding(
-  { tf, model, fields, batchSize, isShuffled }: ModelWithBatch & Batches,
-  source: ModelSource,
-  wanted: number | undefined,
-): Sharding {
-  const key = `${batchSize} ${isShuffled} ${wanted}`;
-  if (!source.shardings.has(key))
-    unwatched(() => {
-      if (source.divisibility?.dependsOnSize !== false)
-        source.divisibility = probeDivisibility(tf, model, fields, batchSize);
-      const batches = { batchSize, isShuffled };
-      source.shardings.set(key, chooseSharding(model, source.divisibility, batches, wanted));
-    });
-  return source.shardings.get(key)!;
 }

@@ -2,14 +2,13 @@
  * Trains one model of a script on batches, with a pool of workers. No result depends on what they
  * have computed before.
  */
-import { type LayersModel, optimizeLater, type Tf } from '@lockstep/shared';
+import { type LayersModel, optimizeLater, type Split, type Tf } from '@lockstep/shared';
 import { isLarge } from './check-budget.ts';
 import { checkCopy } from './compare-copy.ts';
 import { compareLosses } from './compare-losses.ts';
 import { conform } from './conform.ts';
-import { checkRealTargets, type Sharding } from './differences.ts';
 import { describeModel, type Description, firstChange, modelKey } from './model-recipe.ts';
-import { findSharding, findSource, type ModelSource } from './model-source.ts';
+import { findSource, type ModelSource } from './model-source.ts';
 import { warnOnce } from './notices.ts';
 import type { FitOptions } from './options.ts';
 import { RequestLength } from './request-length.ts';
@@ -18,6 +17,7 @@ import { acquirePool, type SharedPool } from './pool/shared-pool.ts';
 import { evaluateBatches, type Results, trainBatches, type Turn } from './pool/turn.ts';
 import type { Field, Rows } from './rows.ts';
 import { refuse } from './script-tf.ts';
+import { chooseSharding, describeSharding, normalizesBatches, type Sharding } from './sharding.ts';
 import { unwatched } from './weight-watch.ts';
 
 /** One call of `fit`, `fitDataset` or `trainOnBatch`. */
@@ -109,15 +109,14 @@ export class ModelTrainer {
     const isFirst = call.first === undefined;
     const batches = this.conformed(call, given);
     for (const { ids } of batches) call.batchSize = Math.max(call.batchSize, ids.length);
-    const sharding = unwatched(() => this.prepare(call, batches[0]!));
+    unwatched(() => this.prepare(call, batches[0]!));
+    const sharding = await this.findSharding(call);
     if (isFirst && this.isChecking) {
-      const { tf } = this;
       this.checkedCalls += 1;
       const { scriptMs } = await this.takeTurn(call, sharding, (turn) =>
         compareLosses(turn, batches[0]!),
       );
       if (scriptMs > slowCheckMs) this.checkedCalls = mostCheckedCalls;
-      unwatched(() => checkRealTargets(tf, call.model, batches[0]!, sharding));
     }
     const { requestLength } = this;
     const all: Results[][] = [];
@@ -144,7 +143,8 @@ export class ModelTrainer {
   /** Evaluates batches, after a call's first `train`. Returns means, each with its samples. */
   async evaluate(call: Call, given: readonly Rows[]): Promise<[Results, number][]> {
     const batches = this.conformed(call, given);
-    const sharding = this.prepare(call, batches[0]!);
+    this.prepare(call, batches[0]!);
+    const sharding = await this.findSharding(call);
     if (!sharding.isMean && batches.some(({ ids }) => ids.length > call.batchSize))
       warnOnce(
         `Validation runs in batches of at most ${call.batchSize} samples, so a loss or metric that is not a mean over samples differs from model.fit's.`,
@@ -175,10 +175,10 @@ export class ModelTrainer {
     return unwatched(() => batches.map((rows) => conform(this.tf, call.model, fields, rows)));
   }
 
-  /** Checks the script's model as it is now, and decides how batches like this one are cut. */
-  private prepare(call: Call, { fields }: Rows): Sharding {
+  /** Checks the script's model as it is now. */
+  private prepare(call: Call, { fields }: Rows): void {
     const { tf } = this;
-    const { model, batchSize, isShuffled } = call;
+    const { model, batchSize } = call;
     const description = describeModel(tf, model);
     const change = call.first && firstChange(call.first.description, description);
     if (change !== undefined && call.isReadingAhead === true)
@@ -193,12 +193,24 @@ export class ModelTrainer {
       const source = findSource({ tf, model, fields: known, batchSize }, this.known!.key);
       call.first = { description: this.known!.description, source, fields: known };
     }
-    const { first, options } = call;
-    return findSharding(
-      { tf, model, fields: first.fields, batchSize, isShuffled },
-      first.source,
-      options.shards,
-    );
+  }
+
+  /** Decides how the call's batches are cut, once for each kind of model, size and order. */
+  private async findSharding(call: Call): Promise<Sharding> {
+    const { model, batchSize, isShuffled, options, announce } = call;
+    const { shardings, isKnownMean } = call.first!.source;
+    const key = `${batchSize} ${isShuffled} ${options.shards} ${options.isPerShard}`;
+    if (shardings.has(key)) return shardings.get(key)!;
+    let split: Split = unwatched(() => normalizesBatches(model)) ? { normalizes: true } : {};
+    if (!isKnownMean && options.isPerShard !== true) {
+      const usual = { ...chooseSharding(split, call, options), awaitsProof: true } as const;
+      const found = await this.takeTurn(call, usual, async ({ pool }) => pool.split);
+      split = { ...split, ...found };
+    }
+    const sharding = chooseSharding(split, call, options);
+    describeSharding(split, sharding, batchSize, options, announce);
+    shardings.set(key, sharding);
+    return sharding;
   }
 
   /** Checks a model that is new, or has changed since its last call. */

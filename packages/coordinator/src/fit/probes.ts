@@ -99,8 +99,7 @@ export function realLossProbe(tf: Tf, model: LayersModel, { fields, ids }: Rows)
 }
 
 /**
- * Whether the loss and the metrics are all given by name. TF.js's own have no state, and the probes
- * find each of them to be a mean over samples.
+ * Whether the loss and the metrics are all given by name. TF.js's own have no state.
  */
 export const hasBuiltInLosses = ({ loss, metrics }: LayersModel): boolean =>
   [loss, metrics]
@@ -120,8 +119,7 @@ export const hasOwnCode = (layer: Layer): boolean =>
     );
 
 /**
- * Batch normalization within the layer uses its moving averages, and so leaves them unchanged:
- * `chooseSharding` has a rule of its own for it.
+ * Batch normalization within the layer uses its moving averages, and so leaves them unchanged.
  */
 function callInTraining(layer: Layer, inputs: Tensor[]): Tensor | Tensor[] {
   const normalizing = allLayers(layer).filter(
@@ -172,17 +170,6 @@ export function layerProbes(tf: Tf, model: LayersModel): [Layer, Probe][] {
   });
 }
 
-/** Returns a probe in which all samples but the first are changed. */
-export function withOtherNeighbours(
-  tf: Tf,
-  probe: Probe,
-  change: (values: Tensor) => Tensor,
-): Probe {
-  const replace = (batch: Tensor): Tensor =>
-    tf.concat([tf.slice(batch, 0, 1), change(tf.slice(batch, 1))]);
-  return { ...probe, make: (samples) => probe.make(samples).map(replace) };
-}
-
 /** `layerProbes` without the layers that equal an earlier one in their class, settings and shapes. */
 export function distinctLayerProbes(tf: Tf, model: LayersModel): [Layer, Probe][] {
   const probes = layerProbes(tf, model);
@@ -197,56 +184,26 @@ export function distinctLayerProbes(tf: Tf, model: LayersModel): [Layer, Probe][
   return probes.filter((_, index) => kinds.indexOf(kinds[index]!) === index);
 }
 
-/**
- * Runs a function whose random numbers follow from a seed, and says whether it drew any. TF.js
- * seeds its own with `Math.random`.
- */
-export function withFixedNoise<Result>(
-  seed: number,
-  run: () => Result,
-): { result: Result; drewNoise: boolean } {
+/** Runs a function whose random numbers follow from a seed. TF.js seeds its own with `Math.random`. */
+export function withFixedNoise(seed: number, run: () => void): void {
   // oxlint-disable-next-line no-restricted-properties -- It is replaced, and never called.
   const { random } = Math;
   const words = sequence(seed, 0, 0, 0);
-  let drewNoise = false;
-  function seededRandom(): number {
-    drewNoise = true;
-    return uniform(words);
-  }
-  Object.assign(Math, { random: seededRandom });
+  Object.assign(Math, { random: () => uniform(words) });
   try {
-    return { result: run(), drewNoise };
+    run();
   } finally {
     Object.assign(Math, { random });
   }
 }
 
-/** Samples from the first number to before the second. */
-export type Part = readonly [start: number, end: number];
-
-/**
- * Computes a probe's numbers for each part of one batch; by default for all of it. Undefined if the
- * code throws, which it may do for made-up samples.
- */
-export function runProbe(
-  tf: Tf,
-  probe: Probe,
-  samples: number,
-  parts: readonly Part[] = [[0, samples]],
-): Float32Array[] | undefined {
+/** Computes a probe's numbers for one batch. Undefined if the code throws, which it may do for made-up samples. */
+export function runProbe(tf: Tf, probe: Probe, samples: number): Float32Array | undefined {
   // `tf.tidy` would search a result for tensors, number by number.
-  const found: Float32Array[] = [];
+  let found: Float32Array | undefined;
   try {
     tf.tidy(() => {
-      const whole = probe.make(samples);
-      for (const [start, end] of parts)
-        tf.tidy(() => {
-          const isWhole = end - start === samples;
-          const given = whole.map((each) =>
-            isWhole ? each.clone() : tf.slice(each, start, end - start),
-          );
-          found.push(joinNumbers(probe.compute(given).map((each) => each.dataSync())));
-        });
+      found = joinNumbers(probe.compute(probe.make(samples)).map((each) => each.dataSync()));
     });
     return found;
   } catch {
@@ -254,7 +211,7 @@ export function runProbe(
   }
 }
 
-export function joinNumbers(parts: readonly ArrayLike<number>[]): Float32Array {
+function joinNumbers(parts: readonly ArrayLike<number>[]): Float32Array {
   const joined = new Float32Array(parts.reduce((sum, { length }) => sum + length, 0));
   let end = 0;
   for (const part of parts) joined.set(part, (end += part.length) - part.length);
@@ -262,5 +219,5 @@ export function joinNumbers(parts: readonly ArrayLike<number>[]): Float32Array {
 }
 
 /** Whether numbers differ by more than rounding. Those that are not finite do not. */
-export const differ = (left: number, right: number, floor = 0): boolean =>
-  Math.abs(left - right) > 1e-3 * Math.abs(left) + 1e-6 + floor;
+export const differ = (left: number, right: number): boolean =>
+  Math.abs(left - right) > 1e-3 * Math.abs(left) + 1e-6;

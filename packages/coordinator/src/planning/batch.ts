@@ -12,9 +12,9 @@ import {
   LockstepError,
   type Recipe,
   sizeText,
+  type Split,
   defaultShardCount,
-  memoryBytes,
-} from '@lockstep/shared';
+  memoryBytes, mostShards } from '@lockstep/shared';
 import type { Options } from '../options/option-table.ts';
 import { derived, type Provenance } from './plan-values.ts';
 
@@ -41,6 +41,7 @@ const fewestBatches = 128;
 /**
  * Chooses the batch. `samples` is the size of the training split, once that is known.
  * `fittingRows`: the most samples of a shard, if the usual ones do not fit into a worker's memory.
+ * `split`: what a worker has found to limit the shards, which memory does not override.
  */
 export function chooseBatch(
   flags: BatchFlags,
@@ -48,20 +49,24 @@ export function chooseBatch(
   devices: DeviceKind,
   samples = 0,
   fittingRows?: number,
+  split: Split = {},
 ): Batch {
   const onGpu = devices === 'gpu' ? recipe.onGpu : undefined;
   const defaultBatchSize = onGpu === undefined ? recipe.batchSize : growBatch(onGpu, samples);
   const batchSize = flags.batchSize ?? defaultBatchSize;
-  const shardCount =
-    flags.shards ??
-    (fittingRows === undefined
+  const usual =
+    fittingRows === undefined
       ? countShards(batchSize, recipe, devices)
-      : Math.ceil(batchSize / fittingRows));
+      : Math.ceil(batchSize / fittingRows);
+  const most = mostShards(split, { batchSize, isShuffled: true });
+  const shardCount = flags.shards ?? Math.min(usual, most);
   const shardRows = Math.ceil(batchSize / shardCount);
   // Only a recipe whose batch grows with the data has a rate that grows with the batch.
   const scalesRate = onGpu?.learningRate !== undefined && onGpu.mostShards !== undefined;
   const defaultRate = onGpu && scaledRate(onGpu, scalesRate ? batchSize : onGpu.batchSize);
-  const limit = fittingRows === undefined ? '' : ', which fit into memory';
+  const ofMemory = fittingRows === undefined ? '' : ', which fit into memory';
+  const need = split.obstacle === undefined ? 'batch normalization' : 'the loss';
+  const limit = most < usual ? `, as ${need} needs` : ofMemory;
   return {
     batchSize,
     shardCount,

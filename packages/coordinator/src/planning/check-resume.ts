@@ -52,6 +52,8 @@ function findChangedSetting(
   for (const name of settingNames) {
     // The switches decide only bits, which are promised within a release.
     if (name === 'arithmeticWithout' && !isOfThisRelease) continue;
+    // Another release may have split a loss that is no mean, and the run has gone on with one shard.
+    if (name === 'shardCount' && !isOfThisRelease && run.shardCount === 1) continue;
     const before = stored[name] ?? 'none';
     const now = planned[name] ?? 'none';
     if (!isDeepStrictEqual(before, now)) return describeChange(name, String(before), String(now));

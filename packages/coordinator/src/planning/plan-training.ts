@@ -1,6 +1,6 @@
 /** Gathers what the planner needs to know of this machine and of earlier runs, and calls it. */
 import { dirname } from 'node:path';
-import { type DeviceKind, type Logger, silentLogger, type Stop } from '@lockstep/shared';
+import { type DeviceKind, type Logger, silentLogger, type Split, type Stop, mostShards } from '@lockstep/shared';
 import type { Options } from '../options/option-table.ts';
 import { isSameRecipe } from '../options/resolve-options.ts';
 import { refuseWithAdvice } from './advice/refusals.ts';
@@ -120,11 +120,32 @@ export async function replanTraining(
   kind: DeviceKind,
   cleanups: Cleanups,
 ): Promise<PlannedTraining> {
+  const expected = { kind, isGuess: kind === 'cpu' };
+  return planAgain({ ...planned, expected }, { devices: kind }, cleanups);
+}
+
+/** Plans a run again, with no more shards than a worker has found its model to allow. */
+export function reshardTraining(
+  planned: PlannedTraining,
+  split: Split,
+  cleanups: Cleanups,
+): Promise<PlannedTraining> {
+  const { options, plan } = planned;
+  // A resumed run has the former number among its options.
+  const shards = options.shards && mostShards(split, { ...plan.run, isShuffled: true });
+  return planAgain({ ...planned, options: { ...options, shards } }, { split }, cleanups);
+}
+
+async function planAgain(
+  planned: PlannedTraining,
+  change: Partial<PlanContext>,
+  cleanups: Cleanups,
+): Promise<PlannedTraining> {
   // What there is to say of the data was said.
-  const context = { ...planned.context, devices: kind, log: silentLogger };
+  const context = { ...planned.context, ...change, log: silentLogger };
   const prepared = await planRun(planned.options, context);
   cleanups.defer(prepared.close);
-  return { ...planned, ...prepared, context, expected: { kind, isGuess: kind === 'cpu' } };
+  return { ...planned, ...prepared, context };
 }
 
 /** Decides on the workers of a training, by its plan and by the weights that it starts with. */

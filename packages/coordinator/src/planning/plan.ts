@@ -19,6 +19,7 @@ import type {
   RecipeArguments,
   RunBases,
   RunSettings,
+  Split,
 } from '@lockstep/shared';
 import type { Options } from '../options/option-table.ts';
 import type { Secret } from '../storage/run/privacy-secret.ts';
@@ -36,6 +37,8 @@ import type { EarlierStage } from './fine-tuning/earlier-run.ts';
 /** The circumstances under which a run is planned. */
 export interface PlanContext {
   readonly devices: DeviceKind;
+  /** What the first worker has found, if that allows fewer shards than usual. */
+  readonly split?: Split | undefined;
   /** The metadata of a run that is resumed, or whose model is used. Undefined for a new run. */
   readonly stored?: RunMetadata | undefined;
   /** What `--init-from` names, from `resolveInitFrom`. */

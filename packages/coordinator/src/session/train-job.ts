@@ -13,6 +13,7 @@ import { defaultPreviews } from '../options/option-table.ts';
 import { announce } from '../reporting/announce.ts';
 import { announceStart } from '../reporting/announce-start.ts';
 import { describeRun } from '../reporting/describe-run.ts';
+import { planSplitCheck } from '../planning/check-shards.ts';
 import { specForWorkers } from '../planning/data-decisions.ts';
 import type { OpenRun } from '../planning/open-run.ts';
 import { previewPath } from '../storage/run/file-table.ts';
@@ -56,6 +57,7 @@ export function createTrainJob(
         isOneJob,
         changes,
         ...planCore(planned, run, placement, endpoint, previewer),
+        ...planSplitCheck(planned, checkpoint),
       };
       const hasPreview = async (step: number): Promise<boolean> =>
         previewer !== undefined &&

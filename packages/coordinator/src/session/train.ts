@@ -1,7 +1,7 @@
 /**
  * One run from its options to its end. What can be refused is refused before workers can connect.
  */
-import { backgroundClock } from '@lockstep/shared';
+import { backgroundClock, consentInRecipe, explainFewerShards } from '@lockstep/shared';
 import { checkSecret } from '../planning/check-resume.ts';
 import { openRun } from '../planning/open-run.ts';
 import type { RunRequest } from '../planning/request.ts';
@@ -18,6 +18,7 @@ import {
   type PlannedTraining,
   planTraining,
   replanTraining,
+  reshardTraining,
 } from '../planning/plan-training.ts';
 import { listPortChoices } from './ports.ts';
 import type { TrainingProgram } from './program.ts';
@@ -50,8 +51,8 @@ export function runTraining(
       return summary && { ...summary, directory: directory.path };
     };
     const step = checkpoint?.cursor.step ?? 0;
-    // The loop repeats only if a worker has another kind of device than was guessed, or if a private
-    // run needs a new key.
+    // The loop repeats only if a worker has another kind of device than was guessed, if the model
+    // allows fewer shards, or if a private run needs a new key.
     for (;;) {
       const callbacks = await listCallbacks(planned.options, program, { planned, run, mirror });
       if (callbacks.some((each) => each.hasEnded?.(step))) planned = endingAt(planned, step);
@@ -84,8 +85,8 @@ export function runTraining(
         session.ended,
         run.lost.then((error) => Promise.reject(error)),
       ]).finally(stopWatching);
-      const { replanFor, renewKeyFor } = ending;
-      if (replanFor === undefined && renewKeyFor === undefined) {
+      const { replanFor, renewKeyFor, reshardFor } = ending;
+      if ((replanFor ?? renewKeyFor ?? reshardFor) === undefined) {
         const summary = await conclude(
           { planned, run, callbacks, placement, log },
           session,
@@ -96,15 +97,19 @@ export function runTraining(
       }
 
       await session.close('replanned');
-      log.info(ending.reason);
+      if (reshardFor === undefined) log.info(ending.reason);
       // Workers and people know the addresses by now, so the next session has the same.
       const { endpoint: bind, metricsPort } = session.recording!.addresses;
       planned = { ...planned, options: { ...planned.options, bind, metricsPort } };
       await program.earlyHealth?.openAt(planned.options);
-      planned =
-        replanFor === undefined
-          ? renewKey(planned, run, renewKeyFor!, log)
-          : await replanTraining(planned, replanFor, cleanups);
+      if (replanFor !== undefined) planned = await replanTraining(planned, replanFor, cleanups);
+      if (renewKeyFor !== undefined) planned = renewKey(planned, run, renewKeyFor, log);
+      if (reshardFor !== undefined) {
+        planned = await reshardTraining(planned, reshardFor, cleanups);
+        const line = explainFewerShards(reshardFor, planned.plan.run.shardCount, consentInRecipe);
+        // The steps of a checkpoint were made with the former shards.
+        log[checkpoint === undefined ? 'info' : 'warn'](line);
+      }
       await run.replan(planned);
       access = await readAccess(planned.options, log);
     }

@@ -4,7 +4,7 @@
  * executes a request, and is idle until the next. The program keeps the model, so the run writes no
  * checkpoints.
  */
-import type { Recipe, RunSettings } from '@lockstep/shared';
+import type { Recipe, RunSettings, Split } from '@lockstep/shared';
 import type { EvaluationLine } from './arithmetic/evaluation.ts';
 import type { Model } from './arithmetic/model.ts';
 import type { CommittedRound } from './arithmetic/round.ts';
@@ -28,6 +28,8 @@ export interface Driver {
   readonly batches: Batches;
   /** The samples that the current request evaluates. */
   readonly heldOut: Omit<HeldOut, 'counts' | 'close'>;
+  /** Called with what limits the shards of the selected variant, when a worker has first built it. */
+  onSplit(split: Split): void;
   /**
    * Called once the workers are ready, and after each request. The program may read and change the
    * model until it calls `submit`.

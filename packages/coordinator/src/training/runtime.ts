@@ -367,6 +367,7 @@ export class Runtime {
         carriers.settle(effect.peer, effect.carrier);
         break;
       case 'initialise':
+        this.options.driver?.onSplit(effect.split ?? {});
         yield* trainer.initialise(effect.manifests as Manifests);
         break;
       case 'begin':

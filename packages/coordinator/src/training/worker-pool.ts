@@ -4,7 +4,7 @@
  * ordinary training core (`core/requests.ts`), so it survives the death of a worker as any run
  * does. `session/pool/open-worker-pool.ts` opens one.
  */
-import type { GenerateRequest } from '@lockstep/shared';
+import type { GenerateRequest, Split } from '@lockstep/shared';
 import type { EvaluationLine } from './arithmetic/evaluation.ts';
 import type { Model } from './arithmetic/model.ts';
 import type { CommittedRound } from './arithmetic/round.ts';
@@ -61,6 +61,7 @@ export class WorkerPool {
   private variant: Variant;
   private ready: Promise<Model>;
   private suffix = '';
+  private readonly splits = new WeakMap<Variant, Split>();
   private readonly stop = new AbortController();
   private failure: { readonly error: unknown } | undefined;
   private waiting!: { resolve(model: Model): void; reject(error: unknown): void };
@@ -83,6 +84,11 @@ export class WorkerPool {
 
   get isOpen(): boolean {
     return this.failure === undefined && !this.stop.signal.aborted;
+  }
+
+  /** What limits the shards of the selected variant, once the workers are ready for it. */
+  get split(): Split {
+    return this.splits.get(this.variant)!;
   }
 
   /**
@@ -188,6 +194,7 @@ export class WorkerPool {
         at: (batch) => this.inOwnMemory(source().at(batch), source().bytes),
         scoreQuality: (real, generated) => source().scoreQuality!(real, generated),
       },
+      onSplit: (split) => void this.splits.set(this.variant, split),
       onIdle: (model, submit) => {
         this.submit = submit;
         this.waiting.resolve(model);

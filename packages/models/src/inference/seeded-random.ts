@@ -12,7 +12,6 @@ type NoiseShape = readonly (number | null)[] | null | undefined;
 
 /** The noise of the network that is being called; undefined between calls. */
 let noise: Noise | undefined;
-let fixedDraws = 0;
 const seeded = new WeakMap<Tf, Tf>();
 
 /** Returns `tf` with seeded random functions. A call that has its own seed stays TF.js's. */
@@ -42,9 +41,6 @@ function randomFunctions(tf: Tf) {
   };
 }
 
-/** How often layers have drawn numbers outside of training. */
-export const drawsInInference = (): number => fixedDraws;
-
 /**
  * Runs a network whose layers may call the seeded functions. Outside of training there is no
  * `given` noise: every call then gets the same numbers, so its result depends on its inputs alone.
@@ -52,7 +48,6 @@ export const drawsInInference = (): number => fixedDraws;
 export function withNoise<Result>(tf: Tf, given: Noise | undefined, run: () => Result): Result {
   let seed = 0;
   const fixed: Noise = (distribution, shape) => {
-    fixedDraws += 1;
     const draw = distribution === 'normal' ? tf.randomNormal : tf.randomUniform;
     return draw([...shape], 0, 1, 'float32', (seed += 1));
   };

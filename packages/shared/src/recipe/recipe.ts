@@ -232,7 +232,7 @@ export interface Phase<
   readonly sameBatch?: boolean;
   /**
    * Says that the loss is meant to be a statistic of a whole shard, and no mean over its samples.
-   * Workers then do not warn that it depends on `--shards`.
+   * The batch is then split without a proof, and the result depends on `--shards`.
    */
   readonly isPerShard?: boolean;
   /** The inputs of the loss: 'real', 'step', and names from the recipe's `data` and `inputs`. */

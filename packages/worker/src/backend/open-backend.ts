@@ -17,6 +17,7 @@ import {
   loadBackend,
   ownLoaders,
 } from '@lockstep/tensorflow';
+import { judgeSplit } from '../compute/checks/judge-split.ts';
 import { createCompute } from '../compute/compute.ts';
 import type { Compute } from '../compute/compute-interface.ts';
 import { findRecipe } from '../compute/find-recipe.ts';
@@ -27,6 +28,7 @@ import { supplyingSamples } from '../compute/inputs/supply-samples.ts';
 import type { Identity, Run } from '../core/events.ts';
 import type { Options } from '../options/option-table.ts';
 import { takeBatchPolicy } from './batch-policy.ts';
+import { createOutsideJudge, withProof } from './check-split.ts';
 import { chooseThreads } from './choose-threads.ts';
 import { findDevices, processesFor } from '../team/devices.ts';
 import { openTeam } from '../team/team.ts';
@@ -79,6 +81,16 @@ export async function openBackend(workerOptions: Options, log: Logger): Promise<
   const threadsFor = cacheByVariant(async (run) =>
     chooseThreads({ ...loaded, threads: workerOptions.threads, processes, takesMachine }, run, log),
   );
+  const judgeOutside = createOutsideJudge(workerOptions.recipe);
+  const judgesHere = (): boolean => 'judge' in opened && loaded.backend === 'jit';
+  // The promise is wrapped, so that the cache does not wait for it.
+  const beginProof = cacheByVariant(async (run) => {
+    const verdict =
+      'judge' in opened && judgesHere() ? opened.judge(run) : judgeOutside(run);
+    // Nobody reads it if the networks cannot be built.
+    verdict.catch(() => {});
+    return { verdict };
+  });
   const times = processes === 1 ? '' : `${processes} x `;
   const identify = (): Identity => ({
     backend: loaded.backend,
@@ -102,7 +114,7 @@ export async function openBackend(workerOptions: Options, log: Logger): Promise<
       const { backends: _, ...run } = wanted;
       const recipe = await loadRecipe(run);
       own = await data?.openOwnData(request!, run, recipe, log);
-      const switchable: Switchable = {
+      const switchable = (built: Run): Switchable => ({
         current: () => loaded.backend,
         hasTensorFlow: isNativeInstalled,
         async load(name) {
@@ -111,15 +123,19 @@ export async function openBackend(workerOptions: Options, log: Logger): Promise<
         },
         async createCompute() {
           checkLoaded(loaded.backend);
-          const placed = { ...run, backend: loaded.backend };
+          const placed = { ...built, backend: loaded.backend };
           const threads = await threadsFor(placed);
           optimizeSoonerWith(threads);
           return opened.createCompute({ ...placed, threads }, recipe);
         },
-      };
-      const compute = await (follows
-        ? followRun(wanted, switchable, log)
-        : switchable.createCompute());
+      });
+      const create = (built: Run): Promise<Compute> =>
+        follows ? followRun(wanted, switchable(built), log) : switchable(built).createCompute();
+      // Another process can prove while this one builds.
+      const early = run.checksSplit && !judgesHere() ? await beginProof(run) : undefined;
+      const compute = await (run.checksSplit
+        ? withProof(run, create, async () => (early ?? (await beginProof(run))).verdict)
+        : create(run));
       return own === undefined ? compute : data!.readingSamples(compute, own, recipe, run);
     },
   };
@@ -155,7 +171,8 @@ async function openHere(options: Options, log: Logger) {
   const create = keepVariants((run, recipe: Recipe) =>
     createCompute({ backend: backendFor(run, backend), recipe, run, warn: log.warn }),
   );
-  return { loaded: await load(options.backend), load, createCompute: create };
+  const judge = (run: Run) => judgeSplit(backend, run, options.recipe);
+  return { loaded: await load(options.backend), load, createCompute: create, judge };
 }
 
 async function openWithTeam(options: Options, log: Logger) {

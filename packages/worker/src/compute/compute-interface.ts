@@ -5,6 +5,7 @@ import type {
   Reason,
   Rounded,
   ShardOutcome,
+  Split,
   Work,
 } from '@lockstep/shared';
 import type { Averages } from './held-weights.ts';
@@ -38,6 +39,8 @@ export interface EvaluatedShard extends ShardOutcome {
 
 export interface Compute {
   readonly manifests: Manifests;
+  /** The result of the proof, if the run has `checksSplit`. */
+  readonly split?: Split;
   /**
    * Number of elements of the longest sum that `gradient` returns in any phase, batch statistics
    * included.

@@ -37,10 +37,12 @@ import type { Network, Weights } from './networks.ts';
  */
 const maximumOnWasm = 2 ** 29;
 
+type StandIn = (shape: readonly number[]) => Tensor;
+
 /**
  * Loads the bases of a run, whose files this machine has at their `path`. Throws `init-invalid` or
  * `backend-unavailable`. `largestWhole`: packed matrices with more numbers are multiplied in
- * slices.
+ * slices. With `standIn`, which makes a tensor of a shape, stored values are not read.
  *
  * @example
  * const bases = await openBases(tf, run.bases, recipe.bases);
@@ -51,10 +53,11 @@ export async function openBases(
   bases: RunBases = {},
   specs: Readonly<Record<string, BaseSpec>> = {},
   largestWhole = largestWholeMatrix,
+  standIn?: StandIn,
 ): Promise<Record<string, Network>> {
   const opened: Record<string, Network> = {};
   for (const [name, base] of Object.entries(bases))
-    opened[name] = await openBase(tf, name, base, specs[name] ?? {}, largestWhole);
+    opened[name] = await openBase(tf, name, base, specs[name] ?? {}, largestWhole, standIn);
   return opened;
 }
 
@@ -64,6 +67,7 @@ async function openBase(
   base: RunBase,
   spec: BaseSpec,
   largestWhole: number,
+  standIn: StandIn | undefined,
 ): Promise<Network> {
   const stored = await tensorsOfBase(
     base.files.map(({ path }) => path),
@@ -73,7 +77,7 @@ async function openBase(
   const remedy = system.hasNativeBackends
     ? `Install TensorFlow with '${commandFor('lockstep-native')}', and use --backend tensorflow.`
     : 'Use a smaller model, or --backend tensorflow on a system for which TensorFlow has a library (docs/start/install.md).';
-  if (tf.getBackend() === 'wasm' && count > maximumOnWasm)
+  if (standIn === undefined && tf.getBackend() === 'wasm' && count > maximumOnWasm)
     throw new LockstepError(
       'backend-unavailable',
       `The base model '${name}' has ${count} parameters, and the backends jit and wasm hold at most ${maximumOnWasm}. ${remedy}`,
@@ -81,7 +85,7 @@ async function openBase(
   const loaded = spec.convert === undefined ? [] : await loadConverted(tf, name, base, spec);
   // One at a time, so that no more than one weight is in memory twice.
   if (spec.convert === undefined)
-    for (const each of stored) loaded.push(await load(tf, each, spec.bits?.(each.name)));
+    for (const each of stored) loaded.push(standIn === undefined ? await load(tf, each, spec.bits?.(each.name)) : { name: each.name, shape: each.shape, parts: [standIn(each.shape)] });
   const frozen = loaded.flatMap(({ parts }) => parts);
   const positions = new Map(frozen.map((part, position) => [part, position]));
   const byName = new Map(loaded.map((each) => [each.name, each]));

@@ -9,6 +9,7 @@ import {
   systemClock,
 } from '@lockstep/shared';
 import { type Backend, backendFor, loadBackend } from '@lockstep/tensorflow';
+import { judgeSplit } from '../compute/checks/judge-split.ts';
 import { createCompute } from '../compute/compute.ts';
 import type { LocalCompute } from '../compute/compute-interface.ts';
 import type { GradientAnswer } from '../compute/gradient-job.ts';
@@ -86,6 +87,10 @@ export function createAnswering(
       }
       case 'prepare':
         return prepare(question);
+      case 'prove': {
+        backend ??= (await load('auto', undefined, undefined, ['jit', 'wasm'])).backend;
+        return judgeSplit(backend, question.run, question.recipeFile);
+      }
       case 'compute':
         if (question.task.task === 'gradient') replicas.drop();
         answers += 1;

@@ -22,6 +22,7 @@ import {
   type Work,
 } from '@lockstep/shared';
 import type { Skipped } from '@lockstep/tensorflow';
+import type { Verdict } from '../compute/checks/judge-split.ts';
 import type { DescribeJob, EvaluationJob } from '../compute/compute-interface.ts';
 import type { ReplicaCheck, Update, NetworkUpdate } from '../compute/replica/replica.ts';
 import type { GradientAnswer, GradientJob } from '../compute/gradient-job.ts';
@@ -54,6 +55,8 @@ export type TeamRequest =
       readonly recipeFile: string | undefined;
       readonly region: RegionOffer | undefined;
     }
+  /** Prove that batches may be split. Such a process is no member of a team, and gets no other request. */
+  | { readonly ask: 'prove'; readonly run: Run; readonly recipeFile: string | undefined }
   | ({ readonly ask: 'compute'; readonly task: Task; readonly cargo: PayloadLayout } & Tensors)
   | ReplicaQuestion;
 
@@ -106,6 +109,7 @@ export interface ComputeFacts {
 export interface Answers {
   readonly load: BackendFacts;
   readonly prepare: ComputeFacts;
+  readonly prove: Verdict;
   /**
    * Answer to a job: one array for each node of the summation tree, or a single one with all
    * images or descriptions.

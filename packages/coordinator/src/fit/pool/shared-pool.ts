@@ -13,6 +13,7 @@ const callOptions: ReadonlySet<string> = new Set<keyof FitOptions>([
   'resumeOnOtherSamples',
   'seed',
   'shards',
+  'isPerShard',
   'log',
   'signal',
 ]);

@@ -2,7 +2,7 @@
 import type { LayersModel, Tf } from '@lockstep/shared';
 import type { Batch } from '../../training/data/batches.ts';
 import type { EvaluationRequest, WorkerPool } from '../../training/worker-pool.ts';
-import type { Sharding } from '../differences.ts';
+import type { Sharding } from '../sharding.ts';
 import type { ModelSource } from '../model-source.ts';
 import type { FitOptions } from '../options.ts';
 import { gather, type Rows, sampleBytesOf, sliceRows } from '../rows.ts';

@@ -47,7 +47,7 @@ export class Variants {
     const { source, batchSize, sharding } = request;
     const { seed = optionTable.seed.default } = request.options;
     const fits = ({ run }: Variant): boolean =>
-      run.batchSize === batchSize && run.shardCount === sharding.shards && run.seed === seed;
+      run.batchSize === batchSize && run.shardCount === sharding.shards && run.seed === seed && (run.checksSplit === true || sharding.awaitsProof !== true);
     const variant =
       this.held.find((each) => each.source === source && fits(each)) ??
       (await this.create(request, seed));
@@ -74,6 +74,7 @@ export class Variants {
     const run = {
       ...collectRunSettings({ ...this.options, seed }, loaded, batch),
       ...(skipsFingerprint && { skipsFingerprint }),
+      ...(sharding.awaitsProof && { checksSplit: true as const }),
       variant: { id: this.lastId, index },
     };
     return { recipe: loaded.recipe, run, source };

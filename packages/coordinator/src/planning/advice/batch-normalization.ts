@@ -1,5 +1,5 @@
 /** The finding of shards that are too small for batch normalization. Pure. */
-import { type Manifests, msg, type RunSettings, shardSizes } from '@lockstep/shared';
+import { type Manifests, msg, type RunSettings, shardSizes, findNormalizing } from '@lockstep/shared';
 import type { Finding, Remedy } from './advise.ts';
 
 /** The fewest samples that a shard needs: the mean and variance of fewer are too noisy. */
@@ -11,13 +11,7 @@ export function findNoisyBatchNorm(
   { batchSize, shardCount }: Pick<RunSettings, 'batchSize' | 'shardCount'>,
 ): Finding | undefined {
   const samples = Math.min(...shardSizes(batchSize, shardCount));
-  const networks = Object.entries(manifests)
-    .filter(([, { state }]) =>
-      state?.parameters.some(
-        ({ frozen, normalizes }) => frozen === undefined && normalizes === undefined,
-      ),
-    )
-    .map(([name]) => name);
+  const networks = findNormalizing(manifests);
   if (samples >= fewestSamples || networks.length === 0) return undefined;
   const size = samples === 1 ? 'one sample' : `${samples} samples`;
   const facts = `Batch normalization (${networks.join(', ')}) uses the statistics of each shard (micro-batch), and shards of ${size} are too small: it needs at least ${fewestSamples}.`;

@@ -1,7 +1,7 @@
 /** Opens the training split, and chooses the batch, which may grow with the number of samples. */
 import { sentenceOf, UnfitDataError } from '@lockstep/data/core';
 import { copyAdvice } from '@lockstep/models/core';
-import { largestBatch, LockstepError, type Logger, loggerFrom, printed } from '@lockstep/shared';
+import { largestBatch, LockstepError, type Logger, loggerFrom, printed, mostShards } from '@lockstep/shared';
 import type { Options } from '../../options/option-table.ts';
 import { checkBatch } from '../../options/resolve-options.ts';
 import { ResumeRefusal } from '../../options/resume-refusal.ts';
@@ -17,10 +17,10 @@ export async function openTrainingData(
   flags: Flags,
   { recipe, file, description, fittingRows }: ConfiguredModel,
   located: LocatedData,
-  { devices, stored, open = openData, log }: PlanContext,
+  { devices, stored, split = {}, open = openData, log }: PlanContext,
 ): Promise<TrainingData> {
   const checkedBatch = (options: BatchFlags, samples?: number): Batch => {
-    const chosen = chooseBatch(options, recipe, devices, samples, fittingRows);
+    const chosen = chooseBatch(options, recipe, devices, samples, fittingRows, split);
     checkBatch(chosen.batchSize, chosen.shardCount);
     checkBatchMemory(recipe, chosen.batchSize, description.resolvedFlags);
     return chosen;
@@ -65,7 +65,11 @@ export async function openTrainingData(
     ...located,
     dataset,
     batch,
-    batchFor: (options) => checkedBatch(options, dataset.count),
+    batchFor(options) {
+      const tried = checkedBatch(options, dataset.count);
+      if (tried.shardCount <= mostShards(split, { ...tried, isShuffled: true })) return tried;
+      throw new LockstepError('usage', `The model allows fewer than ${tried.shardCount} shards.`);
+    },
     openHeldOut: (evaluations, qualityImages) =>
       openHeldOut(evaluations, { ...reading, batchSize: mostSamples(batch) }, qualityImages).catch(
         rethrow,

@@ -1,5 +1,5 @@
 /** The end of a run, and the checkpoint from which it can be resumed. */
-import { deviceKindOf, type ErrorCode, type ErrorEntry, errorTable } from '@lockstep/shared';
+import { deviceKindOf, type ErrorCode, type ErrorEntry, errorTable, type Split, toReason, consentInRecipe, explainUnproved } from '@lockstep/shared';
 import type { Do, Event } from './events.ts';
 import { dismiss } from './membership.ts';
 import type { State } from './state.ts';
@@ -85,10 +85,31 @@ export function finishToRenewKey(state: State, { fingerprint }: { fingerprint: s
   pause(state, { reason, renewKeyFor: fingerprint });
 }
 
+/**
+ * Ends a run that has not trained yet, if a worker has found that its shards would change what it
+ * learns. Returns whether it has.
+ */
+export function finishIfMissplit(state: State, split: Split = {}): boolean {
+  const { onSplit = {}, run } = state.plan;
+  const { obstacle, isDisproved, normalizes } = split;
+  const reaction =
+    (obstacle === undefined ? undefined : onSplit.unproved) ??
+    (isDisproved && onSplit.disproved) ??
+    (normalizes && onSplit.normalizes);
+  if (reaction === undefined || state.fingerprint !== undefined) return false;
+  if (reaction === 'replan')
+    pause(state, { reason: 'The run is planned again, with fewer shards.', reshardFor: split });
+  else {
+    const refusal = toReason(explainUnproved(obstacle!, run.shardCount, consentInRecipe));
+    finish(state, { outcome: 'failed', code: 'recipe-invalid', ...refusal });
+  }
+  return true;
+}
+
 /** Ends a session before its first round, and has the workers wait for the next. */
 function pause(
   state: State,
-  end: Pick<Do<'finish'>, 'reason' | 'replanFor' | 'renewKeyFor'>,
+  end: Pick<Do<'finish'>, 'reason' | 'replanFor' | 'renewKeyFor' | 'reshardFor'>,
 ): void {
   state.stage = 'ended';
   state.isPaused = true;

@@ -23,6 +23,7 @@ import type {
   Need,
   Notice,
   PeerId,
+  Split,
   Probe,
   Probed,
   Read,
@@ -298,7 +299,7 @@ export type Effect =
   /**
    * Draw the initial weights of a new run, for the manifests that its first worker has reported.
    */
-  | { readonly do: 'initialise'; readonly manifests: Payload }
+  | { readonly do: 'initialise'; readonly manifests: Payload; readonly split?: Split }
   /**
    * Prepare for a new task: a training round, a batch of an evaluation, generation, or the return
    * of the model. With `isLent`, replicas compute the round.
@@ -393,6 +394,8 @@ export type Effect =
       readonly replanFor?: DeviceKind;
       /** The fingerprint for which a private run needs a new key (`Plan.keyFingerprint`). */
       readonly renewKeyFor?: string;
+      /** The finding for which the run is to be planned with fewer shards (`Plan.onSplit`). */
+      readonly reshardFor?: Split;
     }
   | Report;
 

@@ -252,10 +252,10 @@ export function admit(state: State, worker: Worker, event: ReadyEvent): void {
 
 /** Refuses a worker with other networks or data. The first worker's networks are the run's. */
 function hasRunsModelAndData(state: State, worker: Worker, event: ReadyEvent): boolean {
-  const { manifestKey, manifests, dataSha256, remark, parts } = event;
+  const { manifestKey, manifests, dataSha256, remark, parts, split } = event;
   if (state.manifestKey === undefined) {
     state.manifestKey = manifestKey;
-    state.effects.push({ do: 'initialise', manifests });
+    state.effects.push({ do: 'initialise', manifests, ...(split && { split }) });
   }
   // Also in a run that resumes: this release may know of a fault that the earlier one had.
   if (remark !== undefined && !state.hasRemarked && manifestKey === state.manifestKey) {

@@ -15,6 +15,7 @@ import { isLastOfEvaluation } from './cursor.ts';
 import {
   checkpoint,
   finish,
+  finishIfMissplit,
   finishToRenewKey,
   finishToReplan,
   hasOtherDevices,
@@ -151,6 +152,7 @@ function hear(
 ): void {
   switch (event.type) {
     case 'ready':
+      if (finishIfMissplit(state, event.split)) return;
       if (needsNewKey(state, event)) return finishToRenewKey(state, event);
       admit(state, worker, event);
       return greetDeferred(state);

@@ -33,6 +33,7 @@ export async function describeNetworks(
     manifests: compute.manifests,
     fingerprint,
     ...device,
+    ...(compute.split && { split: compute.split }),
     ...(compute.usesOneThread?.() === true && { usesOneThread: true }),
     ...(remark && { remark: remark.reason.slice(0, maximumSentence) }),
     ...(remark?.parts && { parts: remark.parts }),

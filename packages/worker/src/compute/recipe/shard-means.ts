@@ -1,8 +1,9 @@
 /**
  * The coordinator averages the losses and metrics of a batch's shards, which is right if each is a
  * mean over all samples. One that divides by the number of samples that count, such as unmasked
- * words, is not, unless the recipe returns that number as `weight`. These checks compute as outside
- * of training, where samples do not influence one another.
+ * words, is not, unless the recipe returns that number as `weight`. These checks look for a
+ * counterexample where `../means` has no proof. They compute as outside of training, where samples do
+ * not influence one another.
  */
 import {
   type DataInput,

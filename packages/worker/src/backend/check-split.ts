@@ -1,0 +1,83 @@
+/** Has a worker prove, as it builds a run's networks, that batches may be split into the run's shards. */
+import { findLauncher, LockstepError, systemClock, type Timer } from '@lockstep/shared';
+import type { Verdict } from '../compute/checks/judge-split.ts';
+import type { Compute } from '../compute/compute-interface.ts';
+import type { Run } from '../core/events.ts';
+import { ProcessEnded, startTeamProcess, type TeamProcess } from '../team/team-process.ts';
+import { withRemark } from './follow-run.ts';
+
+const proofTimeoutMs = 600_000;
+/** The process waits so long for a script's next model, since it takes longer to start than to prove. */
+const idleMs = 10_000;
+
+/**
+ * Builds and checks a run's networks, and adds the proof's result. Their own errors come first,
+ * since they say more than that a function could not be traced.
+ */
+export async function withProof(
+  run: Run,
+  create: (run: Run) => Promise<Compute>,
+  judge: () => Promise<Verdict>,
+): Promise<Compute> {
+  async function build(built: Run): Promise<Compute> {
+    const compute = await create(built);
+    try {
+      // Its result is kept for READY.
+      if (run.skipsFingerprint !== true) await compute.fingerprint();
+      return compute;
+    } catch (error) {
+      compute.dispose();
+      throw error;
+    }
+  }
+  let compute: Compute;
+  try {
+    compute = await build(run);
+  } catch (error) {
+    const isRefused = error instanceof LockstepError && error.code === 'recipe-invalid';
+    const verdict = isRefused && run.shardCount > 1 ? await judge().catch(() => {}) : undefined;
+    if (verdict?.split.obstacle === undefined) throw error;
+    // Its code may work for a whole batch alone. The coordinator then trains no step with these shards.
+    const whole = await build({ ...run, shardCount: 1 }).catch(() => Promise.reject(error));
+    return { ...whole, split: { ...verdict.split, isDisproved: true } };
+  }
+  const { split, remark } = await judge().catch((error: unknown) => {
+    compute.dispose();
+    throw error;
+  });
+  return { ...(remark === undefined ? compute : withRemark(compute, remark)), split };
+}
+
+/**
+ * Returns the function that proves in a process of its own, for a worker whose backend is not `jit`.
+ * Backends have different kernels, and the number of shards must not depend on the worker.
+ */
+export function createOutsideJudge(recipeFile: string | undefined): (run: Run) => Promise<Verdict> {
+  let child: TeamProcess | undefined;
+  let timer: Timer | undefined;
+  const end = (): void => {
+    timer?.cancel();
+    child?.kill();
+    child = undefined;
+  };
+  const endAfter = (delayMs: number): void => {
+    timer?.cancel();
+    timer = systemClock.after(delayMs, end);
+  };
+  return async (run) => {
+    endAfter(proofTimeoutMs);
+    child ??= startTeamProcess(await findLauncher());
+    try {
+      const verdict = await child.ask({ ask: 'prove', run, recipeFile });
+      endAfter(run.variant === undefined ? 0 : idleMs);
+      return verdict;
+    } catch (error) {
+      end();
+      if (!(error instanceof ProcessEnded)) throw error;
+      throw new LockstepError(
+        'compute-failed',
+        `The process that checks whether batches may be split has ended (${error.message}). Give the worker more memory.`,
+      );
+    }
+  };
+}
