@@ -132,10 +132,7 @@ describe('fit against model.fit', () => {
         (await fit(ours, x, y, { ...quiet, lockstep })).history,
         (await theirs.fit(x, y, quiet)).history,
       );
-    assert.match(
-      warnings(),
-      /^Lockstep: 'loss' is not a mean over the samples of a batch, so one worker[^\n]*$/,
-    );
+    assert.equal(warnings(), '');
 
     const callbacks = { onEpochEnd: () => void (factor += 1) };
     const annealing = { ...quiet, epochs: 3, callbacks };

@@ -68,13 +68,14 @@ describe('fit with a large model', () => {
     });
   });
 
-  test('finds the one of several like layers that combines samples', async (t) => {
-    const warnings = warningsOf(t);
+  test('finds the one of several like layers that combines samples', async () => {
     const layers = [false, false, true].map(
       (centres, index) => new Gram({ centres, name: `g${index}` }),
     );
-    await fit(convolutional(...layers), x, y, { ...quiet, batchSize: 8, lockstep });
-    assert.match(warnings(), /The layer 'g2' combines the samples of a batch/);
+    const args = { ...quiet, batchSize: 8, lockstep: { ...lockstep, shards: 2 } };
+    await assert.rejects(fit(convolutional(...layers), x, y, args), {
+      message: /not known to be a mean.*'g2'/,
+    });
   });
 });
 

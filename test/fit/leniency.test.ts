@@ -46,7 +46,7 @@ describe('unusual fit arguments', () => {
     const found = await fit(ours, x, y, { ...argsOf(ours), lockstep });
     const wanted = await theirs.fit(x, y, argsOf(theirs));
     assertClose(found.history, wanted.history);
-    assert.match(warnings(), /^Lockstep: A loss or a metric works only for all 16 samples[^\n]*$/);
+    assert.equal(warnings(), '');
   });
 
   test('warns once about a 0/0 metric, by its name in the history', async (t) => {
@@ -104,7 +104,7 @@ describe('unusual fit arguments', () => {
     });
   });
 
-  test("warns about a masked loss, and the advice restores model.fit's result", async (t) => {
+  test("a masked loss has model.fit's result", async (t) => {
     const warnings = warningsOf(t);
     const loss = (target: Tensor, output: Tensor): Tensor => {
       const known = tf.cast(tf.notEqual(target, -100), 'float32');
@@ -114,12 +114,40 @@ describe('unusual fit arguments', () => {
       );
     };
     const masked = tf.where(tf.greater(y, 0.5), y, tf.mul(tf.onesLike(y), -100));
-    await fit(dense(sgd, { loss }), x, masked, { ...quiet, lockstep });
-    assert.match(warnings(), /^Lockstep: 'loss' is not a mean .* with 4 shards .*\{ shards: 1 \}/);
     const [ours, theirs] = twins(() => dense(sgd, { loss }));
-    await fit(ours, x, masked, { ...quiet, lockstep: { ...lockstep, shards: 1 } });
+    await fit(ours, x, masked, { ...quiet, lockstep });
     await theirs.fit(x, masked, quiet);
     assertClose(weightsOf(ours), weightsOf(theirs));
+    assert.equal(warnings(), '');
+  });
+
+  test('shards are refused for a loss that is no mean, unless it has isPerShard', async () => {
+    const loss = (target: Tensor, output: Tensor): Tensor =>
+      tf.sum(tf.squaredDifference(target, output));
+    const args = (more: object) => ({ ...quiet, lockstep: { ...lockstep, shards: 4, ...more } });
+    const [ours, theirs] = twins(() => dense(sgd, { loss }));
+    const whole = (theirs.evaluate(x, y) as Tensor).dataSync()[0]!;
+    const { history } = await fit(ours, x, y, args({ isPerShard: true }));
+    assertClose(history, { loss: [whole / 4] });
+    await assert.rejects(fit(ours, x, y, args({})), {
+      message: /is a sum.*Give lockstep: \{ shards: 1 \}.*isPerShard: true/,
+    });
+  });
+
+  test("the metric 'precision' is that of the whole batch", async () => {
+    const labels = tf.cast(tf.greater(y, 0), 'float32');
+    const [ours, theirs] = twins(() => {
+      const layer = tf.layers.dense({ inputShape: [3], units: 1, activation: 'relu' });
+      const model = tf.sequential({ layers: [layer] });
+      layer.setWeights([tf.tensor([[1e3], [0], [0]]), tf.zeros([1])]);
+      model.add(tf.layers.reLU({ maxValue: 1 }));
+      model.compile({ optimizer: sgd(), loss: 'meanSquaredError', metrics: ['precision'] });
+      return model;
+    });
+    assertClose(
+      (await fit(ours, x, labels, { ...quiet, lockstep })).history,
+      (await theirs.fit(x, labels, quiet)).history,
+    );
   });
 
   test('other code sees new weights within an epoch and can stop training', async (t) => {

@@ -1,16 +1,14 @@
 /** A script's own classes and losses: which of them keep a batch from being split, and that workers run them. */
 import assert from 'node:assert/strict';
-import { describe, test } from 'node:test';
+import { describe, test, type TestContext } from 'node:test';
 import { fit } from '@lockstep/coordinator';
 import type { LayersModel, Tensor } from '@tensorflow/tfjs';
-import { probeDivisibility } from '../../packages/coordinator/src/fit/differences.ts';
-import type { Field } from '../../packages/coordinator/src/fit/rows.ts';
-import { assertClose, lockstep, normal, quiet, tf, twins } from './models.ts';
+import { assertClose, lockstep, normal, quiet, tf, twins, warningsOf } from './models.ts';
 
 type Layer = LayersModel['layers'][number];
 
-/** Samples of this size from one distribution agree in every statistic, to three digits. */
-const shape = [96, 96, 3];
+const shape = [2, 2, 3];
+let ownLayers = 0;
 
 function own(compute: (x: Tensor) => Tensor | Tensor[], outputs = 1): Layer {
   class Own extends tf.layers.Layer {
@@ -22,20 +20,26 @@ function own(compute: (x: Tensor) => Tensor | Tensor[], outputs = 1): Layer {
       return compute([inputs].flat()[0]!);
     }
   }
-  return new Own({});
+  return new Own({ name: `own${(ownLayers += 1)}` });
 }
 
-function findObstacle(layer: Layer, loss: unknown = 'meanSquaredError'): string | undefined {
+/** Trains a model, and returns the warning that its second worker stays idle. */
+async function findObstacle(
+  t: TestContext,
+  layer: Layer,
+  loss: unknown = 'meanSquaredError',
+): Promise<string> {
+  const warnings = warningsOf(t);
   const inputs = tf.input({ shape });
-  const model = tf.model({ inputs, outputs: [layer.apply(inputs)].flat().at(-1) as never });
+  const hidden = tf.layers.dense({ units: 3, activation: 'sigmoid' }).apply(inputs);
+  const model = tf.model({ inputs, outputs: [layer.apply(hidden)].flat().at(-1) as never });
   model.compile({ optimizer: 'sgd', loss: loss as string });
-  const fields = ['x0', 'y0'].map(
-    (name) => ({ name, shape, dtype: 'float32' }) as unknown as Field,
-  );
-  return probeDivisibility(tf, model, fields, 8).obstacle;
+  const samples = normal([8, ...shape], 1);
+  await fit(model, samples, samples, { ...quiet, batchSize: 8, lockstep: { workers: 2 } });
+  return /not known to be a mean.*/.exec(warnings())?.[0] ?? '';
 }
 
-describe('fit, with large samples', () => {
+describe('fit, with code that may combine samples', () => {
   const scale = (x: Tensor): Tensor => tf.div(x, tf.max(x));
   const mixing: Record<string, () => Layer> = {
     'divides by the maximum': () => own(scale),
@@ -54,34 +58,27 @@ describe('fit, with large samples', () => {
     'is wrapped in timeDistributed': () => tf.layers.timeDistributed({ layer: own(scale) }),
   };
   for (const [name, make] of Object.entries(mixing))
-    test(`does not split the batch of a layer that ${name}`, () =>
-      assert.match(findObstacle(make()) ?? '', /combines the samples of a batch/));
-
-  test('always splits the batch of a layer whose noise often repeats by chance', () => {
-    const dropsSamples = (x: Tensor) =>
-      tf.mul(x, tf.round(tf.randomUniform([x.shape[0], 1, 1, 1])));
-    for (let trial = 0; trial < 12; trial += 1)
-      assert.equal(findObstacle(own(dropsSamples)), undefined);
-  });
+    test(`does not split the batch of a layer that ${name}`, async (t) =>
+      assert.match(await findObstacle(t, make()), /one worker computes each batch/));
 
   const separate: Record<string, (x: Tensor) => Tensor> = {
     "divides by each sample's maximum": (x) => tf.div(x, tf.max(x, [1, 2, 3], true)),
     'draws noise': (x) => tf.add(x, tf.randomNormal(x.shape)),
-    'takes a logarithm': (x) => tf.log(tf.sub(x, 0.5)),
-    'looks rows up': (x) => tf.gather(tf.tensor([1, 2]), tf.cast(x, 'int32')),
+    'drops samples': (x) => tf.mul(x, tf.round(tf.randomUniform([x.shape[0], 1, 1, 1]))),
+    'takes a logarithm': (x) => tf.log(x),
+    'looks rows up': (x) => tf.mul(x, tf.gather(tf.tensor([1, 2]), tf.cast(x, 'int32'))),
   };
   for (const [name, compute] of Object.entries(separate))
-    test(`splits the batch of a layer that ${name}`, () =>
-      assert.equal(findObstacle(own(compute)), undefined));
+    test(`splits the batch of a layer that ${name}`, async (t) =>
+      assert.equal(await findObstacle(t, own(compute)), ''));
 
-  test('does not split the batch of a loss that scales by the largest output or target', () => {
-    const plain = (): Layer => tf.layers.reLU();
-    for (const loss of [
-      (target: Tensor, output: Tensor) => tf.squaredDifference(target, scale(output)),
-      (target: Tensor, output: Tensor) => tf.squaredDifference(scale(target), output),
-    ])
-      assert.match(findObstacle(plain(), loss) ?? '', /not a mean/);
-  });
+  const losses: Record<string, (target: Tensor, output: Tensor) => Tensor> = {
+    output: (target, output) => tf.squaredDifference(target, scale(output)),
+    target: (target, output) => tf.squaredDifference(tf.div(target, tf.min(target)), output),
+  };
+  for (const [name, loss] of Object.entries(losses))
+    test(`does not split the batch of a loss that scales by an extreme ${name}`, async (t) =>
+      assert.match(await findObstacle(t, tf.layers.reLU(), loss), /one worker computes/));
 });
 
 describe("fit, with a class that has the className of one of TensorFlow.js's", () => {

@@ -16,6 +16,7 @@ import {
   type Tensor,
   type Tf,
 } from '@lockstep/shared';
+import { judgeRecipe, type Verdict } from '../checks/judge-split.ts';
 import { createCompute } from '../compute.ts';
 import type { LocalCompute } from '../compute-interface.ts';
 import type { GradientAnswer } from '../gradient-job.ts';
@@ -85,11 +86,10 @@ async function computeOf(recipe: Recipe, batchSize = 16, shardCount = 4): Promis
   return compute;
 }
 
-async function warningsOf(recipe: Recipe, ...sizes: number[]): Promise<string[]> {
-  const warnings: string[] = [];
-  await (await computeOf(recipe, ...sizes)).fingerprint(({ reason }) => warnings.push(reason));
-  return warnings;
-}
+const judge = (recipe: Recipe, shardCount = 4): Promise<Verdict> =>
+  judgeRecipe(cpu, recipe, { batchSize: 16, shardCount });
+const isSplit = async (recipe: Recipe, shardCount?: number): Promise<boolean> =>
+  (await judge(recipe, shardCount)).split.obstacle === undefined;
 
 /** A mean over the samples with a weight, as a recipe writes it that knows nothing of shards. */
 const over =
@@ -146,19 +146,21 @@ async function answerOf(recipe: Recipe, labels: readonly number[]): Promise<Grad
 
 describe('check that losses are batch means', () => {
   for (const [what, { loss, ...rest }] of Object.entries(dependent)) {
-    test(`warns of a loss over ${what}`, async () => {
+    test(`does not split a loss over ${what}`, async () => {
       for (const shardCount of [4, 16]) {
-        const [warning, ...others] = await warningsOf(recipeWith(loss, rest), 16, shardCount);
-        assert.match(
-          warning ?? '',
-          /^Recipe 'partial', phase 'classify': .* depend on --shards\. .*'weight'/,
-          `${shardCount} shards`,
-        );
-        assert.deepEqual(others, []);
+        const { obstacle = '', isDisproved } = (await judge(recipeWith(loss, rest), shardCount)).split;
+        assert.match(obstacle, /^Recipe 'partial', phase 'classify': the loss is not known to be a mean/);
+        assert.equal(isDisproved, true);
       }
-      assert.deepEqual(await warningsOf(recipeWith(loss, rest), 16, 1), []);
     });
   }
+
+  test('a mean that cannot be traced is unproved, but not disproved', async () => {
+    const recipe = recipeWith(({ tf, losses, label }) => ({
+      loss: tf.mean(tf.add(losses, tf.tensor([...label.dataSync()]))),
+    }));
+    assert.deepEqual(Object.keys((await judge(recipe)).split), ['obstacle']);
+  });
 
   test('refuses broadcasting [n] against [n, 1], also for standardized data', async () => {
     const column = {
@@ -194,11 +196,11 @@ describe('check that losses are batch means', () => {
     });
     for (const shardCount of [4, 1])
       await assert.rejects(
-        warningsOf(recipe, 16, shardCount),
-        /phase 'fit': Sub broadcasts \[n\] against \[n, 1\].*squeeze.*isPerShard/,
+        judge(recipe, shardCount),
+        /phase 'fit': its Sub broadcasts \[n\] against \[n, 1\].*squeeze.*isPerShard/,
       );
     const phases = recipe.phases.map((phase) => ({ ...phase, isPerShard: true }));
-    assert.deepEqual(await warningsOf({ ...recipe, phases }), []);
+    assert.ok(await isSplit({ ...recipe, phases }));
   });
 
   test('a column times as many features as samples is no such broadcast', async () => {
@@ -206,7 +208,7 @@ describe('check that losses are batch means', () => {
       const recipe = recipeWith(({ tf, losses }) => ({
         loss: tf.sum(tf.mul(tf.expandDims(losses, 1), tf.ones([features]))),
       }));
-      assert.match((await warningsOf(recipe)).join(), /depend on --shards/);
+      assert.match((await judge(recipe)).split.obstacle!, /is a sum/);
     }
   });
 
@@ -228,32 +230,37 @@ describe('check that losses are batch means', () => {
     logarithm: (tf, values) => tf.log1p(tf.mean(values)),
     ratio: (tf, values) => tf.div(tf.mean(values), tf.mean(tf.add(values, 1))),
     variance: (tf, values) => tf.moments(values).variance,
+    sum: (tf, values) => tf.sum(values),
     maximum: (tf, values) => tf.max(values),
   };
   for (const [what, metric] of Object.entries(functionsOfMeans))
     test(`refuses an evaluation of a ${what}, also with one shard`, async () => {
       for (const shardCount of [4, 1])
         await assert.rejects(
-          warningsOf(evaluating(metric), 16, shardCount),
+          judge(evaluating(metric), shardCount),
           /evaluation 'test': metric 'other' is not a mean over samples.*summarize/,
         );
     });
 
   test('accepts an evaluation that compares samples if a phase has isPerShard', async () => {
     const recipe = evaluating((tf, values) => tf.logSumExp(values));
-    await assert.rejects(warningsOf(recipe, 16, 1), /metric 'other'.*isPerShard/);
+    await assert.rejects(judge(recipe, 1), /metric 'other'.*isPerShard/);
     const phases = recipe.phases.map((phase) => ({ ...phase, isPerShard: true }));
-    assert.deepEqual(await warningsOf({ ...recipe, phases }, 16, 1), []);
+    assert.ok(await isSplit({ ...recipe, phases }, 1));
   });
 
   test('accepts an evaluation of a mean of roots, scaled and shifted', async () => {
     const recipe = evaluating((tf, values) => tf.add(tf.mul(tf.mean(tf.sqrt(values)), 3), 1));
-    for (const shardCount of [4, 1]) assert.deepEqual(await warningsOf(recipe, 16, shardCount), []);
+    for (const shardCount of [4, 1]) assert.ok(await isSplit(recipe, shardCount));
+  });
+
+  test('a metric that is a mean, but cannot be traced, costs no shards', async () => {
+    assert.ok(await isSplit(evaluating((tf, values) => tf.mean(tf.tensor(values.dataSync())))));
   });
 
   test('accepts means, also with batch normalization or a weight', async () => {
     for (const [what, recipe] of Object.entries(fine))
-      assert.deepEqual(await warningsOf(recipe), [], what);
+      assert.ok(await isSplit(recipe), what);
   });
 
   test('a fully masked shard contributes nothing, with or without a declared weight', async () => {
