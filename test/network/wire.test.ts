@@ -38,7 +38,12 @@ const eightBits = ['--wire', 'fp8-int8'];
 const recipeOf = async (t: TestContext): Promise<string[]> => {
   const output = "tf.layers.dense({ name: 'generator_pixels'";
   const normalized = `tf.layers.batchNormalization({ name: 'normal' }), ${output}`;
-  return ['--recipe', await recipeFile(t, (tiny) => tiny.replace(output, normalized)), '--shards', '4'];
+  return [
+    '--recipe',
+    await recipeFile(t, (tiny) => tiny.replace(output, normalized)),
+    '--shards',
+    '4',
+  ];
 };
 
 async function outcomeOf(run: Finished): Promise<Outcome> {

@@ -52,7 +52,9 @@ export async function compareLosses(
   const affordable = affordableSamples(countActivations(model, fields), 1, headLength);
   // A loss that is no mean over samples can only be compared on a shard, if all have one size.
   if (!sharding.isMean && length % sharding.shards !== 0) return { scriptMs: 0 };
-  const rows = first(sharding.isMean ? largestDivisor(length, affordable) : length / sharding.shards);
+  const rows = first(
+    sharding.isMean ? largestDivisor(length, affordable) : length / sharding.shards,
+  );
   // Repeated to a whole batch, they have the same mean, and a shape that workers have compiled.
   const repeated = { fields, ids: batch.ids.map((_, index) => index % rows.ids.length) };
   let scriptMs = 0;

@@ -37,8 +37,8 @@ export function conform(tf: Tf, model: LayersModel, wanted: readonly Field[], ro
       isOther(field, index) ? (convert(field, wanted[index]!) ?? refuse(index)) : field,
     );
     // A loss may broadcast [n] against [n, 1].
-    const [given = new Float32Array(), now = new Float32Array()] = [fields, made].map(
-      (each) => runProbe(tf, realLossProbe(tf, model, { fields: each, ids }), ids.length),
+    const [given = new Float32Array(), now = new Float32Array()] = [fields, made].map((each) =>
+      runProbe(tf, realLossProbe(tf, model, { fields: each, ids }), ids.length),
     );
     if (given.some((value, index) => now[index] === undefined || differ(value, now[index])))
       refuse(fields.findLastIndex(isOther));

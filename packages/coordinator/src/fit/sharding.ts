@@ -5,7 +5,12 @@ import {
   type LayersModel,
   LockstepError,
   printed,
-  type Split, type BatchOrder, explainFewerShards, explainUnproved, mostShards } from '@lockstep/shared';
+  type Split,
+  type BatchOrder,
+  explainFewerShards,
+  explainUnproved,
+  mostShards,
+} from '@lockstep/shared';
 import { scriptSyntax, warnOnce } from './notices.ts';
 import type { FitOptions } from './options.ts';
 import { trainedWeights } from './script-tf.ts';

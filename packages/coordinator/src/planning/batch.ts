@@ -14,7 +14,9 @@ import {
   sizeText,
   type Split,
   defaultShardCount,
-  memoryBytes, mostShards } from '@lockstep/shared';
+  memoryBytes,
+  mostShards,
+} from '@lockstep/shared';
 import type { Options } from '../options/option-table.ts';
 import { derived, type Provenance } from './plan-values.ts';
 

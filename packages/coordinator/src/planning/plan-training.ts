@@ -1,6 +1,13 @@
 /** Gathers what the planner needs to know of this machine and of earlier runs, and calls it. */
 import { dirname } from 'node:path';
-import { type DeviceKind, type Logger, silentLogger, type Split, type Stop, mostShards } from '@lockstep/shared';
+import {
+  type DeviceKind,
+  type Logger,
+  silentLogger,
+  type Split,
+  type Stop,
+  mostShards,
+} from '@lockstep/shared';
 import type { Options } from '../options/option-table.ts';
 import { isSameRecipe } from '../options/resolve-options.ts';
 import { refuseWithAdvice } from './advice/refusals.ts';

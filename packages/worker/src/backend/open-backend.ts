@@ -85,8 +85,7 @@ export async function openBackend(workerOptions: Options, log: Logger): Promise<
   const judgesHere = (): boolean => 'judge' in opened && loaded.backend === 'jit';
   // The promise is wrapped, so that the cache does not wait for it.
   const beginProof = cacheByVariant(async (run) => {
-    const verdict =
-      'judge' in opened && judgesHere() ? opened.judge(run) : judgeOutside(run);
+    const verdict = 'judge' in opened && judgesHere() ? opened.judge(run) : judgeOutside(run);
     // Nobody reads it if the networks cannot be built.
     verdict.catch(() => {});
     return { verdict };

@@ -85,7 +85,12 @@ async function openBase(
   const loaded = spec.convert === undefined ? [] : await loadConverted(tf, name, base, spec);
   // One at a time, so that no more than one weight is in memory twice.
   if (spec.convert === undefined)
-    for (const each of stored) loaded.push(standIn === undefined ? await load(tf, each, spec.bits?.(each.name)) : { name: each.name, shape: each.shape, parts: [standIn(each.shape)] });
+    for (const each of stored)
+      loaded.push(
+        standIn === undefined
+          ? await load(tf, each, spec.bits?.(each.name))
+          : { name: each.name, shape: each.shape, parts: [standIn(each.shape)] },
+      );
   const frozen = loaded.flatMap(({ parts }) => parts);
   const positions = new Map(frozen.map((part, position) => [part, position]));
   const byName = new Map(loaded.map((each) => [each.name, each]));

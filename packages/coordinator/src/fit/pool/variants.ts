@@ -47,7 +47,10 @@ export class Variants {
     const { source, batchSize, sharding } = request;
     const { seed = optionTable.seed.default } = request.options;
     const fits = ({ run }: Variant): boolean =>
-      run.batchSize === batchSize && run.shardCount === sharding.shards && run.seed === seed && (run.checksSplit === true || sharding.awaitsProof !== true);
+      run.batchSize === batchSize &&
+      run.shardCount === sharding.shards &&
+      run.seed === seed &&
+      (run.checksSplit === true || sharding.awaitsProof !== true);
     const variant =
       this.held.find((each) => each.source === source && fits(each)) ??
       (await this.create(request, seed));

@@ -1,5 +1,11 @@
 /** The finding of shards that are too small for batch normalization. Pure. */
-import { type Manifests, msg, type RunSettings, shardSizes, findNormalizing } from '@lockstep/shared';
+import {
+  type Manifests,
+  msg,
+  type RunSettings,
+  shardSizes,
+  findNormalizing,
+} from '@lockstep/shared';
 import type { Finding, Remedy } from './advise.ts';
 
 /** The fewest samples that a shard needs: the mean and variance of fewer are too noisy. */

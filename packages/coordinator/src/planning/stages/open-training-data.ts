@@ -1,7 +1,14 @@
 /** Opens the training split, and chooses the batch, which may grow with the number of samples. */
 import { sentenceOf, UnfitDataError } from '@lockstep/data/core';
 import { copyAdvice } from '@lockstep/models/core';
-import { largestBatch, LockstepError, type Logger, loggerFrom, printed, mostShards } from '@lockstep/shared';
+import {
+  largestBatch,
+  LockstepError,
+  type Logger,
+  loggerFrom,
+  printed,
+  mostShards,
+} from '@lockstep/shared';
 import type { Options } from '../../options/option-table.ts';
 import { checkBatch } from '../../options/resolve-options.ts';
 import { ResumeRefusal } from '../../options/resume-refusal.ts';

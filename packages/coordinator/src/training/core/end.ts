@@ -1,5 +1,14 @@
 /** The end of a run, and the checkpoint from which it can be resumed. */
-import { deviceKindOf, type ErrorCode, type ErrorEntry, errorTable, type Split, toReason, consentInRecipe, explainUnproved } from '@lockstep/shared';
+import {
+  deviceKindOf,
+  type ErrorCode,
+  type ErrorEntry,
+  errorTable,
+  type Split,
+  toReason,
+  consentInRecipe,
+  explainUnproved,
+} from '@lockstep/shared';
 import type { Do, Event } from './events.ts';
 import { dismiss } from './membership.ts';
 import type { State } from './state.ts';

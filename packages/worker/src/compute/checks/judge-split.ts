@@ -94,7 +94,10 @@ export async function judgeRecipe(
   }
 }
 
-function zerosFor(networks: Networks, make: (shape: readonly number[]) => Tensor): WeightsByNetwork {
+function zerosFor(
+  networks: Networks,
+  make: (shape: readonly number[]) => Tensor,
+): WeightsByNetwork {
   return Object.fromEntries(
     Object.entries(networks).map(([name, { frozen = [], manifest }]) => {
       const parameters = [...manifest.parameters, ...(manifest.state?.parameters ?? [])];

@@ -148,8 +148,12 @@ describe('check that losses are batch means', () => {
   for (const [what, { loss, ...rest }] of Object.entries(dependent)) {
     test(`does not split a loss over ${what}`, async () => {
       for (const shardCount of [4, 16]) {
-        const { obstacle = '', isDisproved } = (await judge(recipeWith(loss, rest), shardCount)).split;
-        assert.match(obstacle, /^Recipe 'partial', phase 'classify': the loss is not known to be a mean/);
+        const { obstacle = '', isDisproved } = (await judge(recipeWith(loss, rest), shardCount))
+          .split;
+        assert.match(
+          obstacle,
+          /^Recipe 'partial', phase 'classify': the loss is not known to be a mean/,
+        );
         assert.equal(isDisproved, true);
       }
     });
@@ -259,8 +263,7 @@ describe('check that losses are batch means', () => {
   });
 
   test('accepts means, also with batch normalization or a weight', async () => {
-    for (const [what, recipe] of Object.entries(fine))
-      assert.ok(await isSplit(recipe), what);
+    for (const [what, recipe] of Object.entries(fine)) assert.ok(await isSplit(recipe), what);
   });
 
   test('a fully masked shard contributes nothing, with or without a declared weight', async () => {
