@@ -105,7 +105,7 @@ async function writeRecipe(t: TestContext, loss: string, optimizer = '', more = 
     export default {
       name: 'one-weight', batchSize: 500, epochs: 1, real: { shape: [784], range: [0, 1] }, inputs: {},
       networks: { net: (tf) => tf.sequential({ layers: [tf.layers.dense({ name: 'w', units: 1, inputShape: [1], useBias: false, kernelInitializer: 'zeros' })] }) },
-      phases: [{ name: 'fit', updates: 'net', inputs: ['real'], loss: of((w) => ({ loss: ${loss} })) }],
+      phases: [{ name: 'fit', updates: 'net', isPerShard: true, inputs: ['real'], loss: of((w) => ({ loss: ${loss} })) }],
       optimizers: { net: { kind: 'sgd', learningRate: 0.05, ${optimizer} } }, ${more}
     };`,
   );

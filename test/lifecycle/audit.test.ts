@@ -21,7 +21,7 @@ const length = ['--steps', String(steps)];
  * on its way through the logits, once it has computed for a while.
  */
 const wrongBit = (tiny: string): string =>
-  tiny.replace(
+  tiny.replaceAll('isPerShard: isPaced', 'isPerShard: true').replace(
     'tf.mean(tf.softplus(logits))',
     `tf.mean(tf.softplus(spoil(tf, logits)));
 const spoil = (tf, logits) => {

@@ -31,7 +31,7 @@ async function tinyModel(t: TestContext, before = ''): Promise<string[]> {
     name: 'tiny', batchSize: 9, epochs: 1, inputs: {},
     data: { x: { shape: [7], range: [0, 1] } },
     networks: { model: (tf) => tf.sequential({ layers: [tf.layers.dense({ name: 'only', inputShape: [7], units: 7 })] }) },
-    phases: [{ name: 'fit', updates: 'model', inputs: ['x'], loss: ({ tf, networks, x }) => {
+    phases: [{ name: 'fit', updates: 'model', isPerShard: true, inputs: ['x'], loss: ({ tf, networks, x }) => {
       ${before}
       return { loss: tf.mean(tf.squaredDifference(networks.model(x), x)) };
     } }],

@@ -14,7 +14,7 @@ import { eventsNamed, quick, recipeFile, spawnTwo } from '../support/scenarios.t
 const skip = ['--on-nonfinite', 'skip'];
 
 const sometimesInfinite = (tiny: string): string =>
-  tiny.replace(
+  tiny.replaceAll('isPerShard: isPaced', 'isPerShard: true').replace(
     'loss: clip(tf, tf.neg(networks.discriminator(networks.generator(paced(tf, z)))))',
     "loss: tf.div(clip(tf, tf.neg(networks.discriminator(networks.generator(paced(tf, z))))), tf.cast(tf.less(tf.max(z), 3.3), 'float32'))",
   );
