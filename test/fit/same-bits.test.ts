@@ -15,7 +15,7 @@ async function runScript(
 ) {
   const args = [
     join(root, 'test/fixtures/fit-script.cjs'),
-    JSON.stringify({ backend: 'wasm', shards: 3, ...options }),
+    JSON.stringify({ backend: 'wasm', shards: 3, isPerShard: true, ...options }),
     ...kill,
   ];
   const script = launch(t, [process.execPath, ...args], { TMPDIR: temporary, WITH_OWN_LAYER: '1' });

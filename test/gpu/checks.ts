@@ -208,7 +208,6 @@ export const checkRecipes: Check = async ({ backend, recipes, sizes }, timeoutMs
       recipe,
       workers: 1,
       'batch-size': sizes.batchSize,
-      // Only with several does a worker compare the shards with the batch.
       shards: 2,
       steps: sizes.steps,
     });

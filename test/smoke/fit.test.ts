@@ -241,6 +241,9 @@ describe('fit against model.fit', () => {
     await fitDataset(ours, tf.data.array([{ xs, ys }]), args);
     await theirs.fitDataset(tf.data.array([{ xs, ys }]), args);
     assertClose(weightsOf(ours), weightsOf(theirs));
+    await assert.rejects(trainOnBatch(ours, xs, ys, { lockstep: { shards: 2 } }), {
+      message: /may be sorted.*shards: 1.*isPerShard/,
+    });
     assert.doesNotMatch(warnings(), /each of 2 shards/);
     await fit(ours, xs, ys, { ...args, batchSize: 64 });
     assert.match(warnings(), /each of 2 shards/);

@@ -28,6 +28,8 @@ export interface Sharding {
 export type ShardOptions = Pick<FitOptions, 'shards' | 'isPerShard' | 'workers'>;
 
 const consent = 'give lockstep: { isPerShard: true }';
+const mayBeSorted =
+  'Batch normalization takes the statistics of each shard, and a batch that fit has not shuffled may be sorted.';
 
 /** Whether a model takes statistics of its batches. Warns of frozen layers that do not. */
 export function normalizesBatches(model: LayersModel): boolean {
@@ -43,7 +45,7 @@ export function normalizesBatches(model: LayersModel): boolean {
   return normalizing.some((layer) => backward.has(layer));
 }
 
-/** Decides how batches are cut. Refuses `shards` for a loss that is not known to be a mean. */
+/** Decides how batches are cut. Refuses `shards` where they could change what is learned. */
 export function chooseSharding(
   split: Split,
   batches: BatchOrder,
@@ -51,13 +53,15 @@ export function chooseSharding(
 ): Sharding {
   const { obstacle, normalizes } = split;
   const { batchSize } = batches;
-  const usual = Math.min(defaultShardCount(batchSize), mostShards(split, batches));
+  const isShuffled = batches.isShuffled || isPerShard;
+  const usual = Math.min(defaultShardCount(batchSize), mostShards(split, { batchSize, isShuffled }));
   const fewestSamples = normalizes === true && obstacle === undefined ? 2 : 1;
   const shards = Math.min(wanted ?? usual, Math.max(1, Math.floor(batchSize / fewestSamples)));
-  if (shards > 1 && obstacle !== undefined)
+  const reason = obstacle ?? (normalizes === true && !isShuffled ? mayBeSorted : undefined);
+  if (shards > 1 && reason !== undefined)
     throw new LockstepError(
       'recipe-invalid',
-      printed(explainUnproved(obstacle, wanted!, consent), scriptSyntax),
+      printed(explainUnproved(reason, wanted!, consent), scriptSyntax),
     );
   return { shards, fewestSamples, isMean: obstacle === undefined && !isPerShard };
 }
@@ -70,7 +74,7 @@ export function describeSharding(
   options: ShardOptions,
   announce: (sentence: string) => void,
 ): void {
-  if (shards > 1 && split.normalizes === true)
+  if (shards > 1 && split.normalizes === true && options.isPerShard !== true)
     warnOnce(
       `Batch normalization uses the statistics of each of ${shards} shards, but model.fit uses those of the whole batch. For model.fit's results, give lockstep: { shards: 1 }, which uses one worker.`,
     );
