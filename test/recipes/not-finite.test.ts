@@ -14,10 +14,12 @@ import { eventsNamed, quick, recipeFile, spawnTwo } from '../support/scenarios.t
 const skip = ['--on-nonfinite', 'skip'];
 
 const sometimesInfinite = (tiny: string): string =>
-  tiny.replaceAll('isPerShard: isPaced', 'isPerShard: true').replace(
-    'loss: clip(tf, tf.neg(networks.discriminator(networks.generator(paced(tf, z)))))',
-    "loss: tf.div(clip(tf, tf.neg(networks.discriminator(networks.generator(paced(tf, z))))), tf.cast(tf.less(tf.max(z), 3.3), 'float32'))",
-  );
+  tiny
+    .replaceAll('isPerShard: isPaced', 'isPerShard: true')
+    .replace(
+      'loss: clip(tf, tf.neg(networks.discriminator(networks.generator(paced(tf, z)))))',
+      "loss: tf.div(clip(tf, tf.neg(networks.discriminator(networks.generator(paced(tf, z))))), tf.cast(tf.less(tf.max(z), 3.3), 'float32'))",
+    );
 
 async function outcomeOf(run: Finished): Promise<object> {
   const { weightsSha256 } = await run.completed();

@@ -80,6 +80,17 @@ describe('the shards of a recipe', { concurrency: false }, () => {
     }
   });
 
+  test('batch normalization counts if the model has it, whatever its text says', async (t) => {
+    const hidden = "tf.layers['batch' + 'Normalization']({ name: 'norm' })";
+    for (const [layer, shards] of [
+      [hidden, 1],
+      ['/* no batchNormalization */', 4],
+    ] as const) {
+      const run = await trainHere(t, { args: await runWith(t, losses.mean, { layer }) });
+      assert.equal(await shardsOf(run), shards, layer);
+    }
+  });
+
   test('a worker on another backend decides the same', async (t) => {
     const args = [...(await runWith(t, losses.contrastive)), '--spawn', '--backend', 'wasm'];
     const run = await startRun(t, { args });

@@ -54,7 +54,10 @@ export function chooseSharding(
   const { obstacle, normalizes } = split;
   const { batchSize } = batches;
   const isShuffled = batches.isShuffled || isPerShard;
-  const usual = Math.min(defaultShardCount(batchSize), mostShards(split, { batchSize, isShuffled }));
+  const usual = Math.min(
+    defaultShardCount(batchSize),
+    mostShards(split, { batchSize, isShuffled }),
+  );
   const fewestSamples = normalizes === true && obstacle === undefined ? 2 : 1;
   const shards = Math.min(wanted ?? usual, Math.max(1, Math.floor(batchSize / fewestSamples)));
   const reason = obstacle ?? (normalizes === true && !isShuffled ? mayBeSorted : undefined);

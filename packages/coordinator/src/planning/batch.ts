@@ -4,6 +4,7 @@
  */
 import { constants } from 'node:buffer';
 import { batchBytes } from '@lockstep/data/core';
+import type { LoadedRecipe } from '@lockstep/models/core';
 import {
   dataInputsOf,
   type DeviceKind,
@@ -84,6 +85,20 @@ export function chooseBatch(
         : { origin: defaultRate === undefined ? 'recipe' : 'recipe on GPUs' },
     },
   };
+}
+
+/**
+ * What a run expects of its model until a worker has built it. A wrong guess changes no result: it
+ * only costs a second start of the workers.
+ */
+export function guessSplit(
+  code: LoadedRecipe['code'],
+  { epsilon }: Pick<Options, 'epsilon'>,
+): Split {
+  const files = [...(code?.files.values() ?? [])];
+  const isNamed = files.some((bytes) => Buffer.from(bytes).includes('batchNormalization'));
+  // A private run has no batch normalization.
+  return isNamed && epsilon === undefined ? { normalizes: true } : {};
 }
 
 /** Doubles a recipe's batch for GPUs as often as its `mostShards` and the data allow. */

@@ -1,12 +1,13 @@
 /** What a training's first worker may still change about its shards. Pure. */
-import { version, mostShards } from '@lockstep/shared';
+import { mostShards, version } from '@lockstep/shared';
 import type { Checkpoint } from '../storage/checkpoint/header.ts';
 import type { Plan } from '../training/core/plan.ts';
+import { guessSplit } from './batch.ts';
 import type { PlannedTraining } from './plan-training.ts';
 
 /** Returns the settings for workers, and the findings of theirs that the run reacts to. */
 export function planSplitCheck(
-  { plan, context }: PlannedTraining,
+  { plan, context, code, options }: PlannedTraining,
   checkpoint: Checkpoint | undefined,
 ): Pick<Plan, 'run' | 'onSplit'> {
   const { recipeFile, values } = plan;
@@ -15,13 +16,20 @@ export function planSplitCheck(
     return { run: plan.run };
   // Tests prove the built-in recipes.
   const run = recipeFile === undefined ? plan.run : ({ ...plan.run, checksSplit: true } as const);
-  if (shardCount === 1) return { run };
+  const isSplit = shardCount > 1;
   // The key of a private run follows from its shards.
   const hasKey = privacy !== undefined && context.stored !== undefined;
   // An earlier release has split any loss.
-  if (checkpoint !== undefined) return hasKey ? { run } : { run, onSplit: { disproved: 'replan' } };
+  if (checkpoint !== undefined)
+    return { run, ...(isSplit && !hasKey && { onSplit: { disproved: 'replan' } }) };
   if (hasKey || values['shards']?.origin !== 'derived')
-    return { run, onSplit: { unproved: 'refuse' } };
-  const isTooFine = shardCount > mostShards({ normalizes: true }, { batchSize, isShuffled: true });
-  return { run, onSplit: { unproved: 'replan', ...(isTooFine && { normalizes: 'replan' }) } };
+    return { run, ...(isSplit && { onSplit: { unproved: 'refuse' } }) };
+  const most = mostShards({ normalizes: true }, { batchSize, isShuffled: true });
+  const isGuess = context.split === undefined && guessSplit(code, options).normalizes === true;
+  const onSplit = {
+    ...(isSplit && { unproved: 'replan' as const }),
+    ...(shardCount > most && { normalizes: 'replan' as const }),
+    ...(isGuess && shardCount === most && { lacksNormalization: 'replan' as const }),
+  };
+  return { run, onSplit };
 }

@@ -139,7 +139,8 @@ export function reshardTraining(
 ): Promise<PlannedTraining> {
   const { options, plan } = planned;
   // A resumed run has the former number among its options.
-  const shards = options.shards && mostShards(split, { ...plan.run, isShuffled: true });
+  const most = mostShards(split, { ...plan.run, isShuffled: true });
+  const shards = options.shards === undefined || most === Infinity ? undefined : most;
   return planAgain({ ...planned, options: { ...options, shards } }, { split }, cleanups);
 }
 

@@ -37,7 +37,7 @@ import type { EarlierStage } from './fine-tuning/earlier-run.ts';
 /** The circumstances under which a run is planned. */
 export interface PlanContext {
   readonly devices: DeviceKind;
-  /** What the first worker has found, if that allows fewer shards than usual. */
+  /** What the first worker has found, if that has changed the number of shards. */
   readonly split?: Split | undefined;
   /** The metadata of a run that is resumed, or whose model is used. Undefined for a new run. */
   readonly stored?: RunMetadata | undefined;

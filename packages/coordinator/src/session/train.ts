@@ -1,7 +1,7 @@
 /**
  * One run from its options to its end. What can be refused is refused before workers can connect.
  */
-import { backgroundClock, consentInRecipe, explainFewerShards } from '@lockstep/shared';
+import { backgroundClock } from '@lockstep/shared';
 import { checkSecret } from '../planning/check-resume.ts';
 import { openRun } from '../planning/open-run.ts';
 import type { RunRequest } from '../planning/request.ts';
@@ -52,7 +52,7 @@ export function runTraining(
     };
     const step = checkpoint?.cursor.step ?? 0;
     // The loop repeats only if a worker has another kind of device than was guessed, if the model
-    // allows fewer shards, or if a private run needs a new key.
+    // allows other shards, or if a private run needs a new key.
     for (;;) {
       const callbacks = await listCallbacks(planned.options, program, { planned, run, mirror });
       if (callbacks.some((each) => each.hasEnded?.(step))) planned = endingAt(planned, step);
@@ -97,19 +97,14 @@ export function runTraining(
       }
 
       await session.close('replanned');
-      if (reshardFor === undefined) log.info(ending.reason);
+      log.info(ending.reason);
       // Workers and people know the addresses by now, so the next session has the same.
       const { endpoint: bind, metricsPort } = session.recording!.addresses;
       planned = { ...planned, options: { ...planned.options, bind, metricsPort } };
       await program.earlyHealth?.openAt(planned.options);
       if (replanFor !== undefined) planned = await replanTraining(planned, replanFor, cleanups);
       if (renewKeyFor !== undefined) planned = renewKey(planned, run, renewKeyFor, log);
-      if (reshardFor !== undefined) {
-        planned = await reshardTraining(planned, reshardFor, cleanups);
-        const line = explainFewerShards(reshardFor, planned.plan.run.shardCount, consentInRecipe);
-        // The steps of a checkpoint were made with the former shards.
-        log[checkpoint === undefined ? 'info' : 'warn'](line);
-      }
+      if (reshardFor !== undefined) planned = await reshardTraining(planned, reshardFor, cleanups);
       await run.replan(planned);
       access = await readAccess(planned.options, log);
     }

@@ -14,7 +14,13 @@ import { checkBatch } from '../../options/resolve-options.ts';
 import { ResumeRefusal } from '../../options/resume-refusal.ts';
 import { openHeldOut } from '../../training/data/held-out.ts';
 import { openData } from '../../training/data/open-data.ts';
-import { type Batch, type BatchFlags, checkBatchMemory, chooseBatch } from '../batch.ts';
+import {
+  type Batch,
+  type BatchFlags,
+  checkBatchMemory,
+  chooseBatch,
+  guessSplit,
+} from '../batch.ts';
 import { checkClasses, refuseChangedReading } from '../changed-reading.ts';
 import type { ConfiguredModel, LocatedData, PlanContext, TrainingData } from '../plan.ts';
 
@@ -22,9 +28,9 @@ type Flags = BatchFlags & Pick<Options, 'data' | 'seed' | 'verifyData' | 'epsilo
 
 export async function openTrainingData(
   flags: Flags,
-  { recipe, file, description, fittingRows }: ConfiguredModel,
+  { recipe, file, code, description, fittingRows }: ConfiguredModel,
   located: LocatedData,
-  { devices, stored, split = {}, open = openData, log }: PlanContext,
+  { devices, stored, split = guessSplit(code, flags), open = openData, log }: PlanContext,
 ): Promise<TrainingData> {
   const checkedBatch = (options: BatchFlags, samples?: number): Batch => {
     const chosen = chooseBatch(options, recipe, devices, samples, fittingRows, split);
@@ -74,7 +80,9 @@ export async function openTrainingData(
     batch,
     batchFor(options) {
       const tried = checkedBatch(options, dataset.count);
-      if (tried.shardCount <= mostShards(split, { ...tried, isShuffled: true })) return tried;
+      // Advice must not go beyond what the model allows, unless the user has done so.
+      const most = mostShards(split, { ...tried, isShuffled: true });
+      if (tried.shardCount <= most || (flags.shards ?? 0) > most) return tried;
       throw new LockstepError('usage', `The model allows fewer than ${tried.shardCount} shards.`);
     },
     openHeldOut: (evaluations, qualityImages) =>

@@ -95,8 +95,8 @@ export function finishToRenewKey(state: State, { fingerprint }: { fingerprint: s
 }
 
 /**
- * Ends a run that has not trained yet, if a worker has found that its shards would change what it
- * learns. Returns whether it has.
+ * Ends a run that has not trained yet, if a worker has found that its model needs other
+ * shards. Returns whether it has.
  */
 export function finishIfMissplit(state: State, split: Split = {}): boolean {
   const { onSplit = {}, run } = state.plan;
@@ -104,10 +104,13 @@ export function finishIfMissplit(state: State, split: Split = {}): boolean {
   const reaction =
     (obstacle === undefined ? undefined : onSplit.unproved) ??
     (isDisproved && onSplit.disproved) ??
-    (normalizes && onSplit.normalizes);
+    (normalizes ? onSplit.normalizes : onSplit.lacksNormalization);
   if (reaction === undefined || state.fingerprint !== undefined) return false;
   if (reaction === 'replan')
-    pause(state, { reason: 'The run is planned again, with fewer shards.', reshardFor: split });
+    pause(state, {
+      reason: 'The run is planned again, with the shards that its model allows.',
+      reshardFor: split,
+    });
   else {
     const refusal = toReason(explainUnproved(obstacle!, run.shardCount, consentInRecipe));
     finish(state, { outcome: 'failed', code: 'recipe-invalid', ...refusal });

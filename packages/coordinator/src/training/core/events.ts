@@ -394,7 +394,7 @@ export type Effect =
       readonly replanFor?: DeviceKind;
       /** The fingerprint for which a private run needs a new key (`Plan.keyFingerprint`). */
       readonly renewKeyFor?: string;
-      /** The finding for which the run is to be planned with fewer shards (`Plan.onSplit`). */
+      /** The finding for which the run is to be planned with other shards (`Plan.onSplit`). */
       readonly reshardFor?: Split;
     }
   | Report;

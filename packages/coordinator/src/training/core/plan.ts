@@ -117,9 +117,11 @@ export interface Plan extends PrivacyPast {
   readonly guessedDevices?: DeviceKind | undefined;
   /**
    * What the run does if a worker finds that a loss is not proved to be a mean, that it is proved to
-   * be none, or that the model has batch normalization. Otherwise it keeps its shards.
+   * be none, or that the model has batch normalization, or lacks it. Otherwise it keeps its shards.
    */
-  readonly onSplit?: Partial<Record<'unproved' | 'disproved' | 'normalizes', 'replan' | 'refuse'>>;
+  readonly onSplit?: Partial<
+    Record<'unproved' | 'disproved' | 'normalizes' | 'lacksNormalization', 'replan' | 'refuse'>
+  >;
   readonly allowMixedNumerics: boolean;
   /**
    * The share of shards that a second worker computes as well; above 0, `minWorkers` is at least 2.
