@@ -1,15 +1,24 @@
 /** Loss and metrics of a batch, from those of its shards. */
 
+/** The count by which a shard's mean divides, and the least count of a whole batch. */
+interface Divisor {
+  readonly count: number;
+  readonly floor?: number;
+}
+
 /**
- * The means of one shard. `weight`: what they divide by, if that is not the number of its samples.
+ * The means of one shard. `weight`: what they all divide by, if that is not the number of its samples.
+ * Without it, each may have a divisor of its own.
  */
 interface ShardStats {
   readonly loss: number;
   readonly metrics: Readonly<Record<string, number>>;
   readonly weight?: number;
+  readonly lossDivisor?: Divisor;
+  readonly metricDivisors?: Readonly<Record<string, Divisor>>;
 }
 
-export interface BatchStats extends Omit<ShardStats, 'weight'> {
+export interface BatchStats extends Pick<ShardStats, 'loss' | 'metrics'> {
   /**
    * The factor that the sum of the shards' gradients still lacks: 1, unless the recipe weighs
    * samples.
@@ -22,36 +31,50 @@ export interface BatchStats extends Omit<ShardStats, 'weight'> {
  * order. `sizes`: their samples.
  */
 export function batchStats(outcomes: readonly ShardStats[], sizes: readonly number[]): BatchStats {
-  const weights = sizes.map((size, shard) => outcomes[shard]!.weight ?? size);
-  const meanOf = (stat: (outcome: ShardStats) => number): number =>
-    mean(outcomes.map(stat), weights);
   const names = Object.keys(outcomes[0]!.metrics);
   const metrics = Object.fromEntries(
-    names.map((name) => [name, meanOf((outcome) => outcome.metrics[name]!)]),
+    names.map((name) => [name, meanOf(addShards(outcomes, sizes, name))]),
   );
-  const isValid = weights.every((weight) => weight >= 0);
-  const weight = totalOf(weights);
+  const isValid = outcomes.every(({ weight = 0 }) => weight >= 0);
+  const loss = addShards(outcomes, sizes);
+  const samples = sizes.reduce((total, each) => total + each, 0);
   return {
-    loss: isValid ? meanOf(({ loss }) => loss) : NaN,
+    loss: isValid ? meanOf(loss) : NaN,
     metrics,
-    factor: weight > 0 ? totalOf(sizes) / weight : 1,
+    factor: isValid && divisorOf(loss) !== 0 ? samples / divisorOf(loss) : 1,
   };
 }
 
-const totalOf = (numbers: readonly number[]): number =>
-  numbers.reduce((total, each) => total + each, 0);
+export interface Total {
+  readonly sum: number;
+  readonly count: number;
+  readonly floor: number;
+}
+
+export const divisorOf = ({ count, floor }: Total): number => Math.max(count, floor);
+
+/** 0 if no sample counts. */
+const meanOf = (total: Total): number =>
+  divisorOf(total) === 0 ? 0 : total.sum / divisorOf(total);
 
 /**
- * Mean over the batch from the shards' means, added in shard order: the same for any assignment. 0
- * if no sample counts.
+ * Adds up a metric, or else the loss, from the shards' means. They are added in shard order, so the
+ * result is the same for any assignment. `earlier`: a total to continue.
  */
-function mean(values: readonly (number | undefined)[], weights: readonly number[]): number {
-  let sum = 0;
-  let count = 0;
-  for (const [shard, value] of values.entries()) {
+export function addShards(
+  outcomes: readonly ShardStats[],
+  sizes: readonly number[],
+  metric?: string,
+  earlier: Total = { sum: 0, count: 0, floor: -Infinity },
+): Total {
+  let { sum, count, floor } = earlier;
+  for (const [shard, outcome] of outcomes.entries()) {
+    const divisor = metric === undefined ? outcome.lossDivisor : outcome.metricDivisors?.[metric];
+    const weight = divisor?.count ?? outcome.weight ?? sizes[shard]!;
     // An empty shard of a private run has no metrics.
-    sum += (value ?? 0) * weights[shard]!;
-    count += weights[shard]!;
+    sum += (metric === undefined ? outcome.loss : (outcome.metrics[metric] ?? 0)) * weight;
+    count += weight;
+    floor = Math.max(floor, divisor?.floor ?? floor);
   }
-  return count === 0 ? 0 : sum / count;
+  return { sum, count, floor };
 }

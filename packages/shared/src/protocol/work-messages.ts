@@ -119,6 +119,9 @@ export const start = work
   .extend({ type: z.literal('start'), ...fence });
 export type StartMessage = z.infer<typeof start>;
 
+/** The count by which a mean divides, and the least count of a whole batch, as in max(count, 1). */
+const divisor = z.object({ count: anyNumber, floor: anyNumber.exactOptional() });
+
 export const shardOutcome = z.object({
   shard: count,
   /** Mean loss over the shard's samples; 0 for an evaluation. */
@@ -127,6 +130,9 @@ export const shardOutcome = z.object({
   metrics: z.record(name, anyNumber),
   /** The denominator of the means of loss and metrics. Absent: the number of samples. */
   weight: anyNumber.exactOptional(),
+  /** Without `weight`: the counts that the worker has found the loss and metrics to divide by. */
+  lossDivisor: divisor.exactOptional(),
+  metricDivisors: z.record(name, divisor).exactOptional(),
 });
 export type ShardOutcome = z.infer<typeof shardOutcome>;
 

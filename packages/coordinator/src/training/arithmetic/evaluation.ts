@@ -3,6 +3,8 @@
  * the same for any workers.
  */
 import {
+  addShards,
+  divisorOf,
   evaluationShards,
   type EvaluationSpec,
   LockstepError,
@@ -12,6 +14,7 @@ import {
   type Recipe,
   shardSizes,
   type ShardOutcome,
+  type Total,
   shardStarts,
 } from '@lockstep/shared';
 import {
@@ -36,15 +39,30 @@ export interface EvaluationLine {
   readonly metrics: Readonly<Record<string, number>>;
 }
 
+/** Adds the shards of a batch to the total of a metric. */
+function addBatch(
+  { isFromScript }: Pick<Recipe, 'isFromScript'>,
+  outcomes: readonly ShardOutcome[],
+  sizes: readonly number[],
+  metric: string,
+  earlier: Total | undefined,
+): Total {
+  if (!isFromScript || outcomes.every(({ metricDivisors }) => !metricDivisors?.[metric]))
+    return addShards(outcomes, sizes, metric, earlier);
+  // `model.fit` weighs batches by their sizes, whatever their losses divide by.
+  const total = addShards(outcomes, sizes, metric);
+  const batch = { loss: 0, metrics: { [metric]: total.sum / divisorOf(total) } };
+  return addShards([batch], [sizes.reduce((sum, size) => sum + size)], metric, earlier);
+}
+
 export function createEvaluation(
-  recipe: Pick<Recipe, 'evaluations'>,
+  recipe: Pick<Recipe, 'evaluations' | 'isFromScript'>,
   heldOut: Pick<HeldOut, 'at' | 'until' | 'scoreQuality'>,
   plan: Pick<Plan, 'run' | 'evaluate' | 'totalSteps' | 'phases'>,
 ) {
   let batch: EvaluationBatch;
   let outcomes: (ShardOutcome | undefined)[] = [];
-  let sums: Record<string, number> = {};
-  let weights = 0;
+  let totals: Record<string, Total> = {};
   /** The features of the real and of the generated images, while `quality` is under way. */
   let features: readonly [Float32Array, Float32Array] | undefined;
   const shardCount = (): number => evaluationShards(batch.count, plan.run.shardCount);
@@ -55,7 +73,7 @@ export function createEvaluation(
       batch = next;
       outcomes = [];
       if (batch.start > 0) return;
-      [sums, weights, features] = [{}, 0, undefined];
+      [totals, features] = [{}, undefined];
       if (batch.evaluation !== qualityIndex(recipe)) return;
       const length = plan.evaluate!.evaluations[batch.evaluation]!.samples * qualityFeatures;
       features = [new Float32Array(length), new Float32Array(length)];
@@ -93,12 +111,9 @@ export function createEvaluation(
      * the last batch.
      */
     complete(isLast: boolean, step: number): EvaluationLine | undefined {
-      for (const [shard, size] of shardSizes(batch.count, shardCount()).entries()) {
-        const { metrics, weight = size } = outcomes[shard]!;
-        weights += weight;
-        for (const [name, value] of Object.entries(metrics))
-          sums[name] = (sums[name] ?? 0) + value * weight;
-      }
+      const sizes = shardSizes(batch.count, shardCount());
+      for (const name of Object.keys(outcomes[0]!.metrics))
+        totals[name] = addBatch(recipe, outcomes as ShardOutcome[], sizes, name, totals[name]);
       if (!isLast) return undefined;
       const samples = batch.start + batch.count;
       if (features !== undefined) {
@@ -107,7 +122,7 @@ export function createEvaluation(
       }
       const { name, split = 'test' } = recipe.evaluations![batch.evaluation]!;
       const means = Object.fromEntries(
-        Object.entries(sums).map(([metric, sum]) => [metric, sum / weights]),
+        Object.entries(totals).map(([metric, total]) => [metric, total.sum / divisorOf(total)]),
       );
       return {
         step,

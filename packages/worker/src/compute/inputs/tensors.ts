@@ -4,6 +4,7 @@ import {
   dataInputs,
   type PhaseResult,
   type Recipe,
+  type ShardOutcome,
   stepName,
   type Tensor,
   type Tf,
@@ -17,7 +18,7 @@ import type { Backend } from '@lockstep/tensorflow';
 export type Rows = Readonly<Record<string, Float32Array | Int32Array>>;
 
 /** Metrics of some samples, each a mean over them. */
-export interface Stats {
+export interface Stats extends Pick<ShardOutcome, 'lossDivisor' | 'metricDivisors'> {
   readonly metrics: Readonly<Record<string, number>>;
   /**
    * Weight of these metrics when those of several shards are averaged, if the recipe returns one;
@@ -28,6 +29,14 @@ export interface Stats {
 
 /** Key under which the weight of metrics is returned among them: no metric can have this name. */
 export const weightName = 'weight of the means';
+/** Stands for a phase's loss in `divisorNames`, since a metric may be called 'loss'. */
+export const lossName = 'the loss';
+
+/** Keys under which the count by which a result divides, and its floor, are returned among metrics. */
+export const divisorNames = (result: string): { count: string; floor: string } => ({
+  count: `count of ${result}`,
+  floor: `floor of ${result}`,
+});
 
 /**
  * Creates the function that turns values of a recipe's inputs, for `count` samples, into tensors.
@@ -90,13 +99,23 @@ export async function weighed(
   return { metrics: zeros(stats.metrics), weight: 0 };
 }
 
+/** Whether a result is no metric, but describes those: the name of a metric has no space. */
+export const isHidden = (name: string): boolean => name.includes(' ');
+
 export function statsOf(names: readonly string[], scalars: readonly ArrayLike<number>[]): Stats {
-  const { [weightName]: weight, ...metrics } = Object.fromEntries(
-    names.map((name, index) => [name, scalars[index]![0]!]),
-  );
-  return weight === undefined
-    ? { metrics }
-    : { metrics: weight === 0 ? zeros(metrics) : metrics, weight };
+  const values = Object.fromEntries(names.map((name, index) => [name, scalars[index]![0]!]));
+  if (!names.some(isHidden)) return { metrics: values };
+  const metrics = Object.fromEntries(Object.entries(values).filter(([name]) => !isHidden(name)));
+  const weight = values[weightName];
+  if (weight !== undefined) return { metrics: weight === 0 ? zeros(metrics) : metrics, weight };
+  const divisors = [lossName, ...Object.keys(metrics)].flatMap((name) => {
+    const keys = divisorNames(name);
+    const [count, floor] = [values[keys.count], values[keys.floor]];
+    if (count === undefined) return [];
+    return [[name, floor === undefined ? { count } : { count, floor }] as const];
+  });
+  const { [lossName]: lossDivisor, ...metricDivisors } = Object.fromEntries(divisors);
+  return { metrics, ...(lossDivisor && { lossDivisor }), metricDivisors };
 }
 
 export interface LossAndStats extends Stats {

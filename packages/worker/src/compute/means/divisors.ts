@@ -22,10 +22,11 @@ export function asCount(
   operand: Operand | Obstacle,
 ): Divisor | undefined {
   if (operand instanceof Obstacle || operand.kind !== 'mean' || operand.divisor) return undefined;
-  if (elementCount(operand.shape) !== 1 || whole.learned.has(operand.slot)) return undefined;
+  if (elementCount(operand.shape) !== 1) return undefined;
+  if (whole.isDifferentiated && whole.learned.has(operand.slot)) return undefined;
   const term = termOf(operand);
   const { degree, totalOf = term } = operand;
-  return { totalOf, degree, guard: 'none', amount: 0, countTerm: term, term };
+  return { totalOf, degree, guard: 'none', amount: 0, term };
 }
 
 /** Reads a tensor as a count, with a guard if it has one. */

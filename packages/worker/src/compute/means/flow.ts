@@ -30,8 +30,7 @@ export interface Divisor {
   /** What keeps it from zero: max(count, amount) is a floor, and count + amount an epsilon. */
   readonly guard: 'none' | 'floor' | 'epsilon';
   readonly amount: number;
-  /** The terms of the count, and of the whole divisor. NaN where the parts of a sum differ in them. */
-  readonly countTerm: number;
+  /** The term of the divisor with its guard. NaN if the parts of a sum differ in it. */
   readonly term: number;
   /** Whether a shared value, such as a penalty on weights, has been added to the quotient. */
   readonly hasSummand?: boolean;

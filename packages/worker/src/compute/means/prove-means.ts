@@ -3,14 +3,16 @@
  * size of the batch and at those of its shards. `flow.ts` has the invariants.
  */
 import { isDeepStrictEqual } from 'node:util';
-import { weightName } from '../inputs/tensors.ts';
+import type { Tensor } from '@lockstep/shared';
+import { isHidden, weightName } from '../inputs/tensors.ts';
 import { asCount } from './divisors.ts';
+import type { CountFinder } from './find-counts.ts';
 import { type Divisor, Obstacle } from './flow.ts';
 import { type Flows, followFlows, gradientFlow } from './follow-flows.ts';
 import { kernelSet } from './layout-rules.ts';
 import type { Operand } from './operands.ts';
 import { isZero } from './scale-rules.ts';
-import type { Step, Trace } from './trace.ts';
+import type { Step, Trace, Use } from './trace.ts';
 
 export interface Verdict {
   /** For each result, why it is not known to be a mean; undefined if it is one. */
@@ -26,12 +28,31 @@ const sizeAttributes = kernelSet('begin end inputShape numOrSizeSplits paddings 
  * cancel, it lets only those custom gradients pass that are linear.
  */
 const unknownFactor = 2 ** -10;
-/** The largest guards that a recipe's own `weight` may leave out: max(count, 1) and count + 1e-5. */
+/** The largest guards that a weight may ignore: max(count, 1) and count + 1e-5. */
 const negligible: Readonly<Record<Divisor['guard'], number>> = {
   none: 0,
   floor: 1,
   epsilon: Math.fround(1e-5),
 };
+
+const unknownCount = "it divides by a count that it does not return as 'weight'";
+const countName = (result: string): string => `count of ${result}`;
+const divisorName = (result: string): string => `divisor of ${result}`;
+
+/** Further results for a trace, by which the proof checks the counts that a run would find. */
+export function describeDivisions(
+  finder: CountFinder,
+  results: Readonly<Record<string, Tensor>>,
+): Record<string, Tensor> {
+  const described: Record<string, Tensor> = {};
+  for (const [name, result] of Object.entries(results)) {
+    const division = finder.divisionOf(result);
+    if (division === undefined) continue;
+    described[countName(name)] = division.count();
+    described[divisorName(name)] = division.divisor.clone();
+  }
+  return described;
+}
 
 /**
  * `traces`: at least two, the largest first. The result `weightName` is the weight of the others, and
@@ -39,7 +60,7 @@ const negligible: Readonly<Record<Divisor['guard'], number>> = {
  */
 export function proveMeans(traces: readonly [Trace, ...Trace[]]): Verdict {
   const [whole] = traces;
-  const names = Object.keys(whole.results).filter((name) => name !== weightName);
+  const names = Object.keys(whole.results).filter((name) => !isHidden(name));
   const difference = findDifference(traces);
   // Spectral normalization reports a vector too, but no mean.
   const normalizes = whole.steps.some(
@@ -47,7 +68,8 @@ export function proveMeans(traces: readonly [Trace, ...Trace[]]): Verdict {
   );
   if (difference !== undefined)
     return { obstacles: Object.fromEntries(names.map((name) => [name, difference])), normalizes };
-  const isWeighted = weightName in whole.results;
+  const hasWeight = weightName in whole.results;
+  const isWeighted = hasWeight || countName('loss') in whole.results;
   const flows = followFlows(traces, isWeighted ? unknownFactor : 0);
   const resultOf = (name: string): Operand | Obstacle =>
     flows.operandAt(({ results }) => results[name]!);
@@ -56,9 +78,15 @@ export function proveMeans(traces: readonly [Trace, ...Trace[]]): Verdict {
     const result = resultOf(name);
     if (result instanceof Obstacle) return result;
     if (result.degree !== 0) return new Obstacle('it is a sum, or is scaled by the batch size');
-    if (isWeighted) return checkWeight(flows, result, resultOf(weightName));
-    if (result.divisor === undefined) return undefined;
-    return new Obstacle("it divides by a count that it does not return as 'weight'");
+    if (hasWeight) return checkWeight(flows, result, resultOf(weightName));
+    if (countName(name) in whole.results)
+      return checkCount(
+        flows,
+        result,
+        resultOf(countName(name)),
+        whole.results[divisorName(name)]!,
+      );
+    return result.divisor && new Obstacle(unknownCount);
   }
 
   const obstacles = Object.fromEntries(names.map((name) => [name, check(name)]));
@@ -106,6 +134,32 @@ function checkWeight(
   const isGuardSmall = divisor === undefined || divisor.amount <= negligible[divisor.guard];
   if (divisor?.totalOf === count?.totalOf && isGuardSmall) return undefined;
   return new Obstacle("it does not divide by its 'weight'");
+}
+
+/** Checks that the shards' results give the batch's, if they are weighted by the count that was found. */
+function checkCount(
+  flows: Flows,
+  { divisor }: Operand,
+  weight: Operand | Obstacle,
+  found: Use,
+): Obstacle | undefined {
+  const count = asCount(flows, weight);
+  if (
+    divisor?.term !== flows.termOf(found) ||
+    count?.totalOf !== divisor.totalOf ||
+    count.degree !== 1
+  )
+    return new Obstacle(unknownCount);
+  const { guard, amount, degree, hasSummand } = divisor;
+  // Only the floor of a sum is applied exactly, to the count of the whole batch.
+  if (amount > negligible.epsilon && !(guard === 'floor' && degree === 1))
+    return new Obstacle('it keeps a count from zero by more than 1e-5');
+  // A batch whose count is below the floor would lose a part of that term.
+  if (guard === 'floor' && hasSummand)
+    return new Obstacle(
+      'it adds a term, such as a regularizer, to a quotient by max(count, c), where count + 1e-8 would do',
+    );
+  return undefined;
 }
 
 /** Checks that custom gradients give each sample its own gradient, and each weight a sum over samples. */

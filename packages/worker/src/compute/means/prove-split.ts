@@ -2,7 +2,7 @@
  * Whether a phase or an evaluation of a recipe may be computed in shards, found without computing it.
  * `fit` writes a recipe too.
  */
-import { dataInputs, shardSizes, stepName, type Tensor } from '@lockstep/shared';
+import { dataInputs, shardSizes, stepName, type Tensor, updatedNetworks } from '@lockstep/shared';
 import type { Backend } from '@lockstep/tensorflow';
 import type { ForwardPass } from '../../networks/pass.ts';
 import { sourceLineOf } from '../../networks/subjects.ts';
@@ -15,7 +15,8 @@ import {
   type WeightsByNetwork,
 } from '../recipe/recipe-functions.ts';
 import type { Cause, Obstacle } from './flow.ts';
-import { proveMeans } from './prove-means.ts';
+import { createCountFinder } from './find-counts.ts';
+import { describeDivisions, proveMeans } from './prove-means.ts';
 import { type Recorder, recordTrace, type TraceOptions } from './record-trace.ts';
 import type { Trace } from './trace.ts';
 
@@ -48,10 +49,11 @@ export function proveSplit(
 ): Proof {
   const { recipe } = model;
   const counts = countsToTrace(batchSize, shardCount);
-  // Tests check the custom gradients of Lockstep's own recipes and layers.
-  const hasGradients = 'phase' in subject && recipe.isPure !== true;
-  const trace = (options: Omit<TraceOptions, 'hasGradients'>): Trace =>
-    traceSubject(backend, model, weights, subject, { ...options, hasGradients });
+  const isDifferentiated = 'phase' in subject;
+  // The custom gradients of Lockstep's own recipes and layers are known to keep samples apart.
+  const hasGradients = isDifferentiated && recipe.isPure !== true;
+  const trace = (options: Pick<TraceOptions, 'count' | 'onStep'>): Trace =>
+    traceSubject(backend, model, weights, subject, { ...options, isDifferentiated, hasGradients });
 
   /** Adds the recipe's line and the layer, which an error from within the step is told. */
   function locate({ reason, step }: Obstacle): string {
@@ -181,13 +183,29 @@ function callSubject(
     moment: (_, value) => recorder.statistic(value),
   };
   const applied = applyAll(networks, weights, pass);
-  if ('evaluation' in subject) return callMetrics(model, subject.evaluation, applied, inputs);
-  const phase = recipe.phases[subject.phase]!;
-  const { loss, metrics, weight } = callLoss(model, phase, applied, inputs);
-  // `addLoss` may use the samples.
-  const penalties = [phase.updates]
-    .flat()
-    .flatMap((name) => networks[name]!.penalty(weights[name]!) ?? []);
-  const total = penalties.reduce((sum, penalty) => tf.add(sum, penalty), loss);
-  return withWeight({ ...metrics, loss: total }, weight);
+  const finder = createCountFinder(tf, {
+    networks: applied,
+    inputs,
+    ...('phase' in subject && { weights: Object.values(weights).flat() }),
+    onlyWatches: true,
+  });
+  // As in a run, only a user's own function is weighted by counts.
+  const run: typeof finder.run = (call) => (recipe.isPure ? call(applied) : finder.run(call));
+  try {
+    if ('evaluation' in subject) {
+      const metrics = run((watched) => callMetrics(model, subject.evaluation, watched, inputs));
+      return { ...metrics, ...describeDivisions(finder, metrics) };
+    }
+    const phase = recipe.phases[subject.phase]!;
+    const { loss, metrics, weight } = run((watched) => callLoss(model, phase, watched, inputs));
+    // `addLoss` may use the samples.
+    const penalties = updatedNetworks(phase).flatMap(
+      (name) => networks[name]!.penalty(weights[name]!) ?? [],
+    );
+    const total = penalties.reduce((sum, penalty) => tf.add(sum, penalty), loss);
+    const divisions = describeDivisions(finder, { ...metrics, loss });
+    return withWeight({ ...metrics, loss: total, ...divisions }, weight);
+  } finally {
+    finder.dispose();
+  }
 }

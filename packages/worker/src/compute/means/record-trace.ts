@@ -12,8 +12,7 @@ export interface Recorder {
   statistic(tensor: Tensor): void;
 }
 
-export interface TraceOptions {
-  readonly count: number;
+export interface TraceOptions extends Pick<Trace, 'count' | 'isDifferentiated'> {
   /** Whether to trace custom gradients. That of a kernel treats samples as the kernel does. */
   readonly hasGradients: boolean;
   /** Called after each step is recorded, from within the function's own call of it. */
@@ -24,7 +23,7 @@ const reshaping: ReadonlySet<string> = new Set(['Reshape', 'ExpandDims', 'Identi
 
 export function recordTrace(
   tf: Tf,
-  { count, hasGradients, onStep }: TraceOptions,
+  { hasGradients, onStep, ...described }: TraceOptions,
   run: (recorder: Recorder) => Readonly<Record<string, Tensor>>,
 ): Trace {
   const slots = new WeakMap<object, number>();
@@ -107,7 +106,7 @@ export function recordTrace(
   };
   const watcher = { ran, answered, read, ...(hasGradients && { ranCustom }) };
   const results = usesOf(watchKernels(tf, watcher, () => run(recorder)));
-  return { count, steps, makers, results, gradients, learned, statistics };
+  return { ...described, steps, makers, results, gradients, learned, statistics };
 }
 
 /** Reads a constant once, and keeps only one element if all are equal. */

@@ -21,6 +21,8 @@ export interface Step {
 export interface Trace {
   /** The number of samples. */
   readonly count: number;
+  /** Whether the gradient of its result `loss` is taken. */
+  readonly isDifferentiated: boolean;
   readonly steps: readonly Step[];
   /** The step that has made each slot. */
   readonly makers: readonly Step[];

@@ -39,6 +39,8 @@ interface Engine {
 }
 
 export interface Watcher {
+  /** Called before each kernel that `ran` is told. Returns the inputs that it gets. */
+  prepare?(name: string, inputs: KernelCall['inputs']): KernelCall['inputs'];
   /** Called after each kernel, except those that another kernel or the watcher itself calls. */
   ran(call: KernelCall): void;
   /**
@@ -110,11 +112,12 @@ export function watchKernels<T>(tf: Tf, watcher: Watcher, run: () => T): T {
       copies.push(made);
       return result;
     }
+    const inputs = watcher.prepare?.(kernelName, parameters.inputs as KernelCall['inputs']);
     copies = [];
     try {
-      const { result, made } = call(parameters);
+      const { result, made } = call({ ...parameters, inputs: inputs ?? parameters.inputs });
       const own = [...Object.values(made.inputs), ...made.outputs];
-      for (const each of [made, ...copies.filter(({ inputs }) => own.includes(inputs['x']!))])
+      for (const each of [made, ...copies.filter((copy) => own.includes(copy.inputs['x']!))])
         watcher.ran(each);
       return result;
     } finally {

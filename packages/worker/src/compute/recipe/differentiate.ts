@@ -6,9 +6,18 @@ import type { Phase, Recipe, Scalar, Tensor, Tf } from '@lockstep/shared';
 import { LockstepError, runsInEveryStep, updatedNetworks } from '@lockstep/shared';
 import type { PhaseFunction } from '@lockstep/tensorflow';
 import type { Weights } from '../../networks/networks.ts';
+import type { ForwardPass } from '../../networks/pass.ts';
 import { createPhasePass } from './phase-pass.ts';
-import { applyAll, callLoss, type Model, whereIs } from './recipe-functions.ts';
-import { weightName, withWeight } from '../inputs/tensors.ts';
+import {
+  applyAll,
+  callLoss,
+  type Model,
+  type WeightsByNetwork,
+  whereIs,
+} from './recipe-functions.ts';
+import { divisorsOf, weighsPhase } from './weigh-by-counts.ts';
+import { createCountFinder } from '../means/find-counts.ts';
+import { divisorNames, lossName, weightName, withWeight } from '../inputs/tensors.ts';
 
 /**
  * A gradient stays in separate tensors only if they average at least this many elements. Reading
@@ -35,6 +44,7 @@ export function eagerPhase(
   const parameterCount = (name: string): number => networks[name]!.manifest.parameters.length;
   return ({ weights, inputs }) => {
     const kept: Record<string, Tensor> = {};
+    let unweighted: Tensor | undefined;
     const { pass, statistics, dispose } = createPhasePass(tf, inputs);
     try {
       const forward = (...parameters: Tensor[]): Scalar => {
@@ -43,21 +53,18 @@ export function eagerPhase(
           const trained = parameters.slice(start, (start += parameterCount(name)));
           return [name, [...trained, ...weights[name]!.slice(trained.length)]] as const;
         });
-        const result = callLoss(
-          model,
-          phase,
-          applyAll(networks, { ...weights, ...Object.fromEntries(own) }, pass),
-          inputs,
-        );
+        const all = { ...weights, ...Object.fromEntries(own) };
+        const { loss, stats } = callWeighedLoss(model, phase, all, pass, inputs);
         // The tape's own tidy would dispose metrics before they can be returned.
-        for (const [name, metric] of Object.entries(withWeight(result.metrics, result.weight)))
-          kept[name] = tf.keep(metric.clone());
+        for (const [name, metric] of Object.entries(stats)) kept[name] = tf.keep(metric.clone());
         // Regularizers of the updated networks only: the weights of the others are constants here.
         const penalties = own.flatMap(([name, each]) => networks[name]!.penalty(each) ?? []);
-        return penalties.reduce<Scalar>(
-          (sum, penalty) => tf.add(sum, penalty),
-          result.loss as Scalar,
-        );
+        const total = penalties.reduce<Scalar>((sum, each) => tf.add(sum, each), loss as Scalar);
+        const divisor = stats[divisorNames(lossName).count];
+        if (divisor === undefined) return total;
+        // Weighting the loss costs less than weighting every gradient.
+        unweighted = tf.keep(total.clone());
+        return tf.mul(total, tf.div(divisor, count));
       };
       const parameters = updated.flatMap((name) => weights[name]!.slice(0, parameterCount(name)));
       const { value, grads: found } = differentiate(tf, forward, parameters, share, updated, where);
@@ -78,16 +85,49 @@ export function eagerPhase(
         : { gradient: tf.concat(parts) };
       return {
         ...gradient,
-        loss: value,
+        loss: unweighted?.clone() ?? value,
         metrics: Object.fromEntries(
           Object.entries(kept).map(([name, metric]) => [name, metric.clone()]),
         ),
       };
     } finally {
       for (const metric of Object.values(kept)) metric.dispose();
+      unweighted?.dispose();
       dispose();
     }
   };
+}
+
+/** Calls a loss. `stats`: its metrics, with its `weight` or else the counts by which it divides. */
+function callWeighedLoss(
+  model: Model,
+  phase: Phase,
+  weights: WeightsByNetwork,
+  pass: ForwardPass,
+  inputs: Readonly<Record<string, Tensor>>,
+): { loss: Tensor; stats: Record<string, Tensor> } {
+  const networks = applyAll(model.networks, weights, pass);
+  if (!weighsPhase(model, phase)) {
+    const { loss, metrics, weight } = callLoss(model, phase, networks, inputs);
+    return { loss, stats: withWeight(metrics, weight) };
+  }
+  const finder = createCountFinder(model.tf, {
+    networks,
+    // Without the noise of layers.
+    inputs: Object.fromEntries(
+      Object.entries(inputs).filter(([name]) => phase.inputs.includes(name)),
+    ),
+    weights: Object.values(weights).flat(),
+  });
+  try {
+    const { loss, metrics, weight } = finder.run((watched) =>
+      callLoss(model, phase, watched, inputs),
+    );
+    if (weight !== undefined) return { loss, stats: withWeight(metrics, weight) };
+    return { loss, stats: { ...metrics, ...divisorsOf(finder, { ...metrics, [lossName]: loss }) } };
+  } finally {
+    finder.dispose();
+  }
 }
 
 /**

@@ -10,6 +10,7 @@ import {
   pictureGenerator,
   realName,
   type Recipe,
+  type RunSettings,
   sampleInput,
   stepName,
   type Tensor,
@@ -37,6 +38,8 @@ export interface Model {
   readonly recipe: Recipe;
   readonly networks: Networks;
   readonly watch?: StateWatch | undefined;
+  /** Without it, no result is weighted by a count that it divides by. */
+  readonly run?: Pick<RunSettings, 'shardCount' | 'privacy'> | undefined;
 }
 
 export function whereIs(

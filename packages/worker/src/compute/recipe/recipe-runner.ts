@@ -2,7 +2,7 @@
  * Runs a recipe's forward and backward passes on plain arrays: the gradients of its phases, the
  * metrics of its evaluations, and generated samples. Throws `recipe-invalid` for unusable results.
  */
-import { imageInput, realRows, type Recipe } from '@lockstep/shared';
+import { imageInput, realRows, type Recipe, type Tensor } from '@lockstep/shared';
 import type { Backend } from '@lockstep/tensorflow';
 import { createInference } from './inference.ts';
 import { createPhases } from './phases.ts';
@@ -15,7 +15,8 @@ import {
   type WeightsByNetwork,
 } from './recipe-functions.ts';
 import { countNothing, type MeansOf } from './shard-means.ts';
-import type { StateWatch } from './state-watch.ts';
+import { divisorsOf, weighsEvaluation } from './weigh-by-counts.ts';
+import { createCountFinder } from '../means/find-counts.ts';
 import { createInputTensors, statsOf, type Rows, weighed, withWeight } from '../inputs/tensors.ts';
 
 export type RecipeRunner = ReturnType<typeof createRecipeRunner>;
@@ -25,10 +26,10 @@ export function createRecipeRunner(
   recipe: Recipe,
   networks: Networks,
   batchSize: number,
-  watch?: StateWatch,
+  { watch, run }: Pick<Model, 'watch' | 'run'> = {},
 ) {
   const { tf } = backend;
-  const model = { tf, recipe, networks, watch };
+  const model = { tf, recipe, networks, watch, run };
   const inference = createInference(backend, networks);
   const tensors = createInputTensors(tf, recipe);
   const means =
@@ -72,7 +73,7 @@ export function createRecipeRunner(
       const meansOf = means(
         `evaluation ${index}`,
         weights,
-        (networks, inputs) => callMetrics(model, index, networks, inputs),
+        (networks, inputs) => callWeighedMetrics(model, index, networks, inputs),
         isRepeated,
       );
       return async (count, rows) => {
@@ -87,6 +88,19 @@ export function createRecipeRunner(
       inference.dispose();
     },
   };
+}
+
+/** Calls an evaluation, and adds the counts by which its metrics divide. */
+function callWeighedMetrics(...given: Parameters<typeof callMetrics>): Record<string, Tensor> {
+  const [model, index, networks, inputs] = given;
+  if (!weighsEvaluation(model, index)) return callMetrics(...given);
+  const finder = createCountFinder(model.tf, { networks, inputs });
+  try {
+    const metrics = finder.run((watched) => callMetrics(model, index, watched, inputs));
+    return { ...metrics, ...divisorsOf(finder, metrics) };
+  } finally {
+    finder.dispose();
+  }
 }
 
 /** Creates the functions that run a recipe's `generate` and `edit`. */

@@ -92,8 +92,8 @@ export async function findFunctionOfMeans(
     all.push(stats);
   }
   return Object.keys(all[0]!.metrics).find((name) => {
-    const totals = all.map(({ metrics, weight = 1 }) =>
-      weight === 0 ? 0 : weight * metrics[name]!,
+    const totals = all.map(({ metrics, weight = 1, metricDivisors }) =>
+      weight === 0 ? 0 : (metricDivisors?.[name]?.count ?? weight) * metrics[name]!,
     );
     const difference = totals[0]! + totals[1]! - totals[2]! - totals[3]!;
     const largest = Math.max(...totals.map(Math.abs));

@@ -1,0 +1,170 @@
+/**
+ * Finds the count by which a loss or a metric divides, such as that of unmasked words, while it is
+ * computed. Weighted by their counts, the shards' results add up to the batch's. What is found here is
+ * only a proposal: `prove-means.ts` checks it before a run is split.
+ */
+import { type Apply, stepName, type Tensor, type Tf } from '@lockstep/shared';
+import { type KernelCall, watchKernels } from '../privacy/watch-kernels.ts';
+
+/** A scalar that adds up something of all samples, and through which no gradient flows. */
+interface Count {
+  /** Its factor as a weight, which makes that the number of samples if all their elements count. */
+  readonly scale: number;
+  /** What keeps it from zero, as in max(count, amount) or count + amount. */
+  readonly guard?: { readonly isFloor: boolean; readonly count: Tensor; readonly amount: Tensor };
+}
+
+/** A division by a count. */
+export interface Division {
+  /** The divisor as the function has written it. */
+  readonly divisor: Tensor;
+  /** Returns the count without its guard, as a weight. */
+  readonly count: () => Tensor;
+  /** Returns the weight of the quotient. It is never zero. */
+  readonly weight: () => Tensor;
+  /** Returns the least weight of a whole batch, if the count has a floor. */
+  readonly floor: () => Tensor | undefined;
+}
+
+/** What a tensor depends on. Constants have no entry. */
+interface Origin {
+  readonly hasSamples: boolean;
+  readonly isLearned: boolean;
+  readonly count?: Count | undefined;
+  readonly division?: Division | undefined;
+}
+
+export interface Counted {
+  readonly networks: Record<string, Apply>;
+  readonly inputs: Readonly<Record<string, Tensor>>;
+  /** The weights, if the function will be differentiated. */
+  readonly weights?: readonly Tensor[];
+  /** Leaves the divisions as they are written, for a proof. */
+  readonly onlyWatches?: boolean;
+}
+
+export interface CountFinder {
+  /** Calls the function. It must use the networks that it is given here. */
+  run<Result>(call: (networks: Record<string, Apply>) => Result): Result;
+  divisionOf(result: Tensor): Division | undefined;
+  dispose(): void;
+}
+
+/**
+ * Stands in for a count of zero, so that the shard's sum survives the division and the weighting. In
+ * float32, adding it changes no count above 1e-7.
+ */
+const leastCount = 2 ** -50;
+const unchanging: ReadonlySet<string> = new Set(['Cast', 'ExpandDims', 'Identity', 'Reshape']);
+
+export function createCountFinder(tf: Tf, counted: Counted): CountFinder {
+  const { inputs, weights, onlyWatches = false } = counted;
+  const origins = new WeakMap<object, Origin>();
+  const originOf = ({ dataId }: Tensor): Origin | undefined => origins.get(dataId);
+  const samples = Object.entries(inputs).flatMap(([name, each]) => (name === stepName ? [] : each));
+  for (const { dataId } of samples) origins.set(dataId, { hasSamples: true, isLearned: false });
+  for (const { dataId } of weights ?? [])
+    origins.set(dataId, { hasSamples: false, isLearned: true });
+  const kept: Tensor[] = [];
+  const keep = (tensor: Tensor): Tensor => kept[kept.push(tf.keep(tensor.clone())) - 1]!;
+  /** Networks may be replayed without calling kernels, so their insides are never watched. */
+  let isInNetwork = false;
+  /** The division whose kernel is running. */
+  let division: Division | undefined;
+
+  function prepare(name: string, given: KernelCall['inputs']): KernelCall['inputs'] {
+    const count = name === 'RealDiv' && !isInNetwork ? originOf(given['b']!)?.count : undefined;
+    if (count === undefined) return given;
+    const written = keep(given['b']!);
+    const { made, used } = divide(tf, written, count, keep);
+    const b = onlyWatches ? given['b']! : used();
+    division = made;
+    return { ...given, b };
+  }
+
+  function ran(call: KernelCall): void {
+    const known = isInNetwork ? [] : Object.values(call.inputs).flatMap((x) => originOf(x) ?? []);
+    if (known.length === 0) return;
+    const hasSamples = known.some((each) => each.hasSamples);
+    const inherited = known.find((each) => each.division)?.division;
+    for (const { dataId, dtype } of call.outputs) {
+      const isLearned = dtype === 'float32' && known.some((each) => each.isLearned);
+      const mayCount = hasSamples && !isLearned && (division ?? inherited) === undefined;
+      const count = mayCount ? countOf(call, originOf, samples[0]!.shape[0], keep) : undefined;
+      origins.set(dataId, { hasSamples, isLearned, count, division: division ?? inherited });
+    }
+    division = undefined;
+  }
+
+  function applyNetwork(network: Apply, self: unknown, given: unknown[]): unknown {
+    const wasInNetwork = isInNetwork;
+    isInNetwork = true;
+    try {
+      const result: unknown = Reflect.apply(network, self, given);
+      const hasSamples = given.some((x) => x instanceof tf.Tensor && originOf(x)?.hasSamples);
+      for (const output of [result].flat())
+        if (output instanceof tf.Tensor && !origins.has(output.dataId))
+          origins.set(output.dataId, { hasSamples, isLearned: weights !== undefined });
+      return result;
+    } finally {
+      isInNetwork = wasInNetwork;
+    }
+  }
+
+  const networks = Object.entries(counted.networks).map(
+    ([name, network]) => [name, new Proxy(network, { apply: applyNetwork })] as const,
+  );
+  return {
+    run: (call) => watchKernels(tf, { prepare, ran }, () => call(Object.fromEntries(networks))),
+    divisionOf: (result) => originOf(result)?.division,
+    dispose: () => tf.dispose(kept),
+  };
+}
+
+type Keep = (tensor: Tensor) => Tensor;
+
+/** Says which count a kernel's output is, if any. Its inputs depend on samples. */
+function countOf(
+  { name, inputs, outputs }: KernelCall,
+  originOf: (tensor: Tensor) => Origin | undefined,
+  sampleCount: number,
+  keep: Keep,
+): Count | undefined {
+  const { x, a, b } = inputs;
+  if (outputs[0]!.size !== 1) return undefined;
+  if (unchanging.has(name)) return originOf(x ?? inputs['input']!)?.count;
+  // A result of shape [1] may be that of the only sample in a shard.
+  if (name === 'Sum' && outputs[0]!.rank === 0) return { scale: sampleCount / x!.size };
+  if (name === 'Mean' && outputs[0]!.rank === 0) return { scale: sampleCount };
+  if (a === undefined || b === undefined) return undefined;
+  const [tensor, constant] = originOf(a) === undefined && name !== 'RealDiv' ? [b, a] : [a, b];
+  const count = originOf(tensor)?.count;
+  if (count === undefined || count.guard || originOf(constant)) return undefined;
+  if (name === 'Multiply' || name === 'RealDiv') return count;
+  if (name !== 'Maximum' && name !== 'Add') return undefined;
+  const guard = { isFloor: name === 'Maximum', count: keep(tensor), amount: keep(constant) };
+  return { ...count, guard };
+}
+
+/**
+ * Describes a division by a count, and what a shard divides by in its place. A floor holds for the
+ * count of the whole batch, so a shard leaves it out. An epsilon stays in every shard's count.
+ */
+function divide(tf: Tf, divisor: Tensor, { scale, guard }: Count, keep: Keep) {
+  const count = guard?.count ?? divisor;
+  const asWeight = (tensor: Tensor): Tensor =>
+    tf.mul(tf.reshape(tf.cast(tensor, 'float32'), []), scale);
+  let replacement = divisor;
+  const made: Division = {
+    divisor,
+    count: () => asWeight(count),
+    weight: () => asWeight(replacement),
+    floor: () => (guard?.isFloor ? asWeight(guard.amount) : undefined),
+  };
+  function used(): Tensor {
+    if (guard === undefined || guard.isFloor)
+      replacement = keep(tf.reshape(tf.add(tf.cast(count, 'float32'), leastCount), divisor.shape));
+    return replacement;
+  }
+  return { made, used };
+}

@@ -1,0 +1,36 @@
+/** Gives each result of a recipe's function that divides by a count that count as its weight. */
+import { dataInputsOf, type Phase, type Tensor } from '@lockstep/shared';
+import { divisorNames } from '../inputs/tensors.ts';
+import type { CountFinder } from '../means/find-counts.ts';
+import type { Model } from './recipe-functions.ts';
+
+/** Whether a phase's shards are weighted by counts. Lockstep's own recipes return their `weight`. */
+export function weighsPhase({ recipe, run }: Model, phase: Phase): boolean {
+  if (run === undefined || run.shardCount === 1) return false;
+  // A private phase is computed sample by sample.
+  const isPrivate = run.privacy !== undefined && dataInputsOf(recipe, phase).length > 0;
+  return recipe.isPure !== true && phase.isPerShard !== true && !isPrivate;
+}
+
+/** A recipe's evaluation is a mean over all its batches, so it is weighted even with one shard. */
+export function weighsEvaluation({ recipe, run }: Model, index: number): boolean {
+  if (run === undefined || (run.shardCount === 1 && recipe.isFromScript)) return false;
+  return recipe.isPure !== true && recipe.evaluations![index]!.weight === undefined;
+}
+
+/** The weights and floors of those results that divide by a count, under their `divisorNames`. */
+export function divisorsOf(
+  finder: CountFinder,
+  results: Readonly<Record<string, Tensor>>,
+): Record<string, Tensor> {
+  const divisors: Record<string, Tensor> = {};
+  for (const [name, result] of Object.entries(results)) {
+    const division = finder.divisionOf(result);
+    if (division === undefined) continue;
+    const names = divisorNames(name);
+    const floor = division.floor();
+    divisors[names.count] = division.weight();
+    if (floor !== undefined) divisors[names.floor] = floor;
+  }
+  return divisors;
+}
