@@ -17,7 +17,11 @@ import {
   type Tensor,
   withAugmentation,
 } from '@lockstep/shared';
-import { furtherModels, recipeOf as recipeOfTutorial, tutorialModels } from '../../bench/tutorial-models.ts';
+import {
+  furtherModels,
+  recipeOf as recipeOfTutorial,
+  tutorialModels,
+} from '../../bench/tutorial-models.ts';
 import { tinyConfig, writeTinyLlama } from '../../packages/models/src/families/llama/testing.ts';
 import { writeTinyResNet } from '../../packages/models/src/families/resnet/testing.ts';
 import { proveSplit } from '../../packages/worker/src/compute/means/prove-split.ts';
@@ -45,7 +49,8 @@ async function assertProved(recipe: Recipe): Promise<boolean> {
   const weights = Object.fromEntries(
     Object.entries(networks).map(([name, { frozen, manifest }]) => {
       const parameters = [...manifest.parameters, ...(manifest.state?.parameters ?? [])];
-      const zeros = (shape: readonly number[]): Tensor => backend.lazyZeros?.(shape) ?? tf.zeros([...shape]);
+      const zeros = (shape: readonly number[]): Tensor =>
+        backend.lazyZeros?.(shape) ?? tf.zeros([...shape]);
       return [name, frozen ?? parameters.map(({ shape }) => zeros(shape))];
     }),
   );
@@ -55,16 +60,31 @@ async function assertProved(recipe: Recipe): Promise<boolean> {
   ];
   const { batchSize } = recipe;
   const proofs = subjects.map((subject) =>
-    proveSplit(backend, { tf, recipe, networks }, weights, subject, batchSize, defaultShardCount(batchSize)),
+    proveSplit(
+      backend,
+      { tf, recipe, networks },
+      weights,
+      subject,
+      batchSize,
+      defaultShardCount(batchSize),
+    ),
   );
   tf.dispose(Object.values(weights).flat());
-  assert.deepEqual(proofs.flatMap(({ obstacles }) => Object.values(obstacles).filter(Boolean)), []);
+  assert.deepEqual(
+    proofs.flatMap(({ obstacles }) => Object.values(obstacles).filter(Boolean)),
+    [],
+  );
   return proofs.some(({ normalizes }) => normalizes);
 }
 
 const number = { shape: [], dtype: 'float32', mean: 2, deviation: 1 };
-const numbers = (names: string): object => Object.fromEntries(names.split(' ').map((name) => [name, number]));
-const classes = (count: number, ...shape: number[]): object => ({ shape, dtype: 'int32', classes: count });
+const numbers = (names: string): object =>
+  Object.fromEntries(names.split(' ').map((name) => [name, number]));
+const classes = (count: number, ...shape: number[]): object => ({
+  shape,
+  dtype: 'int32',
+  classes: count,
+});
 const chats = {
   data: { tokens: classes(272, 64), targets: classes(272, 16), indices: classes(64, 16) },
   base: { config: tinyConfig },
@@ -76,7 +96,9 @@ const recipeArguments: Record<string, { readonly data?: object; readonly base?: 
   'resnet-classifier': { base: { config: { num_features: 64 } } },
   stylegan: { data: { image: { shape: [64, 64, 3], range: [0, 1] } } },
   'head-on-base.mjs': chats,
-  'cars.mjs': { data: { ...numbers('mpg cylinders displacement horsepower weight year'), origin: classes(3) } },
+  'cars.mjs': {
+    data: { ...numbers('mpg cylinders displacement horsepower weight year'), origin: classes(3) },
+  },
   'forecast.mjs': { data: numbers('past1 past2 past3 past4 ahead value') },
   'next-frames.mjs': { data: { clip: { shape: [128, 16, 3], range: [0, 1] } } },
 };
@@ -102,7 +124,8 @@ function recipeAround(shape: number[], apply: (input: Node) => unknown): Recipe 
     const hidden = layerOf('dense', { units: shape.at(-1) }).apply(inputs) as Node;
     return tf.model({ inputs, outputs: apply(hidden) as Node });
   }
-  const loss = ({ networks, x }: { networks: { net: Apply }; x: Tensor }): Tensor => networks.net(x).square().mean();
+  const loss = ({ networks, x }: { networks: { net: Apply }; x: Tensor }): Tensor =>
+    networks.net(x).square().mean();
   return {
     ...recipeOf(() => tf.scalar(0)),
     data: { x: { shape, dtype: 'float32' } },
@@ -114,10 +137,13 @@ function recipeAround(shape: number[], apply: (input: Node) => unknown): Recipe 
 
 const convolution = { filters: 4, kernelSize: 3 };
 const recurrent = { units: 8, recurrentInitializer: 'glorotUniform' };
-const activations = 'elu hardSigmoid relu relu6 selu sigmoid softmax softplus softsign tanh swish mish gelu gelu_new logSoftmax';
+const activations =
+  'elu hardSigmoid relu relu6 selu sigmoid softmax softplus softsign tanh swish mish gelu gelu_new logSoftmax';
 /** The shape of a sample, kinds of layers, and their options. */
 const layers: readonly (readonly [number[], string, object?])[] = [
-  ...activations.split(' ').map((activation) => [[6], 'activation', { activation }] as [number[], string, object]),
+  ...activations
+    .split(' ')
+    .map((activation) => [[6], 'activation', { activation }] as [number[], string, object]),
   [[6], 'elu reLU leakyReLU prelu softmax thresholdedReLU layerNormalization batchNormalization'],
   [[6], 'dropout gaussianDropout alphaDropout', { rate: 0.3 }],
   [[6], 'gaussianNoise', { stddev: 0.1 }],
@@ -128,7 +154,10 @@ const layers: readonly (readonly [number[], string, object?])[] = [
   [[5, 4], 'spatialDropout1d', { rate: 0.3 }],
   [[5, 4], 'permute', { dims: [2, 1] }],
   [[5, 4], 'conv1d', convolution],
-  [[5, 4], 'flatten masking maxPooling1d averagePooling1d globalMaxPooling1d globalAveragePooling1d'],
+  [
+    [5, 4],
+    'flatten masking maxPooling1d averagePooling1d globalMaxPooling1d globalAveragePooling1d',
+  ],
   [[5, 4], 'simpleRNN lstm gru', { ...recurrent, returnSequences: true, goBackwards: true }],
   [[5, 4], 'simpleRNN lstm gru', { ...recurrent, dropout: 0.2, recurrentDropout: 0.2 }],
   [[8, 8, 4], 'conv2d conv2dTranspose separableConv2d depthwiseConv2d', convolution],
@@ -151,12 +180,20 @@ describe('the proof of a mean', () => {
   after(() => rmSync(folder, { recursive: true }));
 
   for (const name of recipeNames)
-    it(`holds for the recipe ${name}`, { skip }, async () => void (await assertProved(await load(name, name))));
+    it(
+      `holds for the recipe ${name}`,
+      { skip },
+      async () => void (await assertProved(await load(name, name))),
+    );
 
   const examples = join(import.meta.dirname, '../../examples');
   for (const name of readdirSync(examples).filter((each) => /\.(mjs|ts)$/.test(each)))
     if (/\bphases\b/.test(readFileSync(join(examples, name), 'utf8')))
-      it(`holds for the example ${name}`, { skip }, async () => void (await assertProved(await load(name, join(examples, name)))));
+      it(
+        `holds for the example ${name}`,
+        { skip },
+        async () => void (await assertProved(await load(name, join(examples, name)))),
+      );
 
   for (const [name, spec] of Object.entries({ ...tutorialModels, ...furtherModels }))
     it(`holds for the tutorial model ${name}`, { skip }, async () => {
@@ -175,7 +212,10 @@ describe('the proof of a mean', () => {
   it('holds for layers that merge tensors, or hold other layers', async () => {
     for (const kind of 'add average concatenate maximum minimum multiply dot'.split(' ')) {
       const merge = (x: Node): unknown =>
-        layerOf(kind, kind === 'dot' ? { axes: 2 } : {}).apply([x, layerOf('elu').apply(x) as Node]);
+        layerOf(kind, kind === 'dot' ? { axes: 2 } : {}).apply([
+          x,
+          layerOf('elu').apply(x) as Node,
+        ]);
       await assertProved(recipeAround([5, 4], merge));
     }
     for (const kind of ['bidirectional', 'timeDistributed']) {
@@ -186,11 +226,14 @@ describe('the proof of a mean', () => {
 
   it('holds for the losses that compile takes by name', async () => {
     for (const loss of lossNames) {
-      const model = tf.sequential({ layers: [tf.layers.dense({ inputShape: [4], units: 3 })] });
+      const inputs = tf.input({ shape: [4] });
+      const model = tf.model({ inputs, outputs: layerOf("dense", { units: 3 }).apply(inputs) as Node });
       model.compile({ optimizer: 'sgd', loss });
-      const [compute] = (model.model as LayersModel).lossFunctions;
+      const [compute] = model.lossFunctions;
       await assertProved(
-        recipeOf(({ net, x, y, label }) => compute!(loss.startsWith('sparse') ? label.toFloat() : y, net(x).softmax()).mean()),
+        recipeOf(({ net, x, y, label }) =>
+          compute!(loss.startsWith('sparse') ? label.toFloat() : y, net(x).softmax()).mean(),
+        ),
       );
     }
   });
@@ -199,7 +242,8 @@ describe('the proof of a mean', () => {
     const { computeWeightedLoss: _, cosineDistance: __, ...losses } = tf.losses;
     for (const compute of Object.values(losses)) {
       await assertProved(recipeOf(({ net, x, y }) => compute(y, net(x))));
-      const weightsOf = (mask: Tensor): Tensor => mask.sum(1, compute !== losses.softmaxCrossEntropy);
+      const weightsOf = (mask: Tensor): Tensor =>
+        mask.sum(1, compute !== losses.softmaxCrossEntropy);
       await assertProved(recipeOf(({ net, x, y, mask }) => compute(y, net(x), weightsOf(mask))));
     }
   });

@@ -59,7 +59,9 @@ export function recipeOf(loss: Loss): Recipe {
   }
   function metrics(context: Parameters<typeof call>[0]): object {
     const result = call(context) as Tensor | { loss: Tensor; metrics?: object };
-    return result instanceof tf.Tensor ? { loss: result } : { loss: result.loss, ...result.metrics };
+    return result instanceof tf.Tensor
+      ? { loss: result }
+      : { loss: result.loss, ...result.metrics };
   }
   const floats = (size: number): object => ({ shape: [size], dtype: 'float32' });
   const layers = () => [

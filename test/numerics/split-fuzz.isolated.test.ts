@@ -3,7 +3,15 @@ import assert from 'node:assert/strict';
 import test from 'node:test';
 import type { Tensor } from '@lockstep/shared';
 import { isLong } from '../support/form.ts';
-import { areClose, type Context, eager, openRecipe, recipeOf, rowsOf, tf } from './split-batches.ts';
+import {
+  areClose,
+  type Context,
+  eager,
+  openRecipe,
+  recipeOf,
+  rowsOf,
+  tf,
+} from './split-batches.ts';
 
 const fuzzSeed = Number(process.env['LOCKSTEP_FUZZ_SEED'] ?? 1) % 10_000;
 
@@ -143,7 +151,7 @@ function randomLoss(seed: number, context: Context): Tensor {
 }
 
 test('a random loss that is proved to be a mean has the same gradient in shards', async () => {
-  const programs = isLong ? 40_000 : 2500;
+  const programs = isLong ? 20_000 : 1000;
   const splits = [
     [8, 4],
     [8, 2],

@@ -2,7 +2,17 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import type { Tensor } from '@lockstep/shared';
-import { areClose, backend, type Context, eager, type Loss, openRecipe, recipeOf, rowsOf, tf } from './split-batches.ts';
+import {
+  areClose,
+  backend,
+  type Context,
+  eager,
+  type Loss,
+  openRecipe,
+  recipeOf,
+  rowsOf,
+  tf,
+} from './split-batches.ts';
 
 const withGradient = (x: Tensor, gradFunc: (dy: Tensor) => Tensor): Tensor =>
   tf.customGrad((input) => ({ value: (input as Tensor).mul(1), gradFunc }))(x);
@@ -14,32 +24,60 @@ const means: Record<string, Loss> = {
   'a sum divided by n': ({ errors, n }) => errors().sum().div(n),
   'weighted means of columns': ({ errors }) => errors().mean(0).mul([1, 2, 3]).sum(),
   'a penalty on weights': ({ errors, kernel }) => errors().mean().add(kernel.square().sum()),
-  'a masked mean of each sample': ({ errors, mask }) => errors().mul(mask).sum(1).div(mask.sum(1).maximum(1)).mean(),
-  'real and fake samples in one call': ({ net, x, z, n }) => tf.losses.sigmoidCrossEntropy(tf.concat([tf.ones([n, 3]), tf.zeros([n, 3])]), net(tf.concat([x, z]))),
-  'a gradient penalty': ({ net, x, errors }) => tf.grad((input) => net(input).sum())(x).square().mean().add(errors().mean()),
-  'a choice by the step': ({ errors, step }) => tf.where(step.greater(10), errors().mean(), errors().sqrt().mean()),
+  'a masked mean of each sample': ({ errors, mask }) =>
+    errors().mul(mask).sum(1).div(mask.sum(1).maximum(1)).mean(),
+  'real and fake samples in one call': ({ net, x, z, n }) =>
+    tf.losses.sigmoidCrossEntropy(
+      tf.concat([tf.ones([n, 3]), tf.zeros([n, 3])]),
+      net(tf.concat([x, z])),
+    ),
+  'a gradient penalty': ({ net, x, errors }) =>
+    tf
+      .grad((input) => net(input).sum())(x)
+      .square()
+      .mean()
+      .add(errors().mean()),
+  'a choice by the step': ({ errors, step }) =>
+    tf.where(step.greater(10), errors().mean(), errors().sqrt().mean()),
   'a reversed gradient': ({ errors }) => withGradient(errors(), (dy) => dy.neg()).mean(),
-  'labels picked by a gather in batches': ({ errors, label }) => tf.gather(errors(), label.expandDims(1), 1, 1).mean(),
-  'labels picked by flat indices': ({ errors, label, n }) => tf.gather(errors().flatten(), range(n, 3).add(label)).mean(),
-  'labels picked by gatherND': ({ errors, y, label, n }) => errors().sum(1).mul(tf.gatherND(y, tf.stack([range(n), label], 1))).mean(),
-  'a count that is returned as weight': (c) => ({ loss: masked(c).div(c.mask.sum().maximum(1)), weight: c.mask.sum() }),
+  'labels picked by a gather in batches': ({ errors, label }) =>
+    tf.gather(errors(), label.expandDims(1), 1, 1).mean(),
+  'labels picked by flat indices': ({ errors, label, n }) =>
+    tf.gather(errors().flatten(), range(n, 3).add(label)).mean(),
+  'labels picked by gatherND': ({ errors, y, label, n }) =>
+    errors()
+      .sum(1)
+      .mul(tf.gatherND(y, tf.stack([range(n), label], 1)))
+      .mean(),
+  'a count that is returned as weight': (c) => ({
+    loss: masked(c).div(c.mask.sum().maximum(1)),
+    weight: c.mask.sum(),
+  }),
 };
 
 const quotients: Record<string, Loss> = {
   'a count': (c) => masked(c).div(c.mask.sum()),
   'a count with a floor': (c) => masked(c).div(c.mask.sum().maximum(1)),
   'a floor above the count of the batch': (c) => masked(c).div(tf.maximum(100, c.mask.sum())),
-  'a count with an epsilon, and a penalty': (c) => masked(c).div(c.mask.sum().add(1e-8)).add(c.kernel.square().sum()),
-  'a count of other samples than those in the sum': ({ errors, mask }) => errors().sum().div(mask.sum().maximum(1)),
-  'a count of integers, made in a scope': (c) => masked(c).div(tf.tidy(() => c.mask.greater(0).sum().maximum(1))),
+  'a count with an epsilon, and a penalty': (c) =>
+    masked(c).div(c.mask.sum().add(1e-8)).add(c.kernel.square().sum()),
+  'a count of other samples than those in the sum': ({ errors, mask }) =>
+    errors().sum().div(mask.sum().maximum(1)),
+  'a count of integers, made in a scope': (c) =>
+    masked(c).div(tf.tidy(() => c.mask.greater(0).sum().maximum(1))),
   'a multiple of a count': (c) => masked(c).div(c.mask.max(1).sum().mul(3)),
   'the mean of a mask': ({ errors, mask }) => errors().mul(mask).mean().div(mask.mean()),
   'a sum that is negative in some shards': ({ errors, y }) => errors().sum().div(y.sum()),
-  'the nonzero weights of tf.losses': ({ net, x, y, mask }) => tf.losses.huberLoss(y, net(x), mask).add(tf.losses.meanSquaredError(y, net(x), mask)),
-  'the sample weights of a cross-entropy': ({ net, x, y, mask }) => tf.losses.softmaxCrossEntropy(y.softmax(), net(x), mask.sum(1), 0, tf.Reduction.MEAN),
+  'the nonzero weights of tf.losses': ({ net, x, y, mask }) =>
+    tf.losses.huberLoss(y, net(x), mask).add(tf.losses.meanSquaredError(y, net(x), mask)),
+  'the sample weights of a cross-entropy': ({ net, x, y, mask }) =>
+    tf.losses.softmaxCrossEntropy(y.softmax(), net(x), mask.sum(1), 0, tf.Reduction.MEAN),
   'a count, beside metrics with other divisors': (c) => ({
     loss: masked(c).div(c.mask.sum()),
-    metrics: { plain: c.errors().mean(), positive: c.errors().sum().div(c.net(c.x).greater(0).sum()) },
+    metrics: {
+      plain: c.errors().mean(),
+      positive: c.errors().sum().div(c.net(c.x).greater(0).sum()),
+    },
   }),
 };
 
@@ -47,28 +85,110 @@ const quotients: Record<string, Loss> = {
 const others: Record<string, readonly [Loss, RegExp]> = {
   'a root of a mean': [({ errors }) => errors().mean().sqrt(), /Sqrt is a function of a mean/],
   'a sum': [({ errors }) => errors().sum(), /it is a sum/],
-  'a sum divided by n - 1': [({ errors, n }) => errors().sum().div(n - 1), /changes with the batch/],
-  'a mean plus a small sum': [({ errors }) => errors().mean().add(errors().sum().mul(1e-6)), /Add joins/],
+  'a sum divided by n - 1': [
+    ({ errors, n }) =>
+      errors()
+        .sum()
+        .div(n - 1),
+    /changes with the batch/,
+  ],
+  'a mean plus a small sum': [
+    ({ errors }) => errors().mean().add(errors().sum().mul(1e-6)),
+    /Add joins/,
+  ],
   'the maximum of the batch': [({ errors }) => errors().max(), /Max combines samples/],
-  'a contrastive loss': [({ net, x, y, n }) => tf.losses.softmaxCrossEntropy(tf.eye(n), tf.matMul(net(x), y, false, true)), /BatchMatMul pairs/],
-  'a broadcast to pairs': [({ net, x, y }) => net(x).sum(1, true).sub(y.sum(1)).square().mean(), /Sub broadcasts \[n\] against \[n, 1\]/],
-  'centred outputs': [({ net, x }) => net(x).sub(net(x).mean(0)).square().mean(), /Square gives each sample a statistic/],
-  'mixup from step 1000': [({ net, x, step }) => net(x.add(x.reverse(0).mul(step.greater(1000)))).mean(), /Reverse may combine/],
-  'a branch on the batch size': [({ errors, n }) => (n > 16 ? errors().sqrt() : errors().abs()).mean(), /Sqrt depends on the batch size/],
-  'a branch on a value': [({ errors }) => errors().mean().mul(errors().dataSync()[0]! > 100 ? 0.1 : 1), /reads the values/],
-  'a softmax over the batch': [({ errors }) => errors().sum(1).softmax().mean(), /Softmax may combine/],
-  'weights by place': [({ errors, n }) => errors().sum(1).mul(tf.linspace(0, 1, n)).mean(), /place in the batch/],
-  'weights that take turns': [({ errors, kernel, n }) => errors().sum(1).mul(kernel.sum(1).tile([n / 4])).mean(), /Tile may combine/],
-  'a reshape in place of a transpose': [({ errors, y }) => errors().reshape([3, -1]).sub(y.transpose()).square().mean(), /two axes/],
-  'flat indices that reach the next sample': [({ errors, label, n }) => tf.gather(errors().slice([0, 0], [-1, 2]).flatten(), range(n, 2).add(label)).mean(), /place in the batch/],
-  'a learned divisor': [({ errors, mask }) => errors().mul(mask).sum().div(errors().sum()), /RealDiv is a function of a mean/],
-  'a masked mean plus a plain one': [(c) => masked(c).div(c.mask.sum()).add(c.errors().mean()), /Add joins/],
-  'two counts': [(c) => masked(c).div(c.mask.sum()).add(masked(c).div(c.mask.max(1).sum())), /Add joins/],
+  'a contrastive loss': [
+    ({ net, x, y, n }) =>
+      tf.losses.softmaxCrossEntropy(tf.eye(n), tf.matMul(net(x), y, false, true)),
+    /BatchMatMul pairs/,
+  ],
+  'a broadcast to pairs': [
+    ({ net, x, y }) => net(x).sum(1, true).sub(y.sum(1)).square().mean(),
+    /Sub broadcasts \[n\] against \[n, 1\]/,
+  ],
+  'centred outputs': [
+    ({ net, x }) => net(x).sub(net(x).mean(0)).square().mean(),
+    /Square gives each sample a statistic/,
+  ],
+  'mixup from step 1000': [
+    ({ net, x, step }) => net(x.add(x.reverse(0).mul(step.greater(1000)))).mean(),
+    /Reverse may combine/,
+  ],
+  'a branch on the batch size': [
+    ({ errors, n }) => (n > 16 ? errors().sqrt() : errors().abs()).mean(),
+    /Sqrt depends on the batch size/,
+  ],
+  'a branch on a value': [
+    ({ errors }) =>
+      errors()
+        .mean()
+        .mul(errors().dataSync()[0]! > 100 ? 0.1 : 1),
+    /reads the values/,
+  ],
+  'a softmax over the batch': [
+    ({ errors }) => errors().sum(1).softmax().mean(),
+    /Softmax may combine/,
+  ],
+  'weights by place': [
+    ({ errors, n }) =>
+      errors()
+        .sum(1)
+        .mul(tf.linspace(0, 1, n))
+        .mean(),
+    /place in the batch/,
+  ],
+  'weights that take turns': [
+    ({ errors, kernel, n }) =>
+      errors()
+        .sum(1)
+        .mul(kernel.sum(1).tile([n / 4]))
+        .mean(),
+    /Tile may combine/,
+  ],
+  'a reshape in place of a transpose': [
+    ({ errors, y }) => errors().reshape([3, -1]).sub(y.transpose()).square().mean(),
+    /two axes/,
+  ],
+  'flat indices that reach the next sample': [
+    ({ errors, label, n }) =>
+      tf.gather(errors().slice([0, 0], [-1, 2]).flatten(), range(n, 2).add(label)).mean(),
+    /place in the batch/,
+  ],
+  'a learned divisor': [
+    ({ errors, mask }) => errors().mul(mask).sum().div(errors().sum()),
+    /RealDiv is a function of a mean/,
+  ],
+  'a masked mean plus a plain one': [
+    (c) => masked(c).div(c.mask.sum()).add(c.errors().mean()),
+    /Add joins/,
+  ],
+  'two counts': [
+    (c) =>
+      masked(c)
+        .div(c.mask.sum())
+        .add(masked(c).div(c.mask.max(1).sum())),
+    /Add joins/,
+  ],
   'a count plus one': [(c) => masked(c).div(c.mask.sum().add(1)), /more than 1e-5/],
-  'a floor and a penalty': [(c) => masked(c).div(c.mask.sum().maximum(1)).add(c.kernel.square().sum()), /count \+ 1e-8/],
-  'another weight than the divisor': [(c) => ({ loss: masked(c).div(c.mask.sum()), weight: c.mask.max(1).sum() }), /does not divide by its 'weight'/],
-  'a centred gradient': [({ errors }) => withGradient(errors(), (dy) => dy.sub(dy.mean(0))).mean(), /custom gradient/],
-  'a clipped gradient under a count': [({ errors, mask }) => withGradient(errors(), (dy) => dy.clipByValue(-0.1, 0.1)).sum().div(mask.sum()), /custom gradient/],
+  'a floor and a penalty': [
+    (c) => masked(c).div(c.mask.sum().maximum(1)).add(c.kernel.square().sum()),
+    /count \+ 1e-8/,
+  ],
+  'another weight than the divisor': [
+    (c) => ({ loss: masked(c).div(c.mask.sum()), weight: c.mask.max(1).sum() }),
+    /does not divide by its 'weight'/,
+  ],
+  'a centred gradient': [
+    ({ errors }) => withGradient(errors(), (dy) => dy.sub(dy.mean(0))).mean(),
+    /custom gradient/,
+  ],
+  'a clipped gradient under a count': [
+    ({ errors, mask }) =>
+      withGradient(errors(), (dy) => dy.clipByValue(-0.1, 0.1))
+        .sum()
+        .div(mask.sum()),
+    /custom gradient/,
+  ],
 };
 
 /** Checks that a loss and its metrics are proved, and that their shards add up to the batch. */
