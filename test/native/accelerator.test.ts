@@ -305,7 +305,10 @@ describe('accelerator', () => {
       const device: LocalCompute = await ready(loaded.device, recipe);
       const { flats, outcomes } = await device.gradient(job);
       assert.ok(relativeDistance(flats[0]!, (await host.gradient(job)).flats[0]!) < 1e-5);
-      assert.deepEqual(outcomes[1], { shard: 1, loss: 0, metrics: {}, weight: 0 });
+      const empty = hasWeight
+        ? { weight: 0 }
+        : { lossDivisor: { count: 2 ** -50 }, metricDivisors: {} };
+      assert.deepEqual(outcomes[1], { shard: 1, loss: 0, metrics: {}, ...empty });
       // The last two shards, by themselves, need no second try on the host.
       const halves = [
         await device.gradient({ ...job, sampled: all, shards: [0, 1] }),

@@ -227,7 +227,10 @@ describe('the proof of a mean', () => {
   it('holds for the losses that compile takes by name', async () => {
     for (const loss of lossNames) {
       const inputs = tf.input({ shape: [4] });
-      const model = tf.model({ inputs, outputs: layerOf("dense", { units: 3 }).apply(inputs) as Node });
+      const model = tf.model({
+        inputs,
+        outputs: layerOf('dense', { units: 3 }).apply(inputs) as Node,
+      });
       model.compile({ optimizer: 'sgd', loss });
       const [compute] = model.lossFunctions;
       await assertProved(

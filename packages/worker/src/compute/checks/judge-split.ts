@@ -74,7 +74,7 @@ export async function judgeRecipe(
     prove: (subject) =>
       proveSplit(backend, { tf, recipe, networks }, zeros, subject, run.batchSize, run.shardCount),
     async compute(search) {
-      const runner = createRecipeRunner(backend, recipe, networks, run.batchSize);
+      const runner = createRecipeRunner(backend, recipe, networks, run.batchSize, { run });
       const weights = fixedWeights({ networks, backend });
       try {
         return await search(runner, weights);

@@ -105,7 +105,7 @@ const over =
   };
 const tf32 = ({ tf }: Context, tensor: Tensor): Tensor => tf.cast(tensor, 'float32');
 
-const dependent: Record<string, { loss: Loss; hasClasses?: false }> = {
+const counted: Record<string, { loss: Loss; hasClasses?: false }> = {
   'some classes': { loss: over(({ tf, label }) => tf.less(label, 3)) },
   'all but the first class, as padding': { loss: over(({ tf, label }) => tf.greater(label, 0)) },
   'all but the last class': { loss: over(({ tf, label }) => tf.less(label, 9)) },
@@ -119,6 +119,9 @@ const dependent: Record<string, { loss: Loss; hasClasses?: false }> = {
       loss: tf.div(tf.sum(tf.mul(losses, tf.abs(mask))), tf.add(tf.sum(tf.abs(mask)), 1e-6)),
     }),
   },
+};
+
+const dependent: typeof counted = {
   'the sum of all': { loss: ({ tf, losses }) => ({ loss: tf.sum(losses) }) },
   'the greatest of all': { loss: ({ tf, losses }) => ({ loss: tf.max(losses) }) },
 };
@@ -145,6 +148,12 @@ async function answerOf(recipe: Recipe, labels: readonly number[]): Promise<Grad
 }
 
 describe('check that losses are batch means', () => {
+  for (const [what, { loss, ...rest }] of Object.entries(counted))
+    test(`splits a loss over ${what}, by its count`, async () => {
+      for (const shardCount of [4, 16])
+        assert.deepEqual((await judge(recipeWith(loss, rest), shardCount)).split, {});
+    });
+
   for (const [what, { loss, ...rest }] of Object.entries(dependent)) {
     test(`does not split a loss over ${what}`, async () => {
       for (const shardCount of [4, 16]) {
