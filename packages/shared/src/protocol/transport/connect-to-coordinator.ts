@@ -28,6 +28,11 @@ export function connectToCoordinator(
   let refusal: string | undefined;
   /** Counts the connections that were given up. Their events are dropped. */
   let changes = 0;
+  /**
+   * A coordinator that wants a key may hang up before it has said so. Then the key is tried on a
+   * guess, and if that fails, none again.
+   */
+  let guessesLeft = given === undefined ? 2 : 0;
   let changing: Promise<void> | undefined;
   let isClosed = false;
   let client = open();
@@ -39,12 +44,18 @@ export function connectToCoordinator(
       ...events,
       up() {
         refusal = undefined;
+        guessesLeft = 0;
         if (isCurrent()) events.up();
       },
       down: () => void (isCurrent() && events.down()),
       // A coordinator with other keys cannot even say so.
       cutOff() {
-        if (isCurrent() && refusal !== undefined) events.refused?.(refusal);
+        if (!isCurrent()) return;
+        if (refusal !== undefined && key !== undefined) events.refused?.(refusal);
+        else if (refusal === undefined && guessesLeft > 0) {
+          guessesLeft -= 1;
+          changing = change(undefined);
+        }
       },
       refused(reason, why) {
         if (!isCurrent()) return;
@@ -58,14 +69,14 @@ export function connectToCoordinator(
       : connectWithKey(endpoint, peer, watched, key, warn);
   }
 
-  async function change(reason: string): Promise<void> {
+  async function change(reason: string | undefined): Promise<void> {
     changes += 1;
     refusal = reason;
     await client.close(0);
     const hadKey = key !== undefined;
     key = hadKey ? undefined : await readDefaultKey();
     // This user has no default key, so the run is another's, or has keys of its own.
-    if (!hadKey && key === undefined) return events.refused?.(reason);
+    if (reason !== undefined && !hadKey && key === undefined) return events.refused?.(reason);
     if (!isClosed) client = open();
   }
 
