@@ -1,6 +1,6 @@
 /** Who can join a run, and read the pages of a private one, if no flag says so. */
 import assert from 'node:assert/strict';
-import { copyFile, mkdir, readdir, writeFile } from 'node:fs/promises';
+import { chmod, copyFile, mkdir, readdir, rename, symlink, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { describe, test, type TestContext } from 'node:test';
 import { defaultKeyFolders, readToken, silentLogger } from '@lockstep/shared';
@@ -134,6 +134,23 @@ describe('access to a run', { concurrency: false }, () => {
     assert.match(run.output(), /Only this run's own workers can join/);
     await assert.rejects(openDefaultKeys(false, silentLogger), /XDG_CONFIG_HOME/);
   });
+
+  test(
+    'takes no keys from a temporary folder that another user could have made',
+    { skip: process.platform === 'win32' && 'needs modes' },
+    async (t) => {
+      const user = await account(t);
+      await writeFile(user.environment.XDG_CONFIG_HOME, 'no folder');
+      become(t, user);
+      const folder = (await openDefaultKeys(false, silentLogger)).directory!;
+      await chmod(folder, 0o777);
+      await assert.rejects(openDefaultKeys(false, silentLogger), /XDG_CONFIG_HOME/);
+      await chmod(folder, 0o700);
+      await rename(folder, `${folder}-other`);
+      await symlink(`${folder}-other`, folder);
+      await assert.rejects(openDefaultKeys(false, silentLogger), /XDG_CONFIG_HOME/);
+    },
+  );
 
   test('has the same keys for coordinators that start at the same moment', async (t) => {
     const user = await account(t);

@@ -103,6 +103,17 @@ describe('the held-out scores of a second stage', () => {
   });
 });
 
+describe('evaluate --data', () => {
+  test('refuses a sorted copy of the training rows, but not as few as were held out', async (t) => {
+    const { coins, other, train, evaluate } = await setUp(t);
+    const run = await train('--data', coins, '--hold-out', '0.2');
+    await writeFile(other, `a,b,label\n${rows(0, 60).trim().split('\n').toSorted().join('\n')}\n`);
+    assert.match(await evaluate(run, '--data', other), /^[1-9].*Remove those rows/s);
+    await writeFile(other, `a,b,label\n${rows(0, 12)}`);
+    assert.match(await evaluate(run, '--data', other), /^0 .*on 12 samples/s);
+  });
+});
+
 describe('test samples of a class that training lacks', () => {
   const pixels = (count: number): Uint8Array =>
     Uint8Array.from({ length: count * 256 }, (_, at) => (at * 37 + (at >> 8)) % 251);

@@ -4,10 +4,10 @@ import { describe, test } from 'node:test';
 import { writeFiles } from '../../packages/data/src/testing.ts';
 import { temporaryDirectory } from '../support/harness.ts';
 import { cacheIn, trainHere } from '../support/here.ts';
-import { tinyTranslation, waves } from '../support/image-pairs.ts';
+import { evaluateImages, tinyTranslation, waves } from '../support/image-pairs.ts';
 
 describe('pairs whose names do not tell the input', () => {
-  test('are refused with the flags for both directions, which train', async (t) => {
+  test('are refused with the flags for both directions, which train and score', async (t) => {
     const data = await temporaryDirectory(t);
     cacheIn(t, await temporaryDirectory(t));
     const files = ['photo', 'sketch'].flatMap((folder, side) =>
@@ -25,5 +25,13 @@ describe('pairs whose names do not tell the input', () => {
     });
     const run = await train('--fields', 'A=sketch,B=photo');
     assert.match(run.output(), /INFO A is sketch, and B is photo:/);
+
+    const other = await temporaryDirectory(t);
+    const renamed = files.map(([name, png]) => [name.replace('sketch', 'scribble'), png] as const);
+    await writeFiles(other, Object.fromEntries(renamed));
+    const score = (...flags: string[]) =>
+      evaluateImages(t, run.directory, '--data', other, ...flags);
+    await assert.rejects(score(), { code: 'data-invalid', message: /A=scribble,B=photo/ });
+    assert.equal((await score('--fields', 'A=scribble,B=photo')).count, 3);
   });
 });

@@ -39,7 +39,8 @@ test(
   { skip: Object.values(systems).find(({ skip }) => skip)?.skip },
   async (t) => {
     const args = [...flags, '--workers', '4', '--grid-every', '0', ...patient, ...waitForLate];
-    const run = await startRun(t, { args, timeoutMs });
+    // Wine has a home folder of its own, without the run's default key.
+    const run = await startRun(t, { args: [...args, '--insecure'], timeoutMs });
     for (const [name, system] of Object.entries(systems)) {
       // `auto` would start nvidia-smi, and qemu for x64 crashes when Node 24 starts a program.
       const backend = system === haswell ? ['--backend', 'jit'] : [];

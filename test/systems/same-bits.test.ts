@@ -50,7 +50,8 @@ for (const [killed, form] of [
         ...patient,
         ...waitForLate,
       ];
-      const run = await startRun(t, { args: [...settings, ...flags], timeoutMs });
+      // Wine has a home folder of its own, without the run's default key.
+      const run = await startRun(t, { args: [...settings, ...flags, '--insecure'], timeoutMs });
       const connect = ['--connect', await run.endpoint(), '--backend', 'wasm'];
       const start = (name: keyof typeof systems) =>
         startOn(t, systems[name], [bins.worker, '--name', name, ...connect]);

@@ -149,4 +149,10 @@ export function optimizerState(tf: Tf, model: LayersModel): StateVariable[] {
 /** Gives a variable a copy of these values. */
 export function assign(tf: Tf, variable: Variable, values: Float32Array): void {
   tf.tidy(() => variable.assign(tf.tensor(values.slice(), variable.shape)));
+  assigned.add(variable);
 }
+
+const assigned = new WeakSet<Variable>();
+
+/** Whether Lockstep has written a variable of the script. */
+export const isAssigned = (variable: Variable): boolean => assigned.has(variable);

@@ -77,7 +77,7 @@ export async function openChats(
       { topic: 'chats', summary, option: '--set context=TOKENS', value: chats.length },
       ...(splits?.decisions ?? []),
       ...warning,
-      ...decisionsOf(examples.remarks),
+      ...decisionsOf(examples.remarks, examples.chats.length),
     ],
     notes: [...files.notes, ...notesOn(examples, own, isIndependent)],
   };

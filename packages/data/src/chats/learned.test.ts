@@ -215,6 +215,9 @@ describe('chat loss mask', () => {
       )!;
       assert.match(summary, /\(2 records, first .*a\.jsonl: line 2\)\. [A-Z]/);
       assert.ok(isWarning);
+      const isRefused = (records: number): boolean =>
+        decisionsOf(remarks, records).some(({ refusal }) => refusal === summary);
+      assert.deepEqual([isRefused(3), isRefused(4)], [kind === 'text lost', false]);
     });
 
   for (const [form, record] of Object.entries({

@@ -171,15 +171,14 @@ export function remarkOn(remarks: Remarks, location: string): Remark {
   };
 }
 
-export function decisionsOf(remarks: Remarks): Decision[] {
+/** `records`: how many were read. If most have lost the text to be learned, a new run is refused. */
+export function decisionsOf(remarks: Remarks, records = Infinity): Decision[] {
   return [...remarks].map(([kind, { count, first, names }]) => {
     const [isWarning, what, advice]: readonly [boolean, string, string?] = sentences[kind];
     const named = names.size === 0 ? '' : `: ${nameFirst([...names], 8)}`;
     const where = count === 1 ? first : `${count} records, first ${first}`;
-    return {
-      topic: `chats: ${kind}`,
-      summary: `${what}${named} (${where}).${advice === undefined ? '' : ` ${advice}.`}`,
-      isWarning,
-    };
+    const summary = `${what}${named} (${where}).${advice === undefined ? '' : ` ${advice}.`}`;
+    const isRefused = kind === 'text lost' && count > records / 2;
+    return { topic: `chats: ${kind}`, summary, isWarning, ...(isRefused && { refusal: summary }) };
   });
 }

@@ -14,7 +14,7 @@ export interface Decision {
   /** The option that overrides the decision: `--labels`. */
   readonly option?: string | undefined;
   readonly isWarning?: boolean | undefined;
-  /** For pairs whose direction is a guess: why a new run that depends on it cannot start. */
+  /** Why a new run cannot start, as on pairs whose direction is a guess. */
   readonly refusal?: string;
   /** Whether there was nothing to choose from, so that the log leaves the decision out. */
   readonly isObvious?: boolean | undefined;

@@ -239,9 +239,13 @@ export function directionOf(
   return second - first;
 }
 
+/** Names that tell the input only as a pair. Alone, `x` may be a scale, and `in` any word. */
+const usualPairs = /^(x y|in out|from to)$/i;
+
 /** Whether the names leave no doubt that the first side is the input. */
 export const isDirectionSure = (pairing: Pairing, names: Both<string>): boolean =>
-  directionOf(pairing, names, sureRoleOf) >= 1;
+  directionOf(pairing, names, sureRoleOf) >= 1 ||
+  usualPairs.test(pairing.sides.map(({ folder, word = folder }) => word).join(' '));
 
 /**
  * Sorts pairings, the likeliest first, and drops those that a better one explains: a part of it, or

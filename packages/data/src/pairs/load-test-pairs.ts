@@ -60,6 +60,11 @@ export async function loadTestPairs(
   const other = await inferOtherPairs(trained, { ...flags, data: path }, listings);
   const { train, test } = other.found;
   const dataset = await open(other, test === undefined ? 'train' : 'test');
+  const refusal = dataset.decisions?.find((each) => each.refusal !== undefined)?.refusal;
+  if (refusal !== undefined) {
+    dataset.close();
+    refuseData(refusal);
+  }
   const [input, target] = mapBoth((test ?? train).files, ([file]) => file!.name);
   const example =
     input === target ? `the halves of ${input}` : `the input ${input} and its target ${target}`;

@@ -119,6 +119,17 @@ describe('paired folders of images', () => {
     assert.match(asOnLinux(decision(dataset, 'pairs')!.summary), /--fields A=night,B=day$/);
   });
 
+  test('is sure of names that are usual as a pair', async () => {
+    for (const [input, target] of [
+      ['x', 'y'],
+      ['In', 'Out'],
+      ['from', 'to'],
+    ]) {
+      const dataset = await open(filesOf([`${input}/#.png`], [`${target}/#.png`]));
+      assert.equal(decision(dataset, 'pairs')!.isWarning, false, input);
+    }
+  });
+
   test('is sure of low and high only alone, or beside a merit', async () => {
     const patterns = {
       sure: ['@/#.png', '@_res/#.png', '@Light/#.png', '#_@.png', 'img_#_@_res.png'],

@@ -61,12 +61,29 @@ describe('readCondition', () => {
       assert.throws(() => read('0', label), /no such class/);
   });
 
-  test('generates a class without training samples only on request, with a warning', () => {
+  test('refuses a prompt with unknown words other than articles, and names the rest', () => {
+    const caption = {
+      shape: [3],
+      dtype: 'int32',
+      classes: 3,
+      names: ['', 'red', 'heart'],
+      examples: [[1, 2, 0]],
+    };
+    const recipe = { ...learned({}), conditionedOn: 'caption', data: { caption } } as never;
+    const read = (prompt: string) => readCondition(recipe, { prompt }, log);
+    assert.deepEqual(read('A red heart'), [1, 2, 0]);
+    assert.throws(() => read('a mauve heart'), /not learned mauve\..* give --prompt "heart"\.$/);
+    assert.throws(() => read('the'), /not learned the\./);
+  });
+
+  test('generates a class without training samples only after --init-from, with a warning', () => {
     const recipe = learned({ classes: 4, counts: [0, 5, 0, 5] });
     assert.deepEqual([...new Set(conditionRows(recipe, 0, 64)['label'])], [1, 3]);
     const warnings: unknown[] = [];
     const warn = (sentence: unknown): void => void warnings.push(sentence);
-    assert.equal(readCondition(recipe, { class: '2' }, { ...log, warn }), 2);
+    assert.throws(() => readCondition(recipe, { class: '2' }, log), /no training samples/);
+    const model = { settings: { recipe: {} }, isFineTuned: true } as never;
+    assert.equal(readCondition(recipe, { class: '2' }, { ...log, warn }, model), 2);
     assert.match(warnings.join(), /no training samples of this class.* Its classes are 1, 3\./);
   });
 });

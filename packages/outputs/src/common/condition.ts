@@ -12,11 +12,11 @@ import {
   type Logger,
   nameFirst,
   type Recipe,
-  type RecipeArguments,
   tokensOf,
   type Wanted,
   wordsOf,
 } from '@lockstep/shared';
+import type { TrainedModel } from './trained-model.ts';
 
 /**
  * Returns the class or caption of all samples, or undefined if each row of the grid has its own.
@@ -29,7 +29,7 @@ export function readCondition(
     prompt,
   }: { readonly class?: string | undefined; readonly prompt?: string | undefined },
   log: Logger,
-  given?: RecipeArguments,
+  model?: Pick<TrainedModel, 'settings' | 'isFineTuned'>,
 ): Wanted | undefined {
   const { classes: learned, captions } = conditionOf(recipe);
   // Data without classes counts as one class, which has no name.
@@ -47,7 +47,13 @@ export function readCondition(
         'classes',
         captions === undefined ? 'Drop the flag.' : "Use --prompt 'TEXT'.",
       );
-    if (prompt === undefined) return readClass(className, conditionClasses(recipe, given), log);
+    if (prompt === undefined)
+      return readClass(
+        className,
+        conditionClasses(recipe, model?.settings.recipe.given),
+        model?.isFineTuned === true,
+        log,
+      );
   }
   if (prompt === undefined) return undefined;
   if (captions === undefined)
@@ -56,39 +62,53 @@ export function readCondition(
       'captions',
       classes === undefined ? 'Drop the flag.' : 'Use --class NAME.',
     );
-  return encodeCaption(prompt, captions, log);
+  return encodeCaption(prompt, captions);
 }
 
-/**
- * Turns a --prompt into a caption's tokens. Warns of words that the model has not learned, and
- * throws `usage` if it has learned none.
- */
-function encodeCaption(prompt: string, captions: CaptionSpec, log: Logger): readonly number[] {
+/** A prompt means the same without these words. */
+const articles = ['a', 'an', 'the'];
+
+/** Turns a --prompt into a caption's tokens. Throws `usage` for words that the model has not learned. */
+function encodeCaption(prompt: string, captions: CaptionSpec): readonly number[] {
   const words = wordsOf(prompt);
-  const unknown = words.filter((word) => !captions.names.includes(word));
+  const known = words.filter((word) => captions.names.includes(word));
+  const unknown = words.filter(
+    (word) => !known.includes(word) && (known.length === 0 || !articles.includes(word)),
+  );
+  if (unknown.length === 0) return tokensOf(words, captions);
   const near = [
     ...new Set(unknown.flatMap((word) => closestNames(word, captions.names.slice(1)).slice(0, 2))),
   ];
   const guess = near.length === 0 ? '' : ` Similar words that it knows: ${near.join(', ')}.`;
-  const sentence = `--prompt ${JSON.stringify(prompt)}: the model has not learned ${unknown.join(', ')}.${guess}`;
-  if (words.length > 0 && unknown.length === words.length)
-    throw new LockstepError('usage', sentence);
-  if (unknown.length > 0) log.warn(`${sentence} Only the other words are used.`);
-  return tokensOf(words, captions);
+  const rest = known.length === 0 ? '' : ` To draw the rest, give --prompt "${known.join(' ')}".`;
+  throw new LockstepError(
+    'usage',
+    `--prompt ${JSON.stringify(prompt)}: the model has not learned ${unknown.join(', ')}.${guess}${rest}`,
+  );
 }
 
 /** Returns the index of the class that --class means. Throws `usage`. */
-function readClass(typed: string, classes: readonly DataClass[], log: Logger): number {
+function readClass(
+  typed: string,
+  classes: readonly DataClass[],
+  isFineTuned: boolean,
+  log: Logger,
+): number {
   const found = findClass(classes, typed);
   const names = classes.filter(hasSamples).map(({ name }) => name);
   const areIndices = names.every((name, index) => name === String(index));
   const known = `Its classes are ${areIndices ? `0 to ${names.length - 1}` : nameFirst(names, 32)}.`;
   if (found === undefined)
     throw new LockstepError('usage', `--class ${typed}: the model has no such class. ${known}`);
+  if (!hasSamples(found) && !isFineTuned)
+    throw new LockstepError(
+      'usage',
+      `--class ${typed}: the run has no training samples of this class. ${known}`,
+    );
   if (found.name !== typed) log.info(`--class ${typed} is the class '${found.name}'.`);
   if (!hasSamples(found))
     log.warn(
-      `--class ${typed}: the run has no training samples of this class, so the model knows it only if it started from weights that did. ${known}`,
+      `--class ${typed}: the run has no training samples of this class, so the model has only what is left of it from --init-from. ${known}`,
     );
   return found.index;
 }

@@ -22,7 +22,7 @@ export async function planImages(
   const { model, log } = context;
   const { recipe } = model;
   const styles = planStyles(recipe, flags);
-  const named = readCondition(recipe, flags, log, model.settings.recipe.given);
+  const named = readCondition(recipe, flags, log, model);
   checkSampleFlags(flags, Object.keys(sampleFlags), recipe, 'images');
   const editing = await planEditing(model, flags);
   if (styles !== undefined && editing !== undefined)

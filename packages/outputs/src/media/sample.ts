@@ -44,7 +44,7 @@ export async function planMedia(
   const start = await readStart(media, flags, log);
   const { request, prompt } =
     textGenerator(recipe) === undefined
-      ? levelsRequest(recipe, flags, start, log)
+      ? levelsRequest(model, flags, start, log)
       : tokensRequest(recipe, media, flags, start);
   logClassesLeftOut(context, request);
   async function* files(values: Float32Array): OutputFiles {
@@ -160,12 +160,13 @@ function tokensRequest(
 }
 
 function levelsRequest(
-  recipe: Recipe,
+  model: CommandContext['model'],
   flags: Flags,
   start: Start | undefined,
   log: Logger,
 ): MediaRequest {
-  const pictureClass = readCondition(recipe, { class: flags.class }, log);
+  const { recipe } = model;
+  const pictureClass = readCondition(recipe, { class: flags.class }, log, model);
   // Without --class or --from, there are as many samples as in the run's previews.
   const {
     count = start === undefined && pictureClass === undefined ? gridPictures(recipe) : 8,

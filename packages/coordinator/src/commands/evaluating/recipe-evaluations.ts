@@ -14,6 +14,7 @@ import {
 } from '@lockstep/data/core';
 import { describeModel, type Evaluation, refuseOtherFlags } from '@lockstep/outputs';
 import { LockstepError, type Logger, silentLogger } from '@lockstep/shared';
+import { hasRows, sharesRows } from '../../planning/fine-tuning/shared-rows.ts';
 import type { EvaluationLine } from '../../training/arithmetic/evaluation.ts';
 import { fileMarksOf } from '../../training/data/file-marks.ts';
 import { readTrainedRun, type TrainedRun, type TrainedRunRequest } from '../trained/trained-run.ts';
@@ -30,16 +31,15 @@ export async function findOtherData(request: TrainedRunRequest): Promise<string 
   const withoutData = { ...request, data: undefined, ignoresData: true };
   const { recipe } = (await readTrainedRun(withoutData, silentLogger)).prepared;
   if (!recipe.evaluations?.length) return undefined;
-  return (await hasRunsData(request)) ? undefined : request.data;
+  return (await readWithData(request)) === undefined ? request.data : undefined;
 }
 
-/** Whether the data is that of the run, unchanged. The run itself must have been read before. */
-async function hasRunsData(request: TrainedRunRequest): Promise<boolean> {
+/** Undefined unless the data is that of the run, unchanged. The run itself must have been read before. */
+async function readWithData(request: TrainedRunRequest): Promise<TrainedRun | undefined> {
   try {
-    await readTrainedRun({ ...request, readsData: true }, silentLogger);
-    return true;
+    return await readTrainedRun({ ...request, readsData: true }, silentLogger);
   } catch (error) {
-    if (error instanceof LockstepError) return false;
+    if (error instanceof LockstepError) return undefined;
     throw error;
   }
 }
@@ -130,13 +130,36 @@ async function findOtherSplits(
   const classOrder = fields.flatMap(([name, field]) =>
     'names' in field && field.names !== undefined ? [[name, field.names] as const] : [],
   );
-  const request = await planOtherData(plan.request, path, Object.fromEntries(classOrder), () =>
-    hasRunsData({ runDir, step: checkpoint.cursor.step, recipe: plan.recipeFile }),
+  const own = { runDir, step: checkpoint.cursor.step, recipe: plan.recipeFile };
+  const request = await planOtherData(
+    plan.request,
+    path,
+    Object.fromEntries(classOrder),
+    async () => (await readWithData(own)) !== undefined,
   );
   await checkUnlearned(request, path, plan.dataDecisions);
+  await checkNoCopy(request, path, own);
   const all = [...recipe.evaluations!.entries()];
   const ofTests = all.filter(([, { split }]) => split !== 'train');
   return (ofTests.length > 0 ? ofTests : all).map(([index]) => [index, request]);
+}
+
+const scoredPathsOf = (request: DataPlan): readonly string[] =>
+  request.split === 'test' ? testPathsOf(request) : trainingPathsOf(request);
+
+/** Throws `data-invalid` if the file to score has rows that the run itself has trained on. */
+async function checkNoCopy(request: DataPlan, path: string, own: TrainedRunRequest): Promise<void> {
+  const [scored] = scoredPathsOf(request);
+  if (scored === undefined || !hasRows(scored)) return;
+  const run = (await readWithData(own))?.prepared;
+  if (run === undefined) return;
+  const [learned] = trainingPathsOf(await planData(run.plan.request));
+  // A file that has both splits is scored on its test rows.
+  if (learned !== scored && (await sharesRows(learned, scored, run.dataset.count)))
+    throw new LockstepError(
+      'data-invalid',
+      `${path} has rows of ${learned}, which the run has trained on, so scores on it would be too good. Remove those rows, or drop --data to score the run's held-out samples.`,
+    );
 }
 
 /** Throws `data-invalid` if a run that the model began from has trained on the files to score. */
@@ -145,8 +168,7 @@ async function checkUnlearned(
   path: string,
   { earlierStages = [] }: StoredData,
 ): Promise<void> {
-  const paths = request.split === 'test' ? testPathsOf(request) : trainingPathsOf(request);
-  const marks = await fileMarksOf(paths);
+  const marks = await fileMarksOf(scoredPathsOf(request));
   const learner = earlierStages.find(({ fileMarks }) =>
     fileMarks.some((mark) => marks.includes(mark)),
   );

@@ -14,6 +14,7 @@ export function toStoredRun({ path, options, prepared, checkpoint }: TrainedRun)
     step: checkpoint.cursor.step,
     settings: plan.run,
     dataDecisions: plan.dataDecisions,
+    isFineTuned: options.initFrom !== undefined,
     dataFlags: { fields: options.fields, pictureSize: options.pictureSize },
     recipeFile: plan.recipeFile,
     tokenizer,

@@ -11,12 +11,12 @@ import {
   msg,
   onDisk,
   option,
-  readWorkerKey,
+  readDefaultKeyIn,
   removeDirectory,
   renamePatiently,
 } from '@lockstep/shared';
 import { addKeys } from './make-keys.ts';
-import { createTemporaryKeys, keyFilesIn, openRunKeys, type RunKeys } from './run-keys.ts';
+import { createTemporaryKeys, openRunKeys, type RunKeys } from './run-keys.ts';
 
 /**
  * Opens the user's default keys, and makes them if there are none. If they cannot be used, a run that
@@ -47,7 +47,7 @@ export async function openDefaultKeys(spawns: boolean, log: Logger): Promise<Run
 /** Makes the keys of a folder if there are none. Rejects if workers would not take their key from it. */
 async function prepareFolder(folder: string): Promise<string> {
   if (!(await exists(folder))) await makeAtomically(folder);
-  await readWorkerKey(keyFilesIn(folder).worker('worker'));
+  await readDefaultKeyIn(folder);
   return folder;
 }
 

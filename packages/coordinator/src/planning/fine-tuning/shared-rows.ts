@@ -6,13 +6,22 @@ const mostBytes = 2 ** 24;
 /** Fewer shared rows than this share of the later file move its scores by little. */
 const leastShare = 0.05;
 
-/** False unless both paths are readable files with a sample on each line. */
-export async function sharesRows(earlier: string | undefined, later: string): Promise<boolean> {
-  const hasRows = (path: string): boolean => /\.(csv|tsv|jsonl)$/i.test(path);
+export const hasRows = (path: string): boolean => /\.(csv|tsv|jsonl)$/i.test(path);
+
+/**
+ * False unless both paths are readable files with a sample on each line. `trained`: how many rows of
+ * `earlier` were trained on. If `later` may have only the others, that does not count.
+ */
+export async function sharesRows(
+  earlier: string | undefined,
+  later: string,
+  trained = Infinity,
+): Promise<boolean> {
   if (earlier === undefined || !hasRows(earlier) || !hasRows(later)) return false;
   const [learned, rows] = [await readRows(earlier), await readRows(later)];
   const known = new Set(learned);
   const shared = rows.filter((row) => known.has(row)).length;
+  if (shared <= learned.length - trained) return false;
   // Rows of a few categories are equal by chance, and then also within one file. A new row equals
   // a known one at most about twice as often as a known one repeats. That is doubled for its error.
   const repeatedShare = 1 - known.size / learned.length;

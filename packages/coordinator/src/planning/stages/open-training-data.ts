@@ -63,9 +63,10 @@ export async function openTrainingData(
     mostSamples((batch = checkedBatch(flags, samples)));
   const dataset = await open({ ...reading, batchSizeFor }).catch(rethrow);
   try {
-    if (stored === undefined && request.pairs?.matching === 'paired')
-      for (const { refusal } of dataset.decisions ?? [])
-        if (refusal !== undefined) throw new LockstepError('data-invalid', refusal);
+    if (stored === undefined)
+      for (const { topic, refusal } of dataset.decisions ?? [])
+        if (refusal !== undefined && (topic !== 'pairs' || request.pairs?.matching === 'paired'))
+          throw new LockstepError('data-invalid', refusal);
     if (located.change !== undefined) checkClasses(recipe, dataset, stored!.data!);
   } catch (error) {
     await dataset.close();

@@ -1,0 +1,85 @@
+/** A script that goes on from its run directory has the values that it had without the restart. */
+import assert from 'node:assert/strict';
+import { cp } from 'node:fs/promises';
+import { join } from 'node:path';
+import { describe, test, type TestContext } from 'node:test';
+import type { LayersModel, SymbolicTensor, Tensor } from '@tensorflow/tfjs';
+import { fit, type FitOptions, trainOnBatch } from '@lockstep/coordinator';
+import { temporaryDirectory } from '../support/harness.ts';
+import { lockstep, normal, quiet, tf, warningsOf, weightsOf, withSeededWeights } from './models.ts';
+
+type Script = (length: number, lockstep: FitOptions) => Promise<unknown>;
+
+const [x, y] = [normal([16, 3], 1), normal([16, 1], 2)];
+
+function build(loss: string | ((wanted: Tensor, found: Tensor) => Tensor)): LayersModel {
+  const inputs = tf.input({ name: 'x', shape: [3] });
+  const outputs = tf.layers.dense({ name: 'line', units: 1 }).apply(inputs) as SymbolicTensor;
+  const model = tf.model({ name: 'mine', inputs, outputs });
+  model.compile({ optimizer: tf.train.sgd(0.1), loss });
+  return withSeededWeights(model);
+}
+
+/** Runs half of a script. Returns a function that runs all of one on a copy of that directory. */
+async function interrupt(t: TestContext, script: Script) {
+  warningsOf(t);
+  const folder = await temporaryDirectory(t);
+  await script(2, { ...lockstep, runDir: join(folder, '0') });
+  let starts = 0;
+  return async (again: Script): Promise<unknown> => {
+    starts += 1;
+    const runDir = join(folder, `${starts}`);
+    await cp(join(folder, '0'), runDir, { recursive: true });
+    return again(4, { ...lockstep, runDir });
+  };
+}
+
+describe('a restarted script', () => {
+  const trainings = {
+    callback: (model: LayersModel, epochs: number, lockstep: FitOptions, onEpochEnd: () => void) =>
+      fit(model, x, y, { ...quiet, epochs, lockstep, callbacks: { onEpochEnd } }),
+    async loop(model: LayersModel, steps: number, lockstep: FitOptions, update: () => void) {
+      for (let step = 0; step < steps; step += 1) {
+        await trainOnBatch(model, x, y, { lockstep });
+        update();
+      }
+    },
+  };
+  for (const [name, train] of Object.entries(trainings))
+    test(`has the moving average that a ${name} has kept`, async (t) => {
+      const script: Script = async (length, lockstep) => {
+        const model = build('meanSquaredError');
+        const average = tf.variable(tf.zeros([3, 1]), false, 'average');
+        await train(model, length, lockstep, () =>
+          average.assign(average.add(model.getWeights()[0]!).div(2)),
+        );
+        const values = average.arraySync();
+        average.dispose();
+        return values;
+      };
+      const resume = await interrupt(t, script);
+      assert.deepEqual(await resume(script), await script(4, lockstep));
+    });
+
+  test('is refused if a skipped callback has annealed a value, and goes on with two', async (t) => {
+    const annealing =
+      (isOneCallback: boolean): Script =>
+      async (epochs, lockstep) => {
+        let beta = 1;
+        const model = build((wanted, found) => wanted.sub(found).square().mean(-1).mul(beta));
+        const read = (): void => void model.getWeights();
+        const anneal = (): void => void (beta /= 2);
+        const both = (): void => [read, anneal].forEach((hook) => hook());
+        const hooks = isOneCallback ? [both] : [read, anneal];
+        const callbacks = hooks.map((onEpochEnd) => ({ onEpochEnd }));
+        await fit(model, x, y, { ...quiet, epochs, lockstep, callbacks });
+        return weightsOf(model);
+      };
+    const resume = await interrupt(t, annealing(true));
+    await assert.rejects(resume(annealing(true)), {
+      code: 'resume-invalid',
+      message: /^The loss is not as it was.*a callback of their own/,
+    });
+    assert.deepEqual(await resume(annealing(false)), await annealing(true)(4, lockstep));
+  });
+});
