@@ -134,20 +134,32 @@ describe('unusual fit arguments', () => {
     });
   });
 
-  test("the metric 'precision' is that of the whole batch", async () => {
+  test('precision and recall are those of the whole batch, and cost no shards', async () => {
     const labels = tf.cast(tf.greater(y, 0), 'float32');
     const [ours, theirs] = twins(() => {
       const layer = tf.layers.dense({ inputShape: [3], units: 1, activation: 'relu' });
       const model = tf.sequential({ layers: [layer] });
       layer.setWeights([tf.tensor([[1e3], [0], [0]]), tf.zeros([1])]);
       model.add(tf.layers.reLU({ maxValue: 1 }));
-      model.compile({ optimizer: sgd(), loss: 'meanSquaredError', metrics: ['precision'] });
+      model.compile({
+        optimizer: sgd(),
+        loss: 'meanSquaredError',
+        metrics: ['precision', tf.metrics.recall],
+      });
       return model;
     });
+    const args = { ...quiet, validationData: [x, labels] as [Tensor, Tensor] };
     assertClose(
-      (await fit(ours, x, labels, { ...quiet, lockstep })).history,
-      (await theirs.fit(x, labels, quiet)).history,
+      (await fit(ours, x, labels, { ...args, lockstep: { ...lockstep, shards: 4 } })).history,
+      (await theirs.fit(x, labels, args)).history,
     );
+  });
+
+  test('a branch that only the shards of a short batch would take is found', async () => {
+    const loss = (target: Tensor, output: Tensor): Tensor =>
+      tf.mul(tf.squaredDifference(target, output), target.shape[0] < 4 ? 2 : 1);
+    const args = { ...quiet, batchSize: 32, lockstep: { ...lockstep, shards: 4 } };
+    await assert.rejects(fit(dense(sgd, { loss }), x, y, args), /not known to be a mean/);
   });
 
   test('other code sees new weights within an epoch and can stop training', async (t) => {

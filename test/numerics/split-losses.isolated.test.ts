@@ -72,6 +72,16 @@ const quotients: Record<string, Loss> = {
     tf.losses.huberLoss(y, net(x), mask).add(tf.losses.meanSquaredError(y, net(x), mask)),
   'the sample weights of a cross-entropy': ({ net, x, y, mask }) =>
     tf.losses.softmaxCrossEntropy(y.softmax(), net(x), mask.sum(1), 0, tf.Reduction.MEAN),
+  'the count of tf.losses, whatever weight is declared': ({ net, x, y, mask }) => ({
+    loss: tf.losses.meanSquaredError(y, net(x), mask.mul(y.abs())),
+    weight: mask.mul(y.abs()).sum(),
+  }),
+  'a count whose floor is also in the declared weight': (c) => {
+    const weight = c.mask.sum().maximum(1);
+    return { loss: masked(c).div(weight), weight };
+  },
+  'two counts that are added': (c) =>
+    masked(c).div(c.mask.sum().add(c.y.greater(0).cast('float32').sum()).add(1e-7)),
   'a count, beside metrics with other divisors': (c) => ({
     loss: masked(c).div(c.mask.sum()),
     metrics: {

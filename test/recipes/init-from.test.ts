@@ -25,7 +25,7 @@ import { longOnly } from '../support/form.ts';
 
 const recipe = join(root, 'test/fixtures/layers.mjs');
 const spawned = ['--workers', '1', '--spawn', '--backend', 'jit'];
-const common = ['--recipe', recipe, '--seed', '7', '--grid-every', '0'];
+const common = ['--recipe', recipe, '--seed', '7', '--shards', '4', '--grid-every', '0'];
 const steps = ['--steps', '24'];
 
 async function exported(directory: string): Promise<Float32Array> {

@@ -4,6 +4,7 @@ import { readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { describe, test, type TestContext } from 'node:test';
 import { npy } from '../../packages/data/src/testing.ts';
+import { assertEqualWithinRounding } from '../compatibility/rounding.ts';
 import { type Finished, startRun, temporaryDirectory } from '../support/harness.ts';
 import { trainHere } from '../support/here.ts';
 
@@ -40,6 +41,17 @@ const weightsOf = async (run: Pick<Finished, 'completed'>) => (await run.complet
 describe('the shards of a recipe', { concurrency: false }, () => {
   test('a mean is split', async (t) => {
     assert.equal(await shardsOf(await trainHere(t, { args: await runWith(t, losses.mean) })), 4);
+  });
+
+  test('a masked mean is split, learns as one shard does, and has equal bits on two workers', async (t) => {
+    const mask = 'tf.greater(tf.reshape(real, [-1, 4]).slice([0, 0], [-1, 2]), 0.7).toFloat()';
+    const args = await runWith(t, `y.square().mul(${mask}).sum().div(${mask}.sum().maximum(1))`);
+    const split = await trainHere(t, { args });
+    const whole = await trainHere(t, { args: [...args, '--shards', '1'] });
+    assert.equal(await shardsOf(split), 4);
+    assertEqualWithinRounding(await split.losses(), await whole.losses());
+    const onTwo = await startRun(t, { args: [...args, '--spawn', '--workers', '2'] });
+    assert.deepEqual(await weightsOf(onTwo), await weightsOf(split));
   });
 
   for (const name of ['contrastive', 'branching', 'fixed'] as const)

@@ -244,8 +244,9 @@ describe('fit against model.fit', () => {
     await assert.rejects(trainOnBatch(ours, xs, ys, { lockstep: { shards: 2 } }), {
       message: /may be sorted.*shards: 1.*isPerShard/,
     });
-    assert.doesNotMatch(warnings(), /each of 2 shards/);
     await fit(ours, xs, ys, { ...args, batchSize: 64 });
+    assert.doesNotMatch(warnings(), /Batch normalization/);
+    await fit(ours, xs, ys, { ...args, batchSize: 32, lockstep: { shards: 2 } });
     assert.match(warnings(), /each of 2 shards/);
   });
 

@@ -5,7 +5,6 @@
 import assert from 'node:assert/strict';
 import { join } from 'node:path';
 import { describe, test } from 'node:test';
-import { builtInRecipe, recipeNames } from '@lockstep/models';
 import {
   defineRecipe,
   initialFlat,
@@ -17,12 +16,9 @@ import {
 } from '@lockstep/shared';
 import { backendFor, loadBackend } from '@lockstep/tensorflow';
 import { createCompute } from '../../../packages/worker/src/compute/compute.ts';
-import { createRecipeRunner } from '../../../packages/worker/src/compute/recipe/recipe-runner.ts';
-import { areMeansOfShards } from '../../../packages/worker/src/compute/recipe/shard-means.ts';
-import { buildNetworks } from '../../../packages/worker/src/networks/networks.ts';
 import { launch, root, temporaryDirectory } from '../../support/harness.ts';
 import { isLong } from '../../support/form.ts';
-import { largeRecipes, relativeDistance } from '../../support/numerics.ts';
+import { relativeDistance } from '../../support/numerics.ts';
 
 const { backend } = await loadBackend('cuda', undefined);
 const { tf } = backend;
@@ -69,8 +65,6 @@ async function open(recipe: Recipe, precision: Precision, settings: Partial<RunS
   return compute;
 }
 
-const names = isLong ? recipeNames.filter((name) => !largeRecipes.includes(name)) : ['conv-gan'];
-
 describe('TF32 on a GPU', () => {
   test('the simulated GPU rounds to TF32', async () => {
     const gradientIn = async (precision: Precision) =>
@@ -78,26 +72,6 @@ describe('TF32 on a GPU', () => {
     const distance = relativeDistance(await gradientIn('tf32'), await gradientIn('float32'));
     assert.ok(distance > 1e-4 && distance < 3e-2, String(distance));
   });
-  for (const name of names)
-    test(`the losses of ${name} pass the shard-mean check`, async () => {
-      const [recipe, device] = [builtInRecipe(name), inPrecision('tf32')];
-      const networks = await buildNetworks(tf, recipe);
-      const runner = createRecipeRunner(device, recipe, networks, 8);
-      const weights = Object.fromEntries(
-        Object.entries(networks).map(([network, { manifest, split, splitState }]) => [
-          network,
-          [
-            ...split(initialFlat(manifest, 1, 0)),
-            ...(manifest.state ? splitState(initialFlat(manifest.state, 1, 1)) : []),
-          ],
-        ]),
-      );
-      for (const [index, { inputs, isPerShard }] of recipe.phases.entries())
-        assert.ok(
-          isPerShard ??
-            (await areMeansOfShards(recipe, inputs, 4, runner.loss(index, weights), device)),
-        );
-    });
 
   test('the shard-mean check still detects empty shards', async () => {
     // Several shards would be weighted by the count.

@@ -142,13 +142,15 @@ export function hashFacts(model: LayersModel, { facts }: Description): string {
   return sha256(text.replace(anyName, (name) => name.replace(/\d+$/, `#${numbers.get(name)}`)));
 }
 
+/** Whether tests have proved all parts of a model to be plain means. TF.js's `precision` divides by a count. */
 const isBuiltIn = (model: LayersModel, hasScriptCode: boolean): boolean =>
-  !hasScriptCode && hasBuiltInLosses(model) && !allLayers(model).some(hasOwnCode);
-
-/** Whether tests have proved all parts of a model to be means. TF.js's `precision` is a ratio of sums. */
-export const isKnownMean = (tf: Tf, model: LayersModel): boolean =>
-  isBuiltIn(model, writeModel(tf, model).hasScriptCode) &&
+  !hasScriptCode &&
+  hasBuiltInLosses(model) &&
+  !allLayers(model).some(hasOwnCode) &&
   !JSON.stringify(model.metrics ?? []).includes('"precision"');
+
+export const isKnownMean = (tf: Tf, model: LayersModel): boolean =>
+  isBuiltIn(model, writeModel(tf, model).hasScriptCode);
 
 /** Writes the recipe file that trains a model on batches of this size and these fields. */
 export function recipeText(

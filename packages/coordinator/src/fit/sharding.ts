@@ -10,6 +10,7 @@ import {
   explainFewerShards,
   explainUnproved,
   mostShards,
+  normalizedSamples,
 } from '@lockstep/shared';
 import { scriptSyntax, warnOnce } from './notices.ts';
 import type { FitOptions } from './options.ts';
@@ -69,7 +70,7 @@ export function chooseSharding(
   return { shards, fewestSamples, isMean: obstacle === undefined && !isPerShard };
 }
 
-/** Tells the script's user of fewer shards than usual, and of statistics that are a shard's. */
+/** Tells the script's user of fewer shards than usual, and of shards that are small for batch normalization. */
 export function describeSharding(
   split: Split,
   { shards }: Sharding,
@@ -77,9 +78,10 @@ export function describeSharding(
   options: ShardOptions,
   announce: (sentence: string) => void,
 ): void {
-  if (shards > 1 && split.normalizes === true && options.isPerShard !== true)
+  const areSmall = shards > 1 && batchSize < shards * normalizedSamples;
+  if (areSmall && split.normalizes === true && options.isPerShard !== true)
     warnOnce(
-      `Batch normalization uses the statistics of each of ${shards} shards, but model.fit uses those of the whole batch. For model.fit's results, give lockstep: { shards: 1 }, which uses one worker.`,
+      `Batch normalization uses the statistics of each of ${shards} shards, and those of fewer than ${normalizedSamples} samples are noisy. Leave out the option shards, or raise the batchSize.`,
     );
   if (shards > 1 || options.shards !== undefined || batchSize === 1) return;
   // The result is right. Only workers that the script has asked for are worth a warning.

@@ -7,7 +7,7 @@ import { msg, option, type UserMessage } from '../program/user-message.ts';
 import type { Split } from './messages.ts';
 
 /** Fewest samples of a shard for batch normalization: usual for one GPU in data parallelism. */
-const normalizedSamples = 32;
+export const normalizedSamples = 32;
 
 export interface BatchOrder {
   readonly batchSize: number;
@@ -53,7 +53,7 @@ export function explainFewerShards(
 
 /** The refusal of several shards for a loss that is not known to be a mean. */
 export function explainUnproved(obstacle: string, shards: number, consent: string): UserMessage {
-  return msg`${obstacle} So ${option({ shards })} could change the result. Give ${option({ shards: 1 })}. If each shard may have a loss of its own, ${consent}.`;
+  return msg`${obstacle} So ${option({ shards })} could change the result. Give ${option({ shards: 1 })}. To save memory, lower ${option('batchSize')}. If each shard may have a loss of its own, ${consent}.`;
 }
 
 export const consentInRecipe = 'give the phase isPerShard: true';

@@ -1,10 +1,8 @@
 /** Has a worker prove, as it builds a run's networks, that batches may be split into the run's shards. */
-import { findLauncher, LockstepError, systemClock, type Timer } from '@lockstep/shared';
-import type { Verdict } from '../compute/checks/judge-split.ts';
+import { findLauncher, LockstepError, type Split, systemClock, type Timer } from '@lockstep/shared';
 import type { Compute } from '../compute/compute-interface.ts';
 import type { Run } from '../core/events.ts';
 import { ProcessEnded, startTeamProcess, type TeamProcess } from '../team/team-process.ts';
-import { withRemark } from './follow-run.ts';
 
 const proofTimeoutMs = 600_000;
 /** The process waits so long for a script's next model, since it takes longer to start than to prove. */
@@ -17,7 +15,7 @@ const idleMs = 10_000;
 export async function withProof(
   run: Run,
   create: (run: Run) => Promise<Compute>,
-  judge: () => Promise<Verdict>,
+  judge: () => Promise<Split>,
 ): Promise<Compute> {
   async function build(built: Run): Promise<Compute> {
     const compute = await create(built);
@@ -35,24 +33,24 @@ export async function withProof(
     compute = await build(run);
   } catch (error) {
     const isRefused = error instanceof LockstepError && error.code === 'recipe-invalid';
-    const verdict = isRefused && run.shardCount > 1 ? await judge().catch(() => {}) : undefined;
-    if (verdict?.split.obstacle === undefined) throw error;
+    const split = isRefused && run.shardCount > 1 ? await judge().catch(() => {}) : undefined;
+    if (split?.obstacle === undefined) throw error;
     // Its code may work for a whole batch alone. The coordinator then trains no step with these shards.
     const whole = await build({ ...run, shardCount: 1 }).catch(() => Promise.reject(error));
-    return { ...whole, split: { ...verdict.split, isDisproved: true } };
+    return { ...whole, split: { ...split, isDisproved: true } };
   }
-  const { split, remark } = await judge().catch((error: unknown) => {
+  const split = await judge().catch((error: unknown) => {
     compute.dispose();
     throw error;
   });
-  return { ...(remark === undefined ? compute : withRemark(compute, remark)), split };
+  return { ...compute, split };
 }
 
 /**
  * Returns the function that proves in a process of its own, for a worker whose backend is not `jit`.
  * Backends have different kernels, and the number of shards must not depend on the worker.
  */
-export function createOutsideJudge(recipeFile: string | undefined): (run: Run) => Promise<Verdict> {
+export function createOutsideJudge(recipeFile: string | undefined): (run: Run) => Promise<Split> {
   let child: TeamProcess | undefined;
   let timer: Timer | undefined;
   const end = (): void => {
@@ -68,9 +66,9 @@ export function createOutsideJudge(recipeFile: string | undefined): (run: Run) =
     endAfter(proofTimeoutMs);
     child ??= startTeamProcess(await findLauncher());
     try {
-      const verdict = await child.ask({ ask: 'prove', run, recipeFile });
+      const split = await child.ask({ ask: 'prove', run, recipeFile });
       endAfter(run.variant === undefined ? 0 : idleMs);
-      return verdict;
+      return split;
     } catch (error) {
       end();
       if (!(error instanceof ProcessEnded)) throw error;

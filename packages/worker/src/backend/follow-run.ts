@@ -69,7 +69,7 @@ export async function followRun(
 }
 
 /** Has the coordinator show a sentence, before what the checks of the recipe have to say. */
-export function withRemark(compute: Compute, sentence: string): Compute {
+function withRemark(compute: Compute, sentence: string): Compute {
   return {
     ...compute,
     async fingerprint(warn) {

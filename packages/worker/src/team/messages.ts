@@ -19,10 +19,10 @@ import {
   type Reason,
   type RegionOffer,
   type Rounded,
+  type Split,
   type Work,
 } from '@lockstep/shared';
 import type { Skipped } from '@lockstep/tensorflow';
-import type { Verdict } from '../compute/checks/judge-split.ts';
 import type { DescribeJob, EvaluationJob } from '../compute/compute-interface.ts';
 import type { ReplicaCheck, Update, NetworkUpdate } from '../compute/replica/replica.ts';
 import type { GradientAnswer, GradientJob } from '../compute/gradient-job.ts';
@@ -109,7 +109,7 @@ export interface ComputeFacts {
 export interface Answers {
   readonly load: BackendFacts;
   readonly prepare: ComputeFacts;
-  readonly prove: Verdict;
+  readonly prove: Split;
   /**
    * Answer to a job: one array for each node of the summation tree, or a single one with all
    * images or descriptions.

@@ -1,12 +1,15 @@
 /**
  * Decides whether a recipe's batches may be split into shards. A loss is split only if it is proved to
  * be a mean over independent samples (`../means`). Where that proof is lacking, made-up samples may give a
- * counterexample, without which no evaluation is refused and no earlier run loses its shards.
+ * counterexample, without which no metric is refused and no earlier run loses its shards.
  */
 import {
+  consentInRecipe,
   dataInputsOf,
   LockstepError,
   maximumSentence,
+  msg,
+  option,
   type Recipe,
   type RunSettings,
   type Split,
@@ -21,14 +24,8 @@ import { findRecipe } from '../find-recipe.ts';
 import { type Proof, proveSplit, type Subject } from '../means/prove-split.ts';
 import type { Networks, WeightsByNetwork } from '../recipe/recipe-functions.ts';
 import { createRecipeRunner, type RecipeRunner } from '../recipe/recipe-runner.ts';
-import { areMeansOfShards, findFunctionOfMeans } from '../recipe/shard-means.ts';
+import { areMeansOfShards, findFunctionsOfMeans, type MeansOf } from '../recipe/shard-means.ts';
 import { fixedWeights } from './fixed-weights.ts';
-
-export interface Verdict {
-  readonly split: Split;
-  /** A warning of a metric that is logged for each step, and is no mean. */
-  readonly remark?: string | undefined;
-}
 
 type JudgedRun = Pick<RunSettings, 'batchSize' | 'shardCount' | 'bases' | 'privacy'>;
 
@@ -50,16 +47,12 @@ export async function judgeSplit(
   backend: Backend,
   run: RunSettings,
   recipeFile: string | undefined,
-): Promise<Verdict> {
+): Promise<Split> {
   return judgeRecipe(backend, await findRecipe(run.recipe, recipeFile), run);
 }
 
-/** Throws `recipe-invalid` for a function that one shard would not make right either. */
-export async function judgeRecipe(
-  backend: Backend,
-  given: Recipe,
-  run: JudgedRun,
-): Promise<Verdict> {
+/** Throws `recipe-invalid` for a broadcast to pairs, and for a metric whose reported value would be wrong. */
+export async function judgeRecipe(backend: Backend, given: Recipe, run: JudgedRun): Promise<Split> {
   const { tf, lazyZeros = (shape) => tf.zeros([...shape]) } = backend;
   const recipe = withAugmentation(given);
   useRepairs(tf);
@@ -85,9 +78,9 @@ export async function judgeRecipe(
     },
   };
   try {
-    const verdict = await judgePhases(judged);
-    await checkEvaluations(judged, verdict.split);
-    return verdict;
+    const split = await judgePhases(judged);
+    await checkEvaluations(judged, split);
+    return split;
   } finally {
     tf.dispose(Object.values(zeros).flat());
     for (const network of Object.values(networks)) network.dispose();
@@ -109,14 +102,17 @@ function zerosFor(
   );
 }
 
-async function judgePhases({ recipe, run, prove, compute }: Judged): Promise<Verdict> {
+async function judgePhases(judged: Judged): Promise<Split> {
+  const { recipe, run, prove, compute } = judged;
+  const proofs = new Map<number, Proof>();
   let split: Split = {};
-  let remark: string | undefined;
   for (const [index, phase] of recipe.phases.entries()) {
     // A private phase is computed sample by sample, whatever its shards are.
     const isPrivate = run.privacy !== undefined && dataInputsOf(recipe, phase).length > 0;
     if (phase.isPerShard === true || isPrivate) continue;
-    const { obstacles, causes } = prove({ phase: index });
+    const proof = prove({ phase: index });
+    proofs.set(index, proof);
+    const { obstacles, causes } = proof;
     const subject = subjectOf(recipe, `phase '${phase.name}'`);
     // `model.fit` broadcasts in the same way.
     if (causes['loss'] === 'broadcast' && !recipe.isFromScript)
@@ -126,9 +122,6 @@ async function judgePhases({ recipe, run, prove, compute }: Judged): Promise<Ver
     const unproved = ['loss', ...(recipe.isFromScript ? metrics : [])].find(
       (name) => obstacles[name] !== undefined,
     );
-    const odd = metrics.find((name) => causes[name] === 'functionOfMean');
-    if (odd !== undefined && !recipe.isFromScript && run.shardCount > 1)
-      remark ??= `${subject}: metric '${odd}' is not a mean over samples, so the log has its average over shards. Return the mean itself.`;
     if (unproved === undefined || split.isDisproved) continue;
     const what = unproved === 'loss' ? 'the loss' : `the metric '${unproved}'`;
     const obstacle = `${subject}: ${what} is not known to be a mean over samples, since ${obstacles[unproved]!.slice(0, maximumSentence / 4)}.`;
@@ -141,27 +134,61 @@ async function judgePhases({ recipe, run, prove, compute }: Judged): Promise<Ver
     if (isDisproved) split = { obstacle, isDisproved };
     else if (split.obstacle === undefined) split = { obstacle };
   }
-  return split.obstacle === undefined ? { split, remark } : { split };
+  if (split.obstacle === undefined && run.shardCount > 1)
+    for (const [index, proof] of proofs) await checkLoggedMetrics(judged, index, proof);
+  return split;
+}
+
+/** Refuses a phase with a metric whose average over shards would not be its value for the batch. */
+async function checkLoggedMetrics(judged: Judged, index: number, proof: Proof): Promise<void> {
+  const { name, inputs } = judged.recipe.phases[index]!;
+  const metric = await findNoMean(judged, proof, inputs, (runner, weights) =>
+    runner.metrics(index, weights),
+  );
+  if (metric === undefined) return;
+  throw new LockstepError(
+    'recipe-invalid',
+    msg`${subjectOf(judged.recipe, `phase '${name}'`)}: metric '${metric}' is not a mean over samples, since ${proof.obstacles[metric]!}. So its average over shards would be wrong. Return a mean, such as the squared error in place of its root, or give ${option({ shards: 1 })}. If each shard may have metrics of its own, ${consentInRecipe}.`,
+  );
+}
+
+/** Names a metric that its trace, or else a counterexample, shows to be no mean. */
+async function findNoMean(
+  { recipe, compute }: Judged,
+  { obstacles, causes }: Proof,
+  inputs: readonly string[],
+  meansOf: (runner: RecipeRunner, weights: WeightsByNetwork) => MeansOf,
+): Promise<string | undefined> {
+  const unproved = Object.keys(obstacles).filter((name) => obstacles[name] !== undefined);
+  const shown = unproved.find(
+    (name) => causes[name] === 'functionOfMean' || causes[name] === 'sum',
+  );
+  if (shown !== undefined || unproved.length === 0) return shown;
+  const found = await compute((runner, weights) =>
+    findFunctionsOfMeans(recipe, inputs, halfSamples, meansOf(runner, weights)),
+  );
+  return found.find((name) => unproved.includes(name) || causes['loss'] === 'untraceable');
 }
 
 /** Refuses an evaluation whose average over shards and batches would not be its value for all samples. */
-async function checkEvaluations({ recipe, prove, compute }: Judged, split: Split): Promise<void> {
+async function checkEvaluations(judged: Judged, split: Split): Promise<void> {
+  const { recipe, prove } = judged;
   // A loss that compares samples is evaluated in the same way, which no mean could express.
   if (recipe.isFromScript || recipe.phases.some(({ isPerShard }) => isPerShard === true)) return;
   for (const [index, { name, inputs }] of (recipe.evaluations ?? []).entries()) {
-    const { obstacles, causes } = prove({ evaluation: index });
+    const proof = prove({ evaluation: index });
+    const { obstacles, causes } = proof;
     const subject = subjectOf(recipe, `evaluation '${name}'`);
     const unproved = Object.keys(obstacles).filter((metric) => obstacles[metric] !== undefined);
     const pairing = unproved.find((metric) => causes[metric] === 'broadcast');
     if (pairing !== undefined) refuseBroadcast(subject, obstacles[pairing]!);
-    let metric = unproved.find((each) => causes[each] === 'functionOfMean');
     // Beside a loss that needs the whole batch, metrics may compare the samples of a batch too.
-    if (metric === undefined && unproved.length > 0 && split.obstacle === undefined)
-      metric =
-        unproved.find((each) => obstacles[each]!.startsWith('it is a sum')) ??
-        (await compute((runner, weights) =>
-          findFunctionOfMeans(recipe, inputs, halfSamples, runner.evaluation(index, weights)),
-        ));
+    const metric =
+      split.obstacle === undefined
+        ? await findNoMean(judged, proof, inputs, (runner, weights) =>
+            runner.evaluation(index, weights),
+          )
+        : unproved.find((each) => causes[each] === 'functionOfMean');
     if (metric !== undefined)
       throw new LockstepError(
         'recipe-invalid',

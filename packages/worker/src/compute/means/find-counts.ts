@@ -18,6 +18,8 @@ interface Count {
 export interface Division {
   /** The divisor as the function has written it. */
   readonly divisor: Tensor;
+  /** Whether a function of `tf.losses` has divided, by a count that its caller cannot see. */
+  readonly isOfLosses: boolean;
   /** Returns the count without its guard, as a weight. */
   readonly count: () => Tensor;
   /** Returns the weight of the quotient. It is never zero. */
@@ -47,6 +49,8 @@ export interface CountFinder {
   /** Calls the function. It must use the networks that it is given here. */
   run<Result>(call: (networks: Record<string, Apply>) => Result): Result;
   divisionOf(result: Tensor): Division | undefined;
+  /** Returns the `weight` that a function has declared for its results, unless their counts are more exact. */
+  weightOf(results: readonly Tensor[], declared: Tensor | undefined): Tensor | undefined;
   dispose(): void;
 }
 
@@ -55,6 +59,7 @@ export interface CountFinder {
  * float32, adding it changes no count above 1e-7.
  */
 const leastCount = 2 ** -50;
+const weightedLossScope = 'computeWeightedLoss__op';
 const unchanging: ReadonlySet<string> = new Set(['Cast', 'ExpandDims', 'Identity', 'Reshape']);
 
 export function createCountFinder(tf: Tf, counted: Counted): CountFinder {
@@ -111,12 +116,20 @@ export function createCountFinder(tf: Tf, counted: Counted): CountFinder {
     }
   }
 
+  function weightOf(results: readonly Tensor[], declared: Tensor | undefined): Tensor | undefined {
+    // As a weight, max(count, 1) would count one sample for each empty shard.
+    const isGuarded = declared !== undefined && originOf(declared)?.count?.guard !== undefined;
+    const divisions = results.flatMap((each) => originOf(each)?.division ?? []);
+    return divisions.some(({ isOfLosses }) => isOfLosses || isGuarded) ? undefined : declared;
+  }
+
   const networks = Object.entries(counted.networks).map(
     ([name, network]) => [name, new Proxy(network, { apply: applyNetwork })] as const,
   );
   return {
     run: (call) => watchKernels(tf, { prepare, ran }, () => call(Object.fromEntries(networks))),
     divisionOf: (result) => originOf(result)?.division,
+    weightOf,
     dispose: () => tf.dispose(kept),
   };
 }
@@ -139,7 +152,10 @@ function countOf(
   if (a === undefined || b === undefined) return undefined;
   const [tensor, constant] = originOf(a) === undefined && name !== 'RealDiv' ? [b, a] : [a, b];
   const count = originOf(tensor)?.count;
-  if (count === undefined || count.guard || originOf(constant)) return undefined;
+  if (count === undefined || count.guard) return undefined;
+  const other = originOf(constant);
+  // Two counts add up to one, as true and false positives do.
+  if (other) return name === 'Add' && other.count && !other.count.guard ? count : undefined;
   if (name === 'Multiply' || name === 'RealDiv') return count;
   if (name !== 'Maximum' && name !== 'Add') return undefined;
   const guard = { isFloor: name === 'Maximum', count: keep(tensor), amount: keep(constant) };
@@ -157,6 +173,7 @@ function divide(tf: Tf, divisor: Tensor, { scale, guard }: Count, keep: Keep) {
   let replacement = divisor;
   const made: Division = {
     divisor,
+    isOfLosses: tf.engine().state.scopeStack.some(({ name }) => name === weightedLossScope),
     count: () => asWeight(count),
     weight: () => asWeight(replacement),
     floor: () => (guard?.isFloor ? asWeight(guard.amount) : undefined),

@@ -111,7 +111,9 @@ function flowOfOutput(
       isCastToFloat(steps[0]) ||
       (['Multiply', 'RealDiv'].includes(name) &&
         operands.some(({ values }) => values?.length === 1));
-    const totalOf = isMultiple ? operands.find((each) => each.totalOf)?.totalOf : undefined;
+    const ofFactor = isMultiple ? operands.find((each) => each.totalOf)?.totalOf : undefined;
+    // A sum of two counts is a count of its own.
+    const totalOf = name === 'Add' ? termOf(outputs[output]!) : ofFactor;
     return { kind: 'mean', degree, divisor, totalOf };
   }
   if (whole.statistics.has(outputs[output]!.slot)) return { kind: 'shared', degree: 0 };

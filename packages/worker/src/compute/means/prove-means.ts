@@ -77,7 +77,8 @@ export function proveMeans(traces: readonly [Trace, ...Trace[]]): Verdict {
   function check(name: string): Obstacle | undefined {
     const result = resultOf(name);
     if (result instanceof Obstacle) return result;
-    if (result.degree !== 0) return new Obstacle('it is a sum, or is scaled by the batch size');
+    if (result.degree !== 0)
+      return new Obstacle('it is a sum, or is scaled by the batch size', 'sum');
     if (hasWeight) return checkWeight(flows, result, resultOf(weightName));
     if (countName(name) in whole.results)
       return checkCount(

@@ -6,7 +6,7 @@ import { dataInputs, shardSizes, stepName, type Tensor, updatedNetworks } from '
 import type { Backend } from '@lockstep/tensorflow';
 import type { ForwardPass } from '../../networks/pass.ts';
 import { sourceLineOf } from '../../networks/subjects.ts';
-import { withWeight } from '../inputs/tensors.ts';
+import { weightName, withWeight } from '../inputs/tensors.ts';
 import {
   applyAll,
   callLoss,
@@ -48,7 +48,7 @@ export function proveSplit(
   shardCount: number,
 ): Proof {
   const { recipe } = model;
-  const counts = countsToTrace(batchSize, shardCount);
+  const counts = countsToTrace(batchSize, shardCount, recipe.isFromScript === true);
   const isDifferentiated = 'phase' in subject;
   // The custom gradients of Lockstep's own recipes and layers are known to keep samples apart.
   const hasGradients = isDifferentiated && recipe.isPure !== true;
@@ -100,10 +100,15 @@ export function proveSplit(
   };
 }
 
-/** The sizes of the batch and its shards, largest first. One shard is compared with twice the samples. */
-function countsToTrace(batchSize: number, shardCount: number): number[] {
+/**
+ * The sizes of the batch and its shards, largest first. One shard is compared with twice the samples.
+ * `mayBeShort`: whether an epoch may end with a shorter batch, whose shards may take another branch.
+ */
+function countsToTrace(batchSize: number, shardCount: number, mayBeShort: boolean): number[] {
   if (shardCount === 1) return [2 * batchSize, batchSize];
-  return [...new Set([batchSize, ...shardSizes(batchSize, shardCount)])];
+  return [
+    ...new Set([batchSize, ...shardSizes(batchSize, shardCount), ...(mayBeShort ? [2] : [])]),
+  ];
 }
 
 function traceSubject(
@@ -193,8 +198,11 @@ function callSubject(
   const run: typeof finder.run = (call) => (recipe.isPure ? call(applied) : finder.run(call));
   try {
     if ('evaluation' in subject) {
-      const metrics = run((watched) => callMetrics(model, subject.evaluation, watched, inputs));
-      return { ...metrics, ...describeDivisions(finder, metrics) };
+      const { [weightName]: declared, ...metrics } = run((watched) =>
+        callMetrics(model, subject.evaluation, watched, inputs),
+      );
+      const weight = finder.weightOf(Object.values(metrics), declared);
+      return withWeight({ ...metrics, ...describeDivisions(finder, metrics) }, weight);
     }
     const phase = recipe.phases[subject.phase]!;
     const { loss, metrics, weight } = run((watched) => callLoss(model, phase, watched, inputs));
@@ -204,7 +212,7 @@ function callSubject(
     );
     const total = penalties.reduce((sum, penalty) => tf.add(sum, penalty), loss);
     const divisions = describeDivisions(finder, { ...metrics, loss });
-    return withWeight({ ...metrics, loss: total, ...divisions }, weight);
+    return withWeight({ ...metrics, loss: total, ...divisions }, finder.weightOf([loss], weight));
   } finally {
     finder.dispose();
   }

@@ -123,7 +123,8 @@ function callWeighedLoss(
     const { loss, metrics, weight } = finder.run((watched) =>
       callLoss(model, phase, watched, inputs),
     );
-    if (weight !== undefined) return { loss, stats: withWeight(metrics, weight) };
+    if (finder.weightOf([loss], weight) !== undefined)
+      return { loss, stats: withWeight(metrics, weight) };
     return { loss, stats: { ...metrics, ...divisorsOf(finder, { ...metrics, [lossName]: loss }) } };
   } finally {
     finder.dispose();

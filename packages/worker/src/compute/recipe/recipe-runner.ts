@@ -17,7 +17,14 @@ import {
 import { countNothing, type MeansOf } from './shard-means.ts';
 import { divisorsOf, weighsEvaluation } from './weigh-by-counts.ts';
 import { createCountFinder } from '../means/find-counts.ts';
-import { createInputTensors, statsOf, type Rows, weighed, withWeight } from '../inputs/tensors.ts';
+import {
+  createInputTensors,
+  statsOf,
+  type Rows,
+  weighed,
+  weightName,
+  withWeight,
+} from '../inputs/tensors.ts';
 
 export type RecipeRunner = ReturnType<typeof createRecipeRunner>;
 
@@ -60,6 +67,12 @@ export function createRecipeRunner(
   );
   return {
     loss,
+    /** The same for the metrics that a phase returns beside its loss. */
+    metrics: (phase: number, weights: WeightsByNetwork): MeansOf =>
+      means(`metrics ${phase}`, weights, (networks, inputs) => {
+        const { metrics, weight } = callLoss(model, recipe.phases[phase]!, networks, inputs);
+        return withWeight(metrics, weight);
+      }),
     gradient,
     lazyGradient,
     compiledFor,
@@ -93,10 +106,14 @@ export function createRecipeRunner(
 /** Calls an evaluation, and adds the counts by which its metrics divide. */
 function callWeighedMetrics(...given: Parameters<typeof callMetrics>): Record<string, Tensor> {
   const [model, index, networks, inputs] = given;
-  if (!weighsEvaluation(model, index)) return callMetrics(...given);
+  if (!weighsEvaluation(model)) return callMetrics(...given);
   const finder = createCountFinder(model.tf, { networks, inputs });
   try {
-    const metrics = finder.run((watched) => callMetrics(model, index, watched, inputs));
+    const { [weightName]: weight, ...metrics } = finder.run((watched) =>
+      callMetrics(model, index, watched, inputs),
+    );
+    if (finder.weightOf(Object.values(metrics), weight) !== undefined)
+      return withWeight(metrics, weight);
     return { ...metrics, ...divisorsOf(finder, metrics) };
   } finally {
     finder.dispose();

@@ -12,11 +12,12 @@ import {
   sampleBlocks,
   sampleBytes,
   type Scalar,
+  type Split,
   streams,
   type Tensor,
   type Tf,
 } from '@lockstep/shared';
-import { judgeRecipe, type Verdict } from '../checks/judge-split.ts';
+import { judgeRecipe } from '../checks/judge-split.ts';
 import { createCompute } from '../compute.ts';
 import type { LocalCompute } from '../compute-interface.ts';
 import type { GradientAnswer } from '../gradient-job.ts';
@@ -28,7 +29,7 @@ interface Context {
   readonly label: Tensor;
   readonly mask: Tensor;
 }
-type Loss = (context: Context) => { loss: Tensor; weight?: Tensor };
+type Loss = (context: Context) => { loss: Tensor; weight?: Tensor; metrics?: object };
 
 /** Tells 10 classes apart by 3 numbers. `loss` is made of the samples' own losses. */
 function recipeWith(loss: Loss, { hasClasses = true, isNormalized = false } = {}): Recipe {
@@ -86,10 +87,10 @@ async function computeOf(recipe: Recipe, batchSize = 16, shardCount = 4): Promis
   return compute;
 }
 
-const judge = (recipe: Recipe, shardCount = 4): Promise<Verdict> =>
+const judge = (recipe: Recipe, shardCount = 4): Promise<Split> =>
   judgeRecipe(cpu, recipe, { batchSize: 16, shardCount });
 const isSplit = async (recipe: Recipe, shardCount?: number): Promise<boolean> =>
-  (await judge(recipe, shardCount)).split.obstacle === undefined;
+  (await judge(recipe, shardCount)).obstacle === undefined;
 
 /** A mean over the samples with a weight, as a recipe writes it that knows nothing of shards. */
 const over =
@@ -151,14 +152,13 @@ describe('check that losses are batch means', () => {
   for (const [what, { loss, ...rest }] of Object.entries(counted))
     test(`splits a loss over ${what}, by its count`, async () => {
       for (const shardCount of [4, 16])
-        assert.deepEqual((await judge(recipeWith(loss, rest), shardCount)).split, {});
+        assert.deepEqual(await judge(recipeWith(loss, rest), shardCount), {});
     });
 
   for (const [what, { loss, ...rest }] of Object.entries(dependent)) {
     test(`does not split a loss over ${what}`, async () => {
       for (const shardCount of [4, 16]) {
-        const { obstacle = '', isDisproved } = (await judge(recipeWith(loss, rest), shardCount))
-          .split;
+        const { obstacle = '', isDisproved } = await judge(recipeWith(loss, rest), shardCount);
         assert.match(
           obstacle,
           /^Recipe 'partial', phase 'classify': the loss is not known to be a mean/,
@@ -172,7 +172,7 @@ describe('check that losses are batch means', () => {
     const recipe = recipeWith(({ tf, losses, label }) => ({
       loss: tf.mean(tf.add(losses, tf.tensor([...label.dataSync()]))),
     }));
-    assert.deepEqual(Object.keys((await judge(recipe)).split), ['obstacle']);
+    assert.deepEqual(Object.keys(await judge(recipe)), ['obstacle']);
   });
 
   test('refuses broadcasting [n] against [n, 1], also for standardized data', async () => {
@@ -221,8 +221,31 @@ describe('check that losses are batch means', () => {
       const recipe = recipeWith(({ tf, losses }) => ({
         loss: tf.sum(tf.mul(tf.expandDims(losses, 1), tf.ones([features]))),
       }));
-      assert.match((await judge(recipe)).split.obstacle!, /is a sum/);
+      assert.match((await judge(recipe)).obstacle!, /is a sum/);
     }
+  });
+
+  const logged: Record<string, (context: Context) => Tensor> = {
+    root: ({ tf, losses }) => tf.sqrt(tf.mean(losses)),
+    sum: ({ tf, losses }) => tf.sum(losses),
+    maximum: ({ tf, mask }) => tf.max(mask),
+  };
+  const logging = (metric: (context: Context) => Tensor): Recipe =>
+    recipeWith((context) => ({
+      loss: context.tf.mean(context.losses),
+      metrics: {
+        counted: counted['weights of the data']!.loss(context).loss,
+        other: metric(context),
+      },
+    }));
+  for (const [what, metric] of Object.entries(logged))
+    test(`refuses to log the average of a ${what} over shards`, async () => {
+      await assert.rejects(judge(logging(metric)), /metric 'other' is not a mean.*--shards 1/);
+      assert.ok(await isSplit(logging(metric), 1));
+    });
+
+  test('a logged mean that is not proved costs no shards', async () => {
+    assert.ok(await isSplit(logging(({ tf, mask }) => tf.mean(tf.reverse(mask)))));
   });
 
   const evaluating = (metric: (tf: Tf, values: Tensor) => Tensor): Recipe => ({

@@ -28,11 +28,10 @@ export type MeansOf = (count: number, rows: Rows) => Promise<Stats>;
 const dependenceTolerance = 1e-3;
 const roundingTolerance = 1e-5;
 /**
- * Replaces both tolerances on a GPU with TF32. Kernels are chosen by shape, so a batch may be
+ * Replaces `roundingTolerance` on a GPU with TF32. Kernels are chosen by shape, so a batch may be
  * computed with three decimal digits and its halves with seven.
  */
 const tf32Tolerance = 1e-2;
-type Products = Pick<Backend, 'usesTf32'>;
 /**
  * Least number of labels, or words, in the made-up samples of a test: among this many, a recipe
  * counts some and ignores others.
@@ -48,9 +47,7 @@ export async function areMeansOfShards(
   inputs: readonly string[],
   count: number,
   meansOf: MeansOf,
-  { usesTf32 = false }: Products = {},
 ): Promise<boolean> {
-  const tolerance = usesTf32 ? tf32Tolerance : dependenceTolerance;
   const whole = fixedRows(unscaled(recipe), inputs, 2 * count, (input) => halfPadded(input, count));
   try {
     const { metrics, weight } = await meansOf(2 * count, whole);
@@ -64,7 +61,7 @@ export async function areMeansOfShards(
         Math.abs(value),
         ...parts.map((each) => Math.abs(each.metrics[name]!)).filter(Number.isFinite),
       );
-      return Math.abs(value - meanOf(parts, name)) <= tolerance * largest;
+      return Math.abs(value - meanOf(parts, name)) <= dependenceTolerance * largest;
     });
   } catch {
     return true;
@@ -72,26 +69,26 @@ export async function areMeansOfShards(
 }
 
 /**
- * Names a metric that is a function of means, such as a root or a ratio. With two groups of samples
+ * Names the metrics that are functions of means, such as roots or ratios. With two groups of samples
  * A and B, a mean has the same total over the batches AB and BA as over AA and BB. Both sides have
  * the same samples in the same places, so noise and the choice of kernels cancel out.
  */
-export async function findFunctionOfMeans(
+export async function findFunctionsOfMeans(
   recipe: Recipe,
   inputs: readonly string[],
   count: number,
   meansOf: MeansOf,
-): Promise<string | undefined> {
+): Promise<string[]> {
   const whole = fixedRows(unscaled(recipe), inputs, 2 * count, (input) => halfPadded(input, count));
   const [a, b] = [part(whole, 0, count), part(whole, count, count)];
   const all: Stats[] = [];
   for (const rows of [whole, joined(b, a), joined(a, a), joined(b, b)]) {
     // The recipe may refuse a batch that is all padding.
     const stats = await meansOf(2 * count, rows).catch(() => undefined);
-    if (stats === undefined) return undefined;
+    if (stats === undefined) return [];
     all.push(stats);
   }
-  return Object.keys(all[0]!.metrics).find((name) => {
+  return Object.keys(all[0]!.metrics).filter((name) => {
     const totals = all.map(({ metrics, weight = 1, metricDivisors }) =>
       weight === 0 ? 0 : (metricDivisors?.[name]?.count ?? weight) * metrics[name]!,
     );
@@ -111,7 +108,7 @@ export async function countNothing(
   count: number,
   rows: Rows,
   meansOf: MeansOf,
-  { usesTf32 = false }: Products,
+  { usesTf32 = false }: Pick<Backend, 'usesTf32'>,
 ): Promise<boolean> {
   const tolerance = usesTf32 ? tf32Tolerance : roundingTolerance;
   const lengths = dataInputsOf(recipe, { inputs }).map(({ spec }) => elementCount(spec.shape));

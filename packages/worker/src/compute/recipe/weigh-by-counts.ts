@@ -13,9 +13,9 @@ export function weighsPhase({ recipe, run }: Model, phase: Phase): boolean {
 }
 
 /** A recipe's evaluation is a mean over all its batches, so it is weighted even with one shard. */
-export function weighsEvaluation({ recipe, run }: Model, index: number): boolean {
+export function weighsEvaluation({ recipe, run }: Model): boolean {
   if (run === undefined || (run.shardCount === 1 && recipe.isFromScript)) return false;
-  return recipe.isPure !== true && recipe.evaluations![index]!.weight === undefined;
+  return recipe.isPure !== true;
 }
 
 /** The weights and floors of those results that divide by a count, under their `divisorNames`. */
