@@ -298,8 +298,8 @@ export const plantedBugs: readonly PlantedProcessBug[] = [
   {
     name: 'shards of an evaluation count alike, whatever their size',
     file: 'packages/coordinator/src/training/arithmetic/evaluation.ts',
-    find: 'weight = size }',
-    replace: 'weight = Math.sign(size) }',
+    find: 'return addShards(outcomes, sizes, metric, earlier);',
+    replace: 'return addShards(outcomes, sizes.map(Math.sign), metric, earlier);',
     shownBy: unit(
       'coordinator/src/training/arithmetic/evaluation',
       'are correct for any split size, batch size and sharding',

@@ -195,8 +195,8 @@ export const plantedBugs: readonly PlantedBug[] = [
   {
     name: 'the mean loss weighs every shard alike',
     file: 'packages/shared/src/optimizer/batch-stats.ts',
-    find: 'mean(outcomes.map(stat), weights);',
-    replace: 'mean(outcomes.map(stat), weights.map(() => 1));',
+    find: 'isValid ? meanOf(loss) : NaN',
+    replace: 'isValid ? meanOf(addShards(outcomes, sizes.map(() => 1))) : NaN',
     world: 1,
   },
   {
