@@ -69,13 +69,15 @@ export async function outputOf(
   const { command, base } = storedRuns[name]!;
   const to = join(scratch, 'output');
   const count = data[1]?.endsWith('.csv') === true ? '8' : '2';
+  // The encoding of a run's data does not apply to the files of `predict`.
+  const encoding = name === 'windows-1252' ? ['--encoding', name] : [];
   const flags = {
     sample: [
       '--to',
       to,
       ...(base === undefined ? ['--count', count] : ['--prompt=Q1', '--length=12']),
     ],
-    predict: ['--to', join(to, 'predictions.csv'), ...data],
+    predict: ['--to', join(to, 'predictions.csv'), ...data, ...encoding],
     export: ['--to', to],
   }[command!];
   const backend = command === 'export' ? [] : ['--backend', 'wasm'];

@@ -151,7 +151,7 @@ export const storedRuns: Readonly<Record<string, StoredRun>> = {
     step: 4,
     command: 'predict',
     data: 'inputs/windows-1252.csv',
-    fineTuning: '--recipe numbers --target Küche --set width=4',
+    fineTuning: '--recipe numbers --target Küche --set width=4 --encoding windows-1252',
   },
   'mirrors/0.9.0': { ...tinyGan, step: 3, isMirror: true, fineTuning: '' },
   'mirrors/0.18.0': { ...tinyGan, step: 3, isMirror: true, fineTuning: '' },

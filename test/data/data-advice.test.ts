@@ -303,14 +303,13 @@ const cases: Readonly<Record<string, Case>> = {
   },
   'a text of Windows': {
     files: { 'a b.txt': Buffer.from(`Café. ${story}`, 'latin1') },
-    outcomes: [],
-    command: [/iconv .*/, 'a b.txt', 'gpt 10+1'],
+    outcomes: ['gpt 10+1'],
   },
   'zero bytes in a table': {
     files: { 'a.csv': `${homes()}\0` },
     data: 'a.csv',
     outcomes: [],
-    command: [/tr .*/, 'table.csv', 'numbers 20+0 price'],
+    command: [/tr .*/, 'cleaned.csv', 'numbers 20+0 price'],
   },
   'texts beside the splits': {
     files: { 'train.txt': story, 'test.txt': story, 'more.txt': story },

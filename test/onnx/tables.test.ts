@@ -37,8 +37,17 @@ async function folderFor(t: TestContext): Promise<string> {
   return folder;
 }
 
+/** The encodings of the random tables, by their paths. */
+const encodings = new Map<string, string | undefined>();
+
+function dataFlags(path: string): string[] {
+  const encoding = encodings.get(path);
+  return ['--data', path, ...(encoding === undefined ? [] : ['--encoding', encoding])];
+}
+
 async function writeTable(folder: string, seed: number): Promise<string> {
-  const { name, bytes } = randomTable(seed);
+  const { name, bytes, encoding } = randomTable(seed);
+  encodings.set(join(folder, name), encoding);
   await writeFile(join(folder, name), bytes);
   return join(folder, name);
 }
@@ -48,7 +57,13 @@ const missing = -1;
 
 /** What a model gets of a table in training and from `predict`, and what its export would carry. */
 async function readingsOf(path: string, table: DataRequest['table']) {
-  const dataset = await loadAsRun({ path, split: 'train', table: { hasTarget: true, ...table } });
+  const encoding = encodings.get(path);
+  const dataset = await loadAsRun({
+    path,
+    encoding,
+    split: 'train',
+    table: { hasTarget: true, ...table },
+  });
   const known = knownTableOf(dataset.stored);
   const fields = dataset.fields.filter(({ isTarget }) => isTarget !== true);
   const inputs = fields.map(
@@ -56,7 +71,8 @@ async function readingsOf(path: string, table: DataRequest['table']) {
       ({ name, spec: { shape, dtype, names, missing } }) as DataInput,
   );
   const predicted = fields.map((): number[] => []);
-  for await (const { sample } of (await sampleSourceFor(inputs, { known }).open(path)).samples) {
+  for await (const { sample } of (await sampleSourceFor(inputs, { known }).open(path, { encoding }))
+    .samples) {
     assert.ok('values' in sample);
     sample.values.forEach((values, input) => predicted[input]!.push(...Array.from(values)));
   }
@@ -70,7 +86,7 @@ async function readingsOf(path: string, table: DataRequest['table']) {
   const trained = fields.map(({ name }) =>
     valuesOf(dataset, name).map((value) => (Number.isNaN(value) ? missing : value)),
   );
-  return { fields, trained, predicted, call: [path, schema, classes] };
+  return { fields, trained, predicted, call: [path, schema, classes, encoding] };
 }
 
 const readAll = `import json, sys
@@ -82,8 +98,12 @@ async function readBack(path: string, synthetic: Uint8Array) {
   const folder = `${path}-splits`;
   await mkdir(folder);
   await writeFile(join(folder, `train${/\.csv.*/.exec(path)![0]}`), await readFile(path));
-  await writeFile(join(folder, 'test.csv'), synthetic);
-  const request = { path: folder, table: { isGenerated: true, isPreferred: true } };
+  await writeFile(join(folder, 'test.csv'), Buffer.concat([Buffer.from('\ufeff'), synthetic]));
+  const request = {
+    path: folder,
+    encoding: encodings.get(path),
+    table: { isGenerated: true, isPreferred: true },
+  };
   return {
     real: await loadAsRun({ ...request, split: 'train' }),
     back: await loadDataset({ ...request, split: 'test' }),
@@ -168,7 +188,7 @@ describe('tables in ONNX exports', () => {
     for (const seed of seeds) {
       const path = await writeTable(folder, seed);
       const table = { isGenerated: true, isPreferred: true };
-      const real = await loadAsRun({ path, split: 'train', table });
+      const real = await loadAsRun({ path, encoding: encodings.get(path), split: 'train', table });
       const columns = real.fields.map(
         ({ name, storedName = name, names, isDate, writing }) =>
           ({
@@ -213,12 +233,12 @@ describe('tables in ONNX exports', () => {
       async (t) => {
         const folder = await folderFor(t);
         const data = await writeTable(folder, seed);
-        const args = ['--recipe', 'numbers', '--data', data, '--steps', '10'];
+        const args = ['--recipe', 'numbers', ...dataFlags(data), '--steps', '10'];
         const ofRun = ['--run-dir', (await trainHere(t, { backendOf: wasm, args })).directory];
         await coordinator('export', ...ofRun, '--format', 'onnx', '--to', join(folder, 'onnx'));
         const [found, wanted] = [
-          await outputOf(python, join(folder, 'onnx/predict.py'), data),
-          await coordinator('predict', ...ofRun, '--backend', 'wasm', '--data', data),
+          await outputOf(python, join(folder, 'onnx/predict.py'), ...dataFlags(data).slice(1)),
+          await coordinator('predict', ...ofRun, '--backend', 'wasm', ...dataFlags(data)),
         ].map((csv) =>
           csv.match(/\d+([.,]\d+)?(?="?$)/gm)!.map((cell) => Number(cell.replace(',', '.'))),
         );
@@ -231,7 +251,7 @@ describe('tables in ONNX exports', () => {
     test(`the synthetic rows of random table ${seed} conform to its schema`, async (t) => {
       const folder = await folderFor(t);
       const data = await writeTable(folder, seed);
-      const args = ['--recipe', 'table', '--data', data, '--steps', '3', '--grid-every', '0'];
+      const args = ['--recipe', 'table', ...dataFlags(data), '--steps', '3', '--grid-every', '0'];
       const ofRun = [
         '--run-dir',
         (await trainHere(t, { backendOf: wasm, args })).directory,

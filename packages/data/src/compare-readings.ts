@@ -24,6 +24,7 @@ import {
   type ReadingChange,
   type StoredData,
 } from './loading/stored-data.ts';
+import { encodingOf, withEncodings } from './loading/stored-encoding.ts';
 
 /** What a run has recorded of the data that it has trained on. */
 export interface TrainedData {
@@ -141,7 +142,11 @@ function hashesWithFewerVariants(
 
 /** Specs that are nearer to what the run read: its own, its layout, and that with masks and copies. */
 function earlierSpecs(spec: DatasetSpec, stored: TrainedData['stored']): DatasetSpec[] {
-  const own = stored.spec === undefined ? [] : [stored.spec];
+  const encoding = encodingOf(spec);
+  const own =
+    stored.spec === undefined
+      ? []
+      : [withEncodings(stored.spec, { train: encoding, test: encoding })];
   const { files } = spec;
   if (files.kind !== 'samples') return own;
   const layout = stored.earlier.layout ?? files.layout;

@@ -19,6 +19,8 @@ import { openDataset } from './loading/open-dataset.ts';
 import { readerKindOf, readers } from './loading/readers.ts';
 import type { DatasetSpec } from './loading/spec.ts';
 import type { StoredData } from './loading/stored-data.ts';
+import { encodingsOfRun, withEncodings } from './loading/stored-encoding.ts';
+import { encodedAs } from './specs/rows.ts';
 import type { OpenOptions } from './text/token-file.ts';
 
 export interface PlanRequest extends DataRequest {
@@ -31,20 +33,24 @@ export interface PlanRequest extends DataRequest {
  * Throws `data-invalid` if the training split cannot be read, `config-invalid` or `disk`.
  */
 export async function planData(
-  { stored, ...request }: PlanRequest | (DataPlan & PlanRequest),
+  { stored, ...asked }: PlanRequest | (DataPlan & PlanRequest),
   listings: Listings = createListings(),
 ): Promise<DataRequest & DataPlan> {
-  if ('found' in request) return request;
-  const spec = await (stored === undefined
+  if ('found' in asked) return asked;
+  const encodings = stored && (await encodingsOfRun(stored, asked, listings));
+  const request = { ...asked, ...encodedAs(encodings?.train) };
+  const read = await (stored === undefined
     ? inferSpec(request, listings)
     : specOfRun(stored, request, listings));
+  const spec = stored?.lacksEncoding ? withEncodings(read, encodings!) : read;
   const found = await findFiles(spec, request, listings);
   const plan =
     found === undefined
       ? await relocate(spec, request, listings)
       : planOf(spec, found, request, listings);
   const advised = stored === undefined ? await withSuggestions(plan) : plan;
-  return { ...request, ...(await withTestFiles(advised, request)) };
+  const ofTest = encodings === undefined ? request : { ...request, encoding: encodings.test };
+  return { ...request, ...(await withTestFiles(advised, ofTest, stored === undefined)) };
 }
 
 async function specOfRun(

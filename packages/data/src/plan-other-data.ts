@@ -7,22 +7,30 @@ import type { DataPlan } from './loading/found.ts';
 import { findGuessed, inferFilesAt, withTestFiles } from './loading/infer-spec.ts';
 import { openDataset } from './loading/open-dataset.ts';
 import { readerKindOf, readers } from './loading/readers.ts';
+import { withEncodings } from './loading/stored-encoding.ts';
 import { planData, type PlanRequest } from './plan-data.ts';
 
 /**
  * Returns a plan whose `split` is the test split of the data at `path`, or else all its samples.
- * `classOrder`: the run's classes, of which a folder may lack some. `isOwnUnchanged`: whether the
+ * `encoding`: that of this data, whatever the run's own has. `classOrder`: the run's classes, of which a folder may lack some. `isOwnUnchanged`: whether the
  * run's own data is still in its place, as it was. Throws `data-invalid`.
  */
 export async function planOtherData(
   own: PlanRequest,
-  path: string,
+  { path, encoding }: { readonly path: string; readonly encoding?: string | undefined },
   classOrder: ClassOrder,
   isOwnUnchanged: () => Promise<boolean> = async () => true,
 ): Promise<PlanRequest & DataPlan> {
   const listings = createListings();
   const stored = own.stored?.spec ?? (await planData(own, listings)).spec;
-  const request = { ...own, path, holdOut: undefined, splits: undefined, labels: undefined };
+  const request = {
+    ...own,
+    path,
+    encoding,
+    holdOut: undefined,
+    splits: undefined,
+    labels: undefined,
+  };
   const { files } = await inferFilesAt(request, listings);
   const found = await findGuessed({ files }, request, listings);
   const kind = readerKindOf(files, request);
@@ -41,10 +49,15 @@ export async function planOtherData(
         : training.found.train;
     // The table becomes the run's test split, which gets the types and categories of training.
     const both = { ...found, train, test, replacesTest: true };
-    const plan = { ...own, spec, found: both, split: 'test' as const };
-    return { ...plan, ...(await withTestFiles(plan, own)) };
+    const ownEncoding = training instanceof Error ? undefined : training?.encoding;
+    const read = own.stored?.lacksEncoding
+      ? withEncodings(spec, { train: ownEncoding, test: encoding })
+      : spec;
+    const plan = { ...own, spec: read, found: both, split: 'test' as const };
+    return { ...plan, ...(await withTestFiles(plan, { ...own, encoding })) };
   }
-  const ordered = { ...spec, files, ...(found.kind === 'samples' && { classOrder }) };
+  const recoded = withEncodings(spec, { train: encoding, test: encoding });
+  const ordered = { ...recoded, files, ...(found.kind === 'samples' && { classOrder }) };
   const plan = { ...request, ...planOf(ordered, found, request, listings), split: 'test' as const };
   const test = await openDataset(plan).catch(asRefusal);
   if (!(test instanceof Error)) test.close();

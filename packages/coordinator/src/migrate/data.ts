@@ -71,7 +71,7 @@ function readingOf(version: unknown): number {
 function fromFirstFormat(data: unknown): Stored | undefined {
   const first = firstFormat.safeParse(data).data;
   const beganIndependent = first?.decisions.some(({ topic }) => topic === 'independent samples');
-  return first && { format: 3, ...first, beganIndependent };
+  return first && { format: 3, ...first, beganIndependent, lacksEncoding: true };
 }
 
 /** Parsing drops the switches by which a spec of the second format kept the rules of its edition. */
@@ -84,9 +84,19 @@ function fromFormatted(data: unknown): Stored | undefined {
     reading: beganWith === firstWithGroups ? firstWithSpecs : beganWith,
     spec,
     beganIndependent: spec.isIndependent,
+    ...(readsText(spec) && { lacksEncoding: true }),
     decisions: second.decisions,
   }).data;
 }
+
+/**
+ * Up to 0.18.0, a table that was not UTF-8 was read as Windows-1252, and a file with a NUL in its
+ * first two bytes as UTF-16. Only the files tell whether that happened.
+ */
+const readsText = ({ reader }: Values): boolean =>
+  ['table', 'pixel-table', 'text', 'chats'].includes(
+    String((reader as Values | undefined)?.['kind']),
+  );
 
 /** The model's interface, and what else tells whether the run's samples have changed. */
 function earlierReadingOf(stored: Stored, given: unknown): Values {

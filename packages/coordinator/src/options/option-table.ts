@@ -176,6 +176,7 @@ const fixedTable = {
     check: text,
   },
   columns: { group: 'model', ...tableOptions.columns },
+  encoding: { group: 'model', ...tableOptions.encoding },
   sheet: { group: 'model', ...tableOptions.sheet },
   decimal: { group: 'model', ...tableOptions.decimal },
   tokenizer: {

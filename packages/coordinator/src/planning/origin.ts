@@ -7,7 +7,7 @@ import { readdir, readFile, stat } from 'node:fs/promises';
 import { basename, dirname, isAbsolute, join, relative, resolve } from 'node:path';
 import {
   closestNames,
-  decodeText,
+  decodeSettings,
   flagOf,
   LockstepError,
   shellWord,
@@ -163,10 +163,9 @@ async function readConfigOption(path: string): Promise<{ file: unknown; warnings
       { cause: error },
     );
   });
-  let text: string;
+  const text = decodeSettings(bytes, `--config ${path}`, 'config-invalid');
   let file: unknown;
   try {
-    text = decodeText(bytes);
     file = JSON.parse(text);
   } catch (error) {
     throw new LockstepError(

@@ -33,7 +33,7 @@ export async function inferChats(
 ): Promise<ChatsSpec> {
   const { recipe, holdOut, groupBy, isPrivate: isIndependent = false } = request;
   const hasPairs = readsPairs(request);
-  const formats = await inferFormats(files.paths);
+  const formats = await inferFormats(files.paths, request.encoding);
   const reading = { formats, hasPairs };
   const loaded = await loadChats(
     { ...reading, groupBy },

@@ -117,7 +117,7 @@ async function tokenized(
       refuseData(
         `${path} is plain text, and the recipe learns from pairs of answers. ${pairAdviceFor()}`,
       );
-    if (!hasRecords(path)) await addText(readText(path));
+    if (!hasRecords(path)) await addText(readText(path, file.encoding));
     else
       for await (const { value, location } of recordsWithGaps(file)) {
         if ((recordCount += 1) % recordsPerReport === 0)

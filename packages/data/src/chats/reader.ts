@@ -11,8 +11,8 @@ export const chatReader: Reader<ChatsSpec, FoundSplits> = {
   holdsOutByDefault: true,
   infer: (found, request, { logLine }) =>
     inferChats(textsOfSplit(found, 'train'), request, logLine),
-  withTestSplit: (spec, { found }) =>
-    withTestFormats(spec, found, ({ paths }) => inferFormats(paths)),
+  withTestSplit: (spec, { found }, { encoding }) =>
+    withTestFormats(spec, found, ({ paths }) => inferFormats(paths, encoding)),
   async open(spec, plan, opening) {
     const texts = textsOfSplit(plan.found, splitOnDisk(plan));
     return { ...(await openChats(spec, texts, readOptionsOf(plan), opening)), paths: texts.paths };

@@ -56,6 +56,8 @@ export interface DataChoices {
    */
   readonly include?: string | undefined;
   readonly exclude?: string | undefined;
+  /** `--encoding`: that of the files of text without a byte-order mark. Undefined: UTF-8. */
+  readonly encoding?: string | undefined;
   /** `--skip-unusable`: damaged files of samples are left out, however many they are. */
   readonly skipUnusable?: boolean | undefined;
   /**

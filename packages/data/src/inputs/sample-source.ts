@@ -52,8 +52,8 @@ function imageSource(spec: RealSpec, { pictureSize, known }: TrainingRequest): S
   }
 
   return {
-    async open(path, sheet) {
-      if (await isTableFile(path)) return openPixels(path, sheet, spec, known);
+    async open(path, choices = {}) {
+      if (await isTableFile(path, choices.encoding)) return openPixels(path, choices, spec, known);
       const files = await listImages(path);
       return {
         names: ['file'],

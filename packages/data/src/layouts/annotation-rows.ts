@@ -2,13 +2,13 @@
  * Reads the rows of a file that may describe samples, in the shapes that published data sets and
  * other trainers give such files.
  */
-import { isUtf8 } from 'node:buffer';
 import { extname } from 'node:path';
 import { readWhole } from '../common/data-file.ts';
 import { isImage, isJson, isJsonLines, isParquet } from '../common/file-kinds.ts';
 import type { ListedFile } from '../common/file-list.ts';
 import { refuseData } from '../common/refuse-data.ts';
-import { areLinesOfJson, readText } from '../common/text-reader.ts';
+import { refuseText } from '../common/refuse-text.ts';
+import { areLinesOfJson, decodeWhole, readText } from '../common/text-reader.ts';
 import { sized } from '../common/wording.ts';
 import { recordsOf } from '../rows/records.ts';
 import type { Dialect } from '../specs/layouts.ts';
@@ -29,8 +29,9 @@ export async function* rowsOf(
   dialect: Dialect,
   endings?: ReadonlySet<string>,
 ): AsyncGenerator<Row> {
-  if (isJson(file.name)) return yield* rowsOfJson(await jsonOf(file));
-  if (dialect.list !== undefined) return yield* rowsOfLines(file.path, dialect.list.names, endings);
+  if (isJson(file.name)) return yield* rowsOfJson(await jsonOf(file, dialect.encoding));
+  if (dialect.list !== undefined)
+    return yield* rowsOfLines(file.path, dialect.encoding, dialect.list.names, endings);
   for await (const { value } of recordsOf(file.path, dialect)) if (isRow(value)) yield value;
 }
 
@@ -48,12 +49,13 @@ export const hasDialect = (name: string): boolean =>
 /** Reads a list. `names`: those of its last columns, if it begins with two lines about itself. */
 export async function* rowsOfLines(
   path: string,
+  encoding: string | undefined,
   names?: readonly string[],
   endings?: ReadonlySet<string>,
 ): AsyncGenerator<Row> {
   let open = '';
   let count = 0;
-  for await (const piece of readText(path)) {
+  for await (const piece of readText(path, encoding)) {
     const lines = (open + piece).split('\n');
     open = lines.pop()!;
     for (const line of lines)
@@ -94,28 +96,25 @@ export function rowOfLine(
   };
 }
 
-/**
- * Reads a small file of text. Most are plain UTF-8, which is read at once: there may be one for
- * each of a million samples.
- */
-export async function wholeText(path: string): Promise<string> {
+/** Reads a small file of text at once: there may be one for each of a million samples. */
+export async function wholeText(path: string, encoding: string | undefined): Promise<string> {
   const bytes = readWhole(path);
-  if (isUtf8(bytes) && !bytes.includes(0)) return new TextDecoder().decode(bytes);
-  let text = '';
-  for await (const piece of readText(path)) text += piece;
-  return text;
+  return decodeWhole(bytes, encoding) ?? refuseText(path, encoding, () => [bytes]);
 }
 
 /**
  * Parses a file of JSON. Lines of JSON become a list, since some are called .json. Throws
  * `data-invalid`.
  */
-export async function jsonOf({ path, size }: ListedFile): Promise<unknown> {
+export async function jsonOf(
+  { path, size }: ListedFile,
+  encoding: string | undefined,
+): Promise<unknown> {
   if (size > maximumJsonBytes)
     refuseData(
       `${path} is too large: the limit for a JSON file is ${sized(maximumJsonBytes)}. Save its rows as JSON Lines, in a .jsonl file.`,
     );
-  const text = await wholeText(path);
+  const text = await wholeText(path, encoding);
   try {
     return JSON.parse(
       areLinesOfJson(text.slice(0, 65_536))

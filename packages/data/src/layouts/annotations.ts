@@ -59,6 +59,7 @@ export async function findAnnotations(
   samples: readonly ListedFile[],
   others: readonly ListedFile[],
   dialectOf: DialectOf,
+  encoding?: string,
 ): Promise<Annotations> {
   const found: Annotation[] = [];
   const damaged = new Map<string, LockstepError>();
@@ -84,13 +85,13 @@ export async function findAnnotations(
   );
   const bySidecars = grouped(candidates, (file) => sidecarPattern(file, sampleOf.get(file)));
   for (const [pattern, files] of bySidecars) {
-    if (pattern !== undefined) await add(pattern, readSidecars(pattern, files, sampleOf));
+    if (pattern !== undefined) await add(pattern, readSidecars(pattern, files, sampleOf, encoding));
     else
       for (const file of files.filter(({ name }) => mayBeTable(name)))
-        await add(file.name, readTable(file, match, endings, dialectOf));
+        await add(file.name, readTable(file, match, endings, dialectOf, encoding));
   }
-  await addNumberedLists(candidates, found, add);
-  await addParallelLists(candidates, found, match, add);
+  await addNumberedLists(candidates, found, add, encoding);
+  await addParallelLists(candidates, found, match, add, encoding);
   return { found, damaged };
 }
 
@@ -111,13 +112,14 @@ async function addNumberedLists(
   candidates: readonly ListedFile[],
   found: readonly Annotation[],
   add: AddAnnotation,
+  encoding: string | undefined,
 ): Promise<void> {
   const index = found.find(isIndex);
   if (index === undefined) return;
   for (const file of candidates) {
     const isBeside = file.name.endsWith('.txt') && folderOf(file.name) === folderOf(index.name);
     if (isBeside && !found.some(({ name }) => name === file.name))
-      await add(file.name, readByNumbers(file, index));
+      await add(file.name, readByNumbers(file, index, encoding));
   }
 }
 
@@ -127,6 +129,7 @@ async function addParallelLists(
   found: readonly Annotation[],
   match: MatchFile,
   add: AddAnnotation,
+  encoding: string | undefined,
 ): Promise<void> {
   const lists = found.filter(
     ({ name, columns, rows }) => name.endsWith('.txt') && columns.length === 0 && rows.length > 0,
@@ -136,7 +139,7 @@ async function addParallelLists(
       ({ name }) => folderOf(name) === folderOf(file.name) && partIn(name) === partIn(file.name),
     );
     if (list !== undefined && !found.some(({ files }) => files[0] === file))
-      await add(file.name, readByLines(file, list.files[0]!, match));
+      await add(file.name, readByLines(file, list.files[0]!, match, encoding));
   }
 }
 
@@ -148,9 +151,10 @@ async function readByLines(
   file: ListedFile,
   list: ListedFile,
   match: MatchFile,
+  encoding: string | undefined,
 ): Promise<Annotation | undefined> {
   const linesOf = async ({ path }: ListedFile): Promise<string[]> =>
-    (await wholeText(path)).trimEnd().split(/\r?\n/);
+    (await wholeText(path, encoding)).trimEnd().split(/\r?\n/);
   const names = await linesOf(list);
   const cells = await linesOf(file);
   if (names.length !== cells.length) return undefined;
@@ -181,9 +185,13 @@ const isIndex = ({ rows }: Annotation): boolean =>
   rows.every(([, row], index) => textsOf(row['file_name'])[0]?.startsWith(`${index + 1} `));
 
 /** Undefined unless the list has a line for each number of `index`. */
-async function readByNumbers(file: ListedFile, index: Annotation): Promise<Annotation | undefined> {
+async function readByNumbers(
+  file: ListedFile,
+  index: Annotation,
+  encoding: string | undefined,
+): Promise<Annotation | undefined> {
   const rows: [ListedFile, Row][] = [];
-  for await (const { file_name: number, ...row } of rowsOfLines(file.path)) {
+  for await (const { file_name: number, ...row } of rowsOfLines(file.path, encoding)) {
     const [sample] = index.rows[rows.length] ?? [];
     if (sample === undefined || number !== String(rows.push([sample, row]))) return undefined;
   }
@@ -201,13 +209,14 @@ async function readSidecars(
   name: string,
   files: readonly ListedFile[],
   sampleOf: ReadonlyMap<ListedFile, ListedFile | undefined>,
+  encoding: string | undefined,
 ): Promise<Annotation> {
   const rows: [ListedFile, Row][] = [];
   const column = name.endsWith('.cls') ? 'label' : 'text';
   for (const file of files) {
     const row = name.endsWith('.json')
-      ? await jsonOf(file)
-      : { [column]: captionsIn(await wholeText(file.path)) };
+      ? await jsonOf(file, encoding)
+      : { [column]: captionsIn(await wholeText(file.path, encoding)) };
     rows.push([sampleOf.get(file)!, Object(row) as Row]);
   }
   return {
@@ -240,11 +249,12 @@ async function readTable(
   match: MatchFile,
   endings: ReadonlySet<string>,
   dialectOf: DialectOf,
+  encoding?: string,
 ): Promise<Annotation | undefined> {
   const sampleIn = (cell: unknown): ListedFile | undefined =>
     match(textsOf(cell)[0] ?? '', file.name);
   const isSample = (cell: string): boolean => sampleIn(cell) !== undefined;
-  const dialect = hasDialect(file.name) ? await dialectOf(file, isSample, endings) : {};
+  const dialect = hasDialect(file.name) ? await dialectOf(file, isSample, endings) : { encoding };
   if (dialect === undefined) return undefined;
   const reading = rowsOf(file, dialect, endings);
   const first: Row[] = [];

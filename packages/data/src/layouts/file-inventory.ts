@@ -22,6 +22,7 @@ export async function surveyOf(
   kind: SampleKind,
   skipsCompanions: boolean,
   dialectOf: DialectOf,
+  encoding: string | undefined,
 ): Promise<FileInventory> {
   const companions = skipsCompanions
     ? findCompanions(candidates, kind)
@@ -30,7 +31,7 @@ export async function surveyOf(
   const own = new Set(filesOf(candidates));
   const samples = candidates.filter((file) => !leftOut.has(file));
   const others = list.files.filter((file) => !own.has(file));
-  const annotations = await findAnnotations(samples, others, dialectOf);
+  const annotations = await findAnnotations(samples, others, dialectOf, encoding);
   const all = {
     path: list.path,
     kind,

@@ -5,6 +5,7 @@ import type { ListedFile } from '../common/file-list.ts';
 import { startOfText } from '../common/text-reader.ts';
 import { inferRecordFormat } from '../rows/infer-format.ts';
 import type { Dialect } from '../specs/layouts.ts';
+import { encodedAs } from '../specs/rows.ts';
 import { rowOfLine } from './annotation-rows.ts';
 
 /**
@@ -15,9 +16,10 @@ export async function inferDialect(
   { name, path }: ListedFile,
   isSample: (cell: string) => boolean,
   endings: ReadonlySet<string>,
+  encoding?: string,
 ): Promise<Dialect> {
-  if (/\.xlsx$/i.test(name)) return inferRecordFormat(path);
-  const [first = '', second = '', third = ''] = (await startOfText(path))
+  if (/\.xlsx$/i.test(name)) return inferRecordFormat(path, encoding);
+  const [first = '', second = '', third = ''] = (await startOfText(path, encoding))
     .trimStart()
     .split('\n', 3);
   const namesSample = (line: string): boolean => {
@@ -28,6 +30,8 @@ export async function inferDialect(
   };
   // CelebA's lists begin with the number of their rows, and the names of their columns.
   if (/^\d+\s*$/.test(first) && !namesSample(second) && namesSample(third))
-    return { list: { names: second.trim().split(/\s+/) } };
-  return namesSample(first) ? { list: {} } : inferRecordFormat(path);
+    return { ...encodedAs(encoding), list: { names: second.trim().split(/\s+/) } };
+  return namesSample(first)
+    ? { ...encodedAs(encoding), list: {} }
+    : inferRecordFormat(path, encoding);
 }

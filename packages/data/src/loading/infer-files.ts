@@ -38,7 +38,8 @@ import type { LayoutSpec } from '../specs/layouts.ts';
 import { findTexts, isArrays } from './infer-format.ts';
 import { type Search, seeing } from './infer-search.ts';
 import { checkNoOtherImages, inferOneFile, inferSplits } from './infer-splits.ts';
-import { inferSurvey } from './infer-survey.ts';
+import { encodedAs } from '../specs/rows.ts';
+import { checkEncodings, inferSurvey } from './infer-survey.ts';
 import { isPlainFile, listData } from './list-data.ts';
 import type { GuessedFiles } from './reader.ts';
 import { readers } from './readers.ts';
@@ -90,13 +91,17 @@ async function inferAny(search: Search): Promise<GuessedFiles> {
   const selection = await inferSelection(search);
   const list = await listData(path, selection, listings);
   const isOneFile = await isPlainFile(path, selection.unpacksParquet);
-  const surveyAs: SurveyAs = (candidates) => inferSurvey(path, { selection, candidates }, listings);
+  const selected = { selection, ...encodedAs(search.encoding) };
+  const surveyAs: SurveyAs = (candidates) =>
+    inferSurvey(path, { ...selected, candidates }, listings);
   const candidates =
     (await guessMedia(list, search, surveyAs)) ??
     (isOneFile ? undefined : await guessSamples(list, search, selection, surveyAs));
   if (candidates !== undefined) {
     const survey = await surveyAs(candidates);
-    const files = { selection, candidates, dialects: survey.dialects };
+    const files = { ...selected, candidates, dialects: survey.dialects };
+    // A run that has begun goes on with what it has read.
+    if (!('trainedTable' in search)) await checkEncodings(path, files, listings);
     return {
       files: { kind: 'samples', ...files, layout: inferLayoutOf(survey, candidates, search) },
     };

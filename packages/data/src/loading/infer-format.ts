@@ -52,9 +52,9 @@ export async function findTexts(search: Search): Promise<GuessedSplit | undefine
  * Whether a file holds text, by its name or its content: `book.txt`, `text8`, `wiki.train.raw`,
  * `posts.csv`.
  */
-async function holdsText({ path, wanted, table }: Search): Promise<boolean> {
+async function holdsText({ path, wanted, table, encoding }: Search): Promise<boolean> {
   if (isText(path))
-    return wanted === 'text' || wanted === 'pictures' || !(await isTableInText(path));
+    return wanted === 'text' || wanted === 'pictures' || !(await isTableInText(path, encoding));
   if (
     wanted === 'pictures' ||
     wanted === 'numbers' ||
@@ -62,9 +62,10 @@ async function holdsText({ path, wanted, table }: Search): Promise<boolean> {
     /\.(?<!json\.)gz$/i.test(path)
   )
     return false;
-  if (isTable(path)) return wanted === 'text' || (table?.isPreferred !== true && holdsTexts(path));
-  if (!isTextual(await startOfText(path))) return false;
-  return wanted === 'text' || !(isOtherFormat(path) || (await isTableInText(path)));
+  if (isTable(path))
+    return wanted === 'text' || (table?.isPreferred !== true && holdsTexts(path, encoding));
+  if (!isTextual(await startOfText(path, encoding))) return false;
+  return wanted === 'text' || !(isOtherFormat(path) || (await isTableInText(path, encoding)));
 }
 
 const arraysIn = (
@@ -81,13 +82,13 @@ const arraysIn = (
 
 /** Guesses the format of the file that `--data` names. Throws `data-invalid` if it is no data. */
 export async function guessFormat(search: Search): Promise<Format> {
-  const { path } = search;
+  const { path, encoding } = search;
   const isFile = (await stat(path)).isFile();
   if (isFile && (await holdsText(search))) return 'text';
   const format = arrayFormatOf(path);
   if (format !== undefined) return format;
   if (isTable(path) || isText(path)) return 'table';
-  if (isFile && !isOtherFormat(path) && (await isTableInText(path))) return 'table';
+  if (isFile && !isOtherFormat(path) && (await isTableInText(path, encoding))) return 'table';
   return refuseData(`${path}: this file is not a data set. ${adviceOn(path)}.`);
 }
 

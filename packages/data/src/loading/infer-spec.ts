@@ -2,6 +2,7 @@
  * Infers the spec of a data set from its files, the flags and the recipe's needs. Every guess is
  * reached from here.
  */
+import { EncodingError } from '@lockstep/shared';
 import type { DataRequest } from '../common/data-request.ts';
 import type { Listings } from '../common/listings.ts';
 import { asRefusal, refuseData } from '../common/refuse-data.ts';
@@ -69,11 +70,13 @@ export async function inferReader(
 
 /**
  * Adds to a plan how the test split's own tables are read. If they cannot be read, the plan has a
- * refusal in their place, since training does not need them.
+ * refusal in their place, since training does not need them. A missing `--encoding` is refused at
+ * once, while the user can still add it.
  */
 export async function withTestFiles(
   plan: DataPlan,
-  request: Pick<DataRequest, 'table'>,
+  request: Pick<DataRequest, 'table' | 'encoding'>,
+  canNameEncoding = true,
 ): Promise<DataPlan> {
   const { spec, found } = plan;
   if (found.kind !== 'splits' || 'refusal' in found.test || spec.holdOut !== undefined) return plan;
@@ -82,6 +85,7 @@ export async function withTestFiles(
     const withTest = await reader.withTestSplit?.(spec.reader, plan, request);
     return { ...plan, spec: { ...spec, reader: withTest ?? spec.reader } };
   } catch (error) {
+    if (canNameEncoding && error instanceof EncodingError) throw error;
     return { ...plan, found: { ...found, test: { refusal: asRefusal(error).message } } };
   }
 }

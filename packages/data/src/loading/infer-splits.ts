@@ -189,12 +189,12 @@ function refuseUnread(path: string, files: readonly ListedFile[], more = ''): ne
  * another format merely describe it.
  */
 async function tableByContent(
-  { path }: Search,
+  { path, encoding }: Search,
   files: readonly ListedFile[],
 ): Promise<string | undefined> {
   const unread = files.filter(({ name }) => isOtherFormat(name));
   const others = files.filter(({ name }) => !isOtherFormat(name));
-  const tables = (await tablesAmong(others)).map((file) => file.path);
+  const tables = (await tablesAmong(others, encoding)).map((file) => file.path);
   if (tables.length === 0 && bytesOf(unread) > bytesOf(others))
     refuseUnread(
       path,

@@ -1,4 +1,5 @@
 /** Surveys data with a file for each sample, and guesses the dialects of the tables that name them. */
+import { EncodingError } from '@lockstep/shared';
 import { sha256OfFiles } from '../common/file-identity.ts';
 import type { ListedFile } from '../common/file-list.ts';
 import type { Listings } from '../common/listings.ts';
@@ -15,11 +16,11 @@ export function inferSurvey(
   files: Surveyed,
   listings: Listings,
 ): Promise<FileInventory & Pick<SampleFiles, 'dialects'>> {
-  const { selection, candidates } = files;
-  return listings.once(['inferred survey', path, selection, candidates], async () => {
+  const { selection, candidates, encoding } = files;
+  return listings.once(['inferred survey', path, selection, candidates, encoding], async () => {
     const guessed = new Map<ListedFile, Dialect>();
     const guess: DialectOf = async (file, isSample, endings) => {
-      guessed.set(file, await inferDialect(file, isSample, endings));
+      guessed.set(file, await inferDialect(file, isSample, endings, encoding));
       return guessed.get(file);
     };
     const survey = await surveyData(path, files, guess, listings);
@@ -31,6 +32,24 @@ export function inferSurvey(
         dialects[file.name] = { ...dialect, sha256: await sha256OfFiles([file.path]) };
     return { ...(await surveyBySpec(path, { ...files, dialects }, listings, survey)), dialects };
   });
+}
+
+/**
+ * Refuses a table that names samples and lacks only `--encoding`: the run would go on without its
+ * labels. Other texts beside the samples may be in any encoding.
+ */
+export async function checkEncodings(
+  path: string,
+  files: Surveyed,
+  listings: Listings,
+): Promise<void> {
+  for (const [name, error] of (await inferSurvey(path, files, listings)).annotations.damaged) {
+    if (!(error instanceof EncodingError)) continue;
+    const other = await inferSurvey(path, { ...files, encoding: error.encoding }, listings);
+    const table = other.annotations.found.find((each) => each.name === name);
+    // Texts beside each sample matter only to a recipe that reads captions, which refuses them.
+    if (table !== undefined && !(table.isSidecars && table.columns.includes('text'))) throw error;
+  }
 }
 
 /**

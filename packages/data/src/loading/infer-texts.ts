@@ -39,7 +39,7 @@ export async function textsInFolder(
  * lists of JSON, or files without a usual name.
  */
 async function textsAmong(
-  { path, wanted }: Search,
+  { path, wanted, encoding }: Search,
   all: readonly string[],
 ): Promise<readonly string[]> {
   const names = new Set(all);
@@ -54,7 +54,7 @@ async function textsAmong(
   const lists: string[] = [];
   const unnamed: string[] = [];
   for (const name of files.filter((each) => !isAbout(basename(each)))) {
-    const start = await startOfText(join(path, name));
+    const start = await startOfText(join(path, name), encoding);
     if (!isTextual(start)) continue;
     if (!isJson(name)) unnamed.push(name);
     else if (start.trimStart().startsWith('[') || areLinesOfJson(start)) lists.push(name);

@@ -66,12 +66,12 @@ function only(list: FileList, include: string | undefined, path: string): FileLi
 }
 
 /** The part of a spec that says which files are surveyed. */
-export type Surveyed = Pick<SampleFiles, 'selection' | 'candidates'>;
+export type Surveyed = Pick<SampleFiles, 'selection' | 'candidates' | 'encoding'>;
 
 /** Sorts the selected files into samples, their companions and annotations. */
 export async function surveyData(
   path: string,
-  { selection, candidates }: Surveyed,
+  { selection, candidates, encoding }: Surveyed,
   dialectOf: DialectOf,
   listings: Listings,
 ): Promise<FileInventory> {
@@ -81,12 +81,12 @@ export async function surveyData(
   if (candidates.format === 'media') {
     const medium = mediumNamed(candidates.medium);
     const sources = await sourcesOf(medium, list.files, candidates.isAsked);
-    return surveyOf(list, sources, sampleKindOf(medium), skipsCompanions, dialectOf);
+    return surveyOf(list, sources, sampleKindOf(medium), skipsCompanions, dialectOf, encoding);
   }
   const isSample =
     candidates.format === 'sample-arrays' ? isNpy : candidates.hasNetpbm ? isAnyImage : isImage;
   const files = list.files.filter(({ name }) => isSample(name));
-  return surveyOf(list, files, imageKind, skipsCompanions, dialectOf);
+  return surveyOf(list, files, imageKind, skipsCompanions, dialectOf, encoding);
 }
 
 /** Surveys the files as a spec says. `known`: the survey from which the spec has just been made. */
@@ -96,9 +96,9 @@ export function surveyBySpec(
   listings: Listings,
   known?: FileInventory,
 ): Promise<FileInventory> {
-  const { selection, candidates, dialects } = files;
+  const { selection, candidates, encoding, dialects } = files;
   return listings.once(
-    ['survey', path, selection, candidates, dialects],
+    ['survey', path, selection, candidates, encoding, dialects],
     async () => known ?? surveyData(path, files, async ({ name }) => dialects[name], listings),
   );
 }

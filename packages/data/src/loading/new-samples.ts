@@ -2,6 +2,7 @@
 import type { LockstepError } from '@lockstep/shared';
 import type { DataRequest } from '../common/data-request.ts';
 import type { Table } from '../rows/table.ts';
+import type { TableFormat } from '../specs/rows.ts';
 import type { KnownTable } from '../specs/tables.ts';
 
 /** How a run read its data. */
@@ -36,12 +37,12 @@ export interface NewSamples extends Pick<
   readonly samples: AsyncIterable<NewSample>;
 }
 
+/** `--sheet` and `--encoding` of a new table. The encoding of the run's own data says nothing of it. */
+export type FileChoices = Pick<TableFormat, 'sheet' | 'encoding'>;
+
 export interface SampleSource {
-  /**
-   * Opens a file or a folder. `sheet` is for workbooks. Throws `data-invalid`, also while samples
-   * are read.
-   */
-  open(path: string, sheet?: string): Promise<NewSamples>;
+  /** Opens a file or a folder. Throws `data-invalid`, also while samples are read. */
+  open(path: string, choices?: FileChoices): Promise<NewSamples>;
   /**
    * Reads a value of a program: a row as an object, or the path of an image. `location` is for
    * messages. Throws `data-invalid`.

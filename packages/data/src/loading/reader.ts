@@ -35,7 +35,7 @@ export interface Reader<Spec extends ReaderSpec = ReaderSpec, Files extends Foun
   withTestSplit?(
     spec: Spec,
     plan: DataPlan<Files>,
-    request: Pick<DataRequest, 'table'>,
+    request: Pick<DataRequest, 'table' | 'encoding'>,
   ): Promise<Spec>;
   /** Opens the split `plan.split` as the spec says, without any guess. */
   open(spec: Spec, plan: DataPlan<Files>, opening: OpenOptions): Promise<Dataset>;

@@ -42,6 +42,8 @@ const sampleFilesSchema = z.object({
   kind: z.literal('samples'),
   selection: selectionSchema,
   candidates: candidatesSchema,
+  /** The encoding of the files that describe the samples. Absent for UTF-8. */
+  encoding: z.string().optional(),
   dialects: dialectsSchema,
   layout: layoutSpecSchema,
 });

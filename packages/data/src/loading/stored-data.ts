@@ -63,6 +63,7 @@ export const storedDataSchema = z.object({
   reading: z.int().min(0).max(newestReading),
   spec: datasetSpecSchema.optional(),
   earlier: earlierReadingSchema.optional(),
+  lacksEncoding: z.literal(true).optional(),
   changes: z.array(readingChangeSchema).readonly().optional(),
   beganIndependent: z.boolean().optional(),
   earlierStages: z.array(stageDataSchema).readonly().optional(),
@@ -78,6 +79,8 @@ export interface StoredData {
   readonly spec?: DatasetSpec | undefined;
   /** Present as long as `reading` is not the newest. */
   readonly earlier?: EarlierReading | undefined;
+  /** Whether the run has read its tables or texts in an encoding that it has not stored. */
+  readonly lacksEncoding?: true | undefined;
   /** Each change of the run's samples, the oldest first. */
   readonly changes?: readonly ReadingChange[] | undefined;
   /** Whether each sample was read and split independently of the others from the first step on. */

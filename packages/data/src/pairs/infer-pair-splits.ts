@@ -17,6 +17,7 @@ export async function inferPairSplits(
   images: readonly ListedFile[],
   { sides, isPaired }: Pick<PairLayout, 'sides' | 'isPaired'>,
   option: string | undefined,
+  encoding: string | undefined,
 ): Promise<Pick<PairLayout, 'splits' | 'testPart'>> {
   const hasSamples = (part?: 'validation'): boolean =>
     isFilled(matchSides(splitFiles(images, part)[1], sides, isPaired));
@@ -30,7 +31,7 @@ export async function inferPairSplits(
   const all = await surveyPairs(
     list,
     set,
-    async (file, ...rest) => (dialects[file.name] = await inferDialect(file, ...rest)),
+    async (file, ...rest) => (dialects[file.name] = await inferDialect(file, ...rest, encoding)),
   );
   const { train, heldOut } = splitsNamed(all, named);
   return { splits: { train, heldOut, dialects } };

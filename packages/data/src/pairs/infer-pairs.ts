@@ -53,7 +53,11 @@ export async function inferPairLayout(
   const search = { ...wanted, path, fields, files, training, areScaled, extentOf };
   const found = inferSides(search);
   const { sides, isPaired } = found;
-  const layout = { ...found, unusable, ...(await inferPairSplits(list, files, found, splits)) };
+  const layout = {
+    ...found,
+    unusable,
+    ...(await inferPairSplits(list, files, found, splits, request.encoding)),
+  };
   const [trained, tested] = await splitImages(list, files, layout);
   if ('half' in sides[0]) {
     const sizes = [...new Set(usable.map(({ width, height }) => `${width}x${height}`))];

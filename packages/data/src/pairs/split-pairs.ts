@@ -17,7 +17,7 @@ export async function surveyPairs(
 ): Promise<Samples> {
   const others = { ...list, files: list.files.filter(({ name }) => !isAnyImage(name)) };
   const samples = isPaired ? files[0] : [...new Set(files.flat())];
-  return (await surveyOf(others, samples, imageKind, false, dialectOf)).all;
+  return (await surveyOf(others, samples, imageKind, false, dialectOf, undefined)).all;
 }
 
 /** Returns the `images` of the training and of the test split. */

@@ -1,10 +1,10 @@
 /** Tables in files of text: CSV, and its relatives with other separators. */
-import { isAscii } from 'node:buffer';
-import { encodingOf } from '@lockstep/shared';
+import { markedEncodingOf } from '@lockstep/shared';
 import { type DataFile, openDataFile, sha256Of } from '../common/data-file.ts';
 import { cacheLatest } from '../common/latest.ts';
-import { createLineEnds } from '../common/text-reader.ts';
-import type { TableLayout } from '../specs/rows.ts';
+import { refuseText } from '../common/refuse-text.ts';
+import { createLineDecoder } from '../common/text-reader.ts';
+import { encodedAs, type TableLayout } from '../specs/rows.ts';
 import { quoted, refuseChangedTable, refuseTable, type Table } from './table.ts';
 import { createRowReader, filled, namesIn, type Row } from './table-rows.ts';
 
@@ -14,15 +14,20 @@ const pieceBytes = 2 ** 18;
 const latestText = cacheLatest<DecodedText>();
 
 /** Loads a file into memory. Undefined if it is too large for that. Throws `data-invalid`. */
-export async function loadCsv(path: string): Promise<DecodedText | undefined> {
+export async function loadCsv(
+  path: string,
+  encoding: string | undefined,
+): Promise<DecodedText | undefined> {
   const file = await openDataFile(path);
   // A file that is in memory can still be read.
   file.close();
-  return file.isResident ? latestText(file.stamp, async () => textOf(file)) : undefined;
+  return file.isResident
+    ? latestText([file.stamp, encoding], () => textOf(file, encoding))
+    : undefined;
 }
 
 export function csvTable(text: DecodedText, layout: TableLayout): Table {
-  const { file, notes, isFromSpreadsheet, lineCount } = text;
+  const { file, encoding, isFromSpreadsheet, lineCount } = text;
   const { path } = file;
   const { separator = ',', width, hasNames } = layout;
   function* rowsFrom(firstLine: number): Generator<Row> {
@@ -43,11 +48,11 @@ export function csvTable(text: DecodedText, layout: TableLayout): Table {
     }
   }
   return {
-    format: { layout },
+    format: { ...encodedAs(encoding), layout },
     names: namesIn(rowsFrom(layout.topLine), layout) ?? refuseChangedTable(path),
     hasNames,
     separator,
-    notes,
+    notes: [],
     isFromSpreadsheet,
     maximumRows: lineCount,
     path,
@@ -58,8 +63,9 @@ export function csvTable(text: DecodedText, layout: TableLayout): Table {
   };
 }
 
-interface DecodedText extends Pick<Table, 'notes' | 'isFromSpreadsheet'> {
+interface DecodedText extends Pick<Table, 'isFromSpreadsheet'> {
   readonly file: DataFile;
+  readonly encoding: string | undefined;
   readonly lineCount: number;
   /**
    * Decodes the file piece by piece: a large table as one text would take several times its size.
@@ -68,45 +74,33 @@ interface DecodedText extends Pick<Table, 'notes' | 'isFromSpreadsheet'> {
   readonly pieces: () => Iterable<string>;
 }
 
-/**
- * Finds the encoding of a table's file. Files that are not UTF-8 are read in the usual code page of
- * Windows.
- */
-function textOf(file: DataFile): DecodedText {
-  const decodedAs = (encoding: string, fatal: boolean) =>
-    function* (): Generator<string> {
-      const decoder = new TextDecoder(encoding, { fatal });
-      const withUnixLines = createLineEnds();
-      /** Whether the file is ASCII so far, which needs no decoder. */
-      let isPlain = encoding === 'utf-8';
-      for (let position = 0; position < file.size; position += pieceBytes) {
-        const bytes = new Uint8Array(Math.min(pieceBytes, file.size - position));
-        file.read(position, bytes);
-        isPlain &&= isAscii(bytes);
-        // Some versions of Node read Windows-1252 as Latin-1, unless more is to come.
-        yield withUnixLines(
-          isPlain
-            ? Buffer.from(bytes.buffer).toString('latin1')
-            : decoder.decode(bytes, { stream: true }),
-          false,
-        );
-      }
-      yield withUnixLines(decoder.decode(), true);
-    };
-  const first = new Uint8Array(Math.min(2, file.size));
-  file.read(0, first);
-  const decode = (encoding: string, fatal: boolean) => {
-    const pieces = decodedAs(encoding, fatal);
-    let lineCount = 0;
-    for (const piece of pieces())
-      for (let at = piece.indexOf('\n'); at >= 0; at = piece.indexOf('\n', at + 1)) lineCount += 1;
-    return { file, pieces, lineCount };
-  };
-  try {
-    const hasByteOrderMark = ['efbb', 'fffe', 'feff'].includes(Buffer.from(first).toString('hex'));
-    return { ...decode(encodingOf(first), true), notes: [], isFromSpreadsheet: hasByteOrderMark };
-  } catch {
-    const note = `${file.path} is not UTF-8: its words are read as Windows-1252, for Western Europe. If they are wrong, save it as UTF-8.`;
-    return { ...decode('windows-1252', false), notes: [note], isFromSpreadsheet: true };
+/** Decodes a file once, to count its lines. Throws `data-invalid` if it is not in this encoding. */
+async function textOf(file: DataFile, encoding: string | undefined): Promise<DecodedText> {
+  function* bytes(): Generator<Uint8Array> {
+    for (let position = 0; position < file.size; position += pieceBytes) {
+      const piece = new Uint8Array(Math.min(pieceBytes, file.size - position));
+      file.read(position, piece);
+      yield piece;
+    }
   }
+  function* pieces(): Generator<string | undefined> {
+    const decode = createLineDecoder(encoding);
+    for (const piece of bytes()) yield decode(piece);
+    yield decode();
+  }
+  let lineCount = 0;
+  for (const piece of pieces()) {
+    if (piece === undefined) return refuseText(file.path, encoding, bytes);
+    for (let at = piece.indexOf('\n'); at >= 0; at = piece.indexOf('\n', at + 1)) lineCount += 1;
+  }
+  const [start = new Uint8Array(0)] = bytes();
+  const isFromSpreadsheet =
+    markedEncodingOf(start) !== undefined || !/^utf.?8$/i.test(encoding ?? 'utf-8');
+  return {
+    file,
+    encoding,
+    pieces: pieces as () => Generator<string>,
+    lineCount,
+    isFromSpreadsheet,
+  };
 }

@@ -1,10 +1,8 @@
 /** Guesses how a file becomes rows or records: its sheet, its separator, and its names. */
-import { shellWord, unixAdvice } from '@lockstep/shared';
 import { statFile } from '../common/data-file.ts';
 import { isJson, isJsonLines, isParquet, isTextTable, isWorkbook } from '../common/file-kinds.ts';
-import { refuseData } from '../common/refuse-data.ts';
-import { defaultStartBytes, startOfText } from '../common/text-reader.ts';
-import type { TableFormat, TableLayout } from '../specs/rows.ts';
+import { checkText, defaultStartBytes, startOfText } from '../common/text-reader.ts';
+import { encodedAs, type TableFormat, type TableLayout } from '../specs/rows.ts';
 import { csvTable, loadCsv } from './csv-table.ts';
 import { inferSheetLayout, inferTextLayout, sampledRows } from './infer-layout.ts';
 import { readParquetTable } from './parquet-table.ts';
@@ -21,15 +19,19 @@ const layoutCharacters = 2 ** 24;
  * Opens a table by a guessed format. `paths`: its file, or its shards of Parquet. Without `sheet`,
  * a workbook's largest is read. Throws `data-invalid`.
  */
-export async function sniffTable(paths: readonly string[], sheet?: string): Promise<Table> {
+export async function sniffTable(
+  paths: readonly string[],
+  encoding: string | undefined,
+  sheet?: string,
+): Promise<Table> {
   const path = paths[0]!;
   if (isParquet(path)) return readParquetTable(paths);
   if (isWorkbook(path)) return sniffWorkbook(path, sheet);
   const text =
-    (await loadCsv(path)) ??
+    (await loadCsv(path, encoding)) ??
     refuseTable(
       path,
-      `it is larger than 256 MiB. Save it as Parquet, in Python: ${await readingInPandas(path)}.to_parquet("table.parquet")`,
+      `it is larger than 256 MiB. Save it as Parquet, in Python: ${await readingInPandas(path, encoding)}.to_parquet("table.parquet")`,
     );
   let start = '';
   for (const piece of text.pieces()) {
@@ -50,8 +52,8 @@ async function sniffWorkbook(path: string, sheet: string | undefined): Promise<T
 }
 
 /** The call with which pandas reads a table as it is read here. */
-async function readingInPandas(path: string): Promise<string> {
-  const { layout, rows = [] } = (await startOfTable(path)) ?? {};
+async function readingInPandas(path: string, encoding: string | undefined): Promise<string> {
+  const { layout, rows = [] } = (await startOfTable(path, encoding)) ?? {};
   const { separator = ',', hasNames = true } = layout ?? {};
   const hasCommas =
     separator !== ',' && rows.some(({ cells }) => cells.some((cell) => markIn(cell) === ','));
@@ -61,6 +63,7 @@ async function readingInPandas(path: string): Promise<string> {
       : `, sep=${JSON.stringify(separator === ' ' ? String.raw`\s+` : separator)}`,
     hasCommas ? ', decimal=","' : '',
     hasNames ? '' : ', header=None',
+    encoding === undefined ? '' : `, encoding=${JSON.stringify(encoding)}`,
   ];
   // Read in pieces, a column of numbers with a few words would get two types, which Parquet
   // refuses.
@@ -77,20 +80,22 @@ interface TableStart {
  * Finds the columns of a table in a file of text, and reads its first rows. Undefined without any.
  * Reads on until a row of data is whole, unless the file may be a text of one long line.
  */
-export async function startOfTable(path: string): Promise<TableStart | undefined> {
+export async function startOfTable(
+  path: string,
+  encoding: string | undefined,
+): Promise<TableStart | undefined> {
   const mostBytes = isTextTable(path) ? maximumRow : defaultStartBytes;
   for (let bytes = defaultStartBytes; ; bytes *= 8) {
-    const table = tableInStart(path, await startOfText(path, bytes));
+    const start = await startOfText(path, encoding, bytes);
+    // A file with another name may yet prove to be no data.
+    if (start.includes('\0') || (isTextTable(path) && start.slice(0, -1).includes('\ufffd')))
+      await checkText(path, encoding);
+    const table = tableInStart(path, start);
     if (table?.rows[0] || bytes >= mostBytes || bytes >= (await statFile(path)).size) return table;
   }
 }
 
 function tableInStart(path: string, start: string): TableStart | undefined {
-  const zero = start.indexOf('\0');
-  if (zero >= 0)
-    refuseData(
-      `${path}: this is not a table, despite its name: line ${start.slice(0, zero).split('\n').length} has a NUL byte. Save it as CSV, or remove such bytes${unixAdvice(`: tr -d '\\000' < ${shellWord(path)} > table.csv`, '.')}`,
-    );
   const layout = inferTextLayout(path, start);
   if (layout === undefined) return undefined;
   const all = [...createRowReader(path, { ...layout, firstLine: 1 }).read(start)];
@@ -99,17 +104,23 @@ function tableInStart(path: string, start: string): TableStart | undefined {
 }
 
 /** Guesses the format by which `recordsOf` reads a file. Throws `data-invalid`. */
-export async function inferRecordFormat(path: string): Promise<TableFormat> {
-  if (isJsonLines(path) || isJson(path) || isParquet(path)) return {};
-  if (isWorkbook(path)) return (await sniffTable([path])).format;
-  const { layout } = (await startOfTable(path)) ?? {};
-  return { layout };
+export async function inferRecordFormat(
+  path: string,
+  encoding: string | undefined,
+): Promise<TableFormat> {
+  if (isJsonLines(path) || isJson(path) || isParquet(path)) return encodedAs(encoding);
+  if (isWorkbook(path)) return (await sniffTable([path], encoding)).format;
+  const { layout } = (await startOfTable(path, encoding)) ?? {};
+  return { ...encodedAs(encoding), layout };
 }
 
 /** The first rows of a table in any format, by the names of their columns. */
-export async function firstRecords(path: string): Promise<Readonly<Record<string, unknown>>[]> {
+export async function firstRecords(
+  path: string,
+  encoding: string | undefined,
+): Promise<Readonly<Record<string, unknown>>[]> {
   if (!isParquet(path) && !isWorkbook(path)) {
-    const start = await startOfTable(path);
+    const start = await startOfTable(path, encoding);
     if (start === undefined) return [];
     // Without a whole row, the names are known all the same.
     return (start.rows.length === 0 ? [{ cells: [] }] : start.rows).map(({ cells }) =>
@@ -117,7 +128,7 @@ export async function firstRecords(path: string): Promise<Readonly<Record<string
     );
   }
   const records: Record<string, unknown>[] = [];
-  for await (const { value } of recordsOf(path, await inferRecordFormat(path)))
+  for await (const { value } of recordsOf(path, await inferRecordFormat(path, encoding)))
     if (records.push(value as Record<string, unknown>) === sampledRows) break;
   return records;
 }

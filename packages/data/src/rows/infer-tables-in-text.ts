@@ -10,10 +10,10 @@ import { isNumeric } from './infer-layout.ts';
 import { filled } from './table-rows.ts';
 
 /** Whether a file is a table of mostly numbers, by its first rows. */
-export async function isTableInText(path: string): Promise<boolean> {
-  if (hasRecords(path) || /\.(md|gz)$/i.test(path) || !isTextual(await startOfText(path)))
+export async function isTableInText(path: string, encoding: string | undefined): Promise<boolean> {
+  if (hasRecords(path) || /\.(md|gz)$/i.test(path) || !isTextual(await startOfText(path, encoding)))
     return false;
-  const table = await startOfTable(path);
+  const table = await startOfTable(path, encoding);
   if (table === undefined) return false;
   const { names, layout } = table;
   const { separator } = layout;
@@ -36,14 +36,17 @@ export async function isTableInText(path: string): Promise<boolean> {
 const mostFiles = 64;
 
 /** The files of a folder that are such tables, if they outweigh its texts. */
-export async function tablesAmong(files: readonly ListedFile[]): Promise<ListedFile[]> {
+export async function tablesAmong(
+  files: readonly ListedFile[],
+  encoding: string | undefined,
+): Promise<ListedFile[]> {
   if (files.length > mostFiles) return [];
   const tables: ListedFile[] = [];
   const texts: ListedFile[] = [];
   // Pipes and broken links have no size.
   for (const file of files.filter(({ size }) => size > 0)) {
-    if (await isTableInText(file.path)) tables.push(file);
-    else if (isTextual(await startOfText(file.path))) texts.push(file);
+    if (await isTableInText(file.path, encoding)) tables.push(file);
+    else if (isTextual(await startOfText(file.path, encoding))) texts.push(file);
   }
   return bytesOf(tables) > bytesOf(texts) ? tables : [];
 }

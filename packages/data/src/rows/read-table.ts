@@ -9,11 +9,11 @@ import { loadWorkbook, sheetTable } from './xlsx-table.ts';
 /** `paths`: the table's file, or its shards of Parquet. Throws `data-invalid`. */
 export async function readTable(
   paths: readonly string[],
-  { sheet, layout }: TableFormat,
+  { encoding, sheet, layout }: TableFormat,
 ): Promise<Table> {
   const path = paths[0]!;
   if (isParquet(path)) return readParquetTable(paths);
   if (layout === undefined) return refuseChangedTable(path);
   if (sheet !== undefined) return sheetTable(path, await loadWorkbook(path), sheet, layout);
-  return csvTable((await loadCsv(path)) ?? refuseChangedTable(path), layout);
+  return csvTable((await loadCsv(path, encoding)) ?? refuseChangedTable(path), layout);
 }

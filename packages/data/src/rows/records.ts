@@ -37,10 +37,10 @@ export function recordsOf(
   format: TableFormat,
   { parse = JSON.parse, parquetValue }: ValueReaders = {},
 ): AsyncGenerator<FileRecord> {
-  if (isJsonLines(path)) return valuesOfLines(path, parse);
+  if (isJsonLines(path)) return valuesOfLines(path, format, parse);
   if (isParquet(path)) return rowsOfParquet(path, parquetValue);
   if (format.sheet !== undefined) return rowsOfSheet(path, format);
-  return isJson(path) ? valuesOfList(path, parse) : rowsOfText(path, format);
+  return isJson(path) ? valuesOfList(path, format, parse) : rowsOfText(path, format);
 }
 
 async function* rowsOfParquet(
@@ -52,10 +52,14 @@ async function* rowsOfParquet(
     yield { value, location: `${path}: row ${(row += 1)}` };
 }
 
-async function* valuesOfLines(path: string, parse: Parse): AsyncGenerator<FileRecord> {
+async function* valuesOfLines(
+  path: string,
+  format: TableFormat,
+  parse: Parse,
+): AsyncGenerator<FileRecord> {
   let line = 0;
   let open = '';
-  for await (const piece of readText(path)) {
+  for await (const piece of readText(path, format.encoding)) {
     open += piece;
     if (!piece.includes('\n')) {
       if (open.length <= maximumJson) continue;
@@ -85,10 +89,15 @@ async function* valuesOfLines(path: string, parse: Parse): AsyncGenerator<FileRe
   }
 }
 
-async function* valuesOfList(path: string, parse: Parse): AsyncGenerator<FileRecord> {
-  if (areLinesOfJson(await startOfText(path))) return yield* valuesOfLines(path, parse);
+async function* valuesOfList(
+  path: string,
+  format: TableFormat,
+  parse: Parse,
+): AsyncGenerator<FileRecord> {
+  if (areLinesOfJson(await startOfText(path, format.encoding)))
+    return yield* valuesOfLines(path, format, parse);
   let json = '';
-  for await (const piece of readText(path)) {
+  for await (const piece of readText(path, format.encoding)) {
     json += piece;
     if (json.length > maximumJson)
       refuseData(
@@ -129,11 +138,14 @@ async function* rowsOfSheet(path: string, format: TableFormat): AsyncGenerator<F
 }
 
 /** Unlike a table of columns, the file is not loaded whole, and its rows may lack cells. */
-async function* rowsOfText(path: string, { layout }: TableFormat): AsyncGenerator<FileRecord> {
+async function* rowsOfText(
+  path: string,
+  { encoding, layout }: TableFormat,
+): AsyncGenerator<FileRecord> {
   if (layout === undefined) return;
   const reader = createRowReader(path, { ...layout, firstLine: layout.topLine });
   let names: readonly string[] | undefined;
-  for await (const piece of readText(path))
+  for await (const piece of readText(path, encoding))
     for (const { line, cells } of reader.read(piece)) {
       names ??= namesIn([{ line, cells }], layout) ?? refuseChangedTable(path);
       if (line < layout.firstLine) continue;

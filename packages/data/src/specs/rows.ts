@@ -22,8 +22,10 @@ export const tableLayout = z.object({
   beginsLikeNames: z.boolean(),
 });
 
-/** How a file becomes rows of cells, or records. Empty for JSON and Parquet, which say so themselves. */
+/** How a file becomes rows of cells, or records. JSON and Parquet have no layout. */
 export const tableFormat = z.object({
+  /** The encoding of a file of text without a byte-order mark. Absent for UTF-8. */
+  encoding: z.string().optional(),
   /** The sheet of a workbook. */
   sheet: z.string().optional(),
   layout: tableLayout.optional(),
@@ -31,3 +33,7 @@ export const tableFormat = z.object({
 
 export type TableLayout = z.infer<typeof tableLayout>;
 export type TableFormat = z.infer<typeof tableFormat>;
+
+/** The part of a format that names this encoding. */
+export const encodedAs = (encoding: string | undefined): Pick<TableFormat, 'encoding'> =>
+  encoding === undefined ? {} : { encoding };

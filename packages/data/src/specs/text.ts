@@ -1,7 +1,7 @@
 /** How texts are read, as plain JSON. `infer-text.ts` makes it, and `openText` follows it. */
 import { z } from 'zod';
 import type { ReadOptions } from '../common/data-request.ts';
-import { tableFormat } from './rows.ts';
+import { encodedAs, tableFormat } from './rows.ts';
 
 const fileFormat = tableFormat.extend({
   /** The column of a table that holds its texts. */
@@ -48,6 +48,9 @@ export function withFormats(
   { split, holdOut }: Pick<ReadOptions, 'split' | 'holdOut'>,
 ): TextFile[] {
   const isTest = split === 'test' && isOfSplit && holdOut === undefined;
-  const formats = (isTest ? spec.test?.formats : spec.formats) ?? [];
+  // A test split without tables has no formats of its own.
+  const formats = isTest
+    ? (spec.test?.formats ?? [encodedAs(spec.formats[0]?.encoding)])
+    : spec.formats;
   return paths.map((path, index) => ({ path, ...(formats[index] ?? formats.at(-1)) }));
 }

@@ -4,6 +4,7 @@ import { hasRecords, isTable } from '../common/file-kinds.ts';
 import { checkPath, refuseData } from '../common/refuse-data.ts';
 import { isTextual, startOfText } from '../common/text-reader.ts';
 import type {
+  FileChoices,
   ModelSample,
   NewSample,
   NewSamples,
@@ -22,10 +23,11 @@ import { unpackPixels, unpackRow } from './packed-pixels.ts';
 import { pixelsOfRow, withoutColumns } from './pixel-table.ts';
 
 /** Tables in text have many endings: `adult.test`, `pendigits.tes`. */
-export async function isTableFile(path: string): Promise<boolean> {
+export async function isTableFile(path: string, encoding: string | undefined): Promise<boolean> {
   const facts = await checkPath(path);
   return (
-    facts.isFile() && (isTable(path) || (!hasRecords(path) && isTextual(await startOfText(path))))
+    facts.isFile() &&
+    (isTable(path) || (!hasRecords(path) && isTextual(await startOfText(path, encoding))))
   );
 }
 
@@ -45,12 +47,12 @@ export function rowSource(
     },
   }));
   return {
-    async open(path, sheet) {
-      if (!(await isTableFile(path)))
+    async open(path, { sheet, encoding } = {}) {
+      if (!(await isTableFile(path, encoding)))
         refuseData(
           `${path}: the model predicts from the rows of a table. Give --data a .csv, .parquet or .xlsx file.`,
         );
-      const sniffed = await sniffSheet(path, sheet, schema?.sheet);
+      const sniffed = await sniffSheet(path, encoding, sheet, schema?.sheet);
       const table = schema === undefined ? sniffed : withNames(sniffed, schema, stored);
       const positions = positionsOf(stored, table.names, path);
       const marked = await withMarksOf(
@@ -89,10 +91,15 @@ export function rowSource(
 }
 
 /** Opens the sheet that is `asked` for, or else the one of the training table, or the largest. */
-async function sniffSheet(path: string, asked: string | undefined, trained: string | undefined) {
-  const table = await sniffTable([path], asked);
+async function sniffSheet(
+  path: string,
+  encoding: string | undefined,
+  asked: string | undefined,
+  trained: string | undefined,
+) {
+  const table = await sniffTable([path], encoding, asked);
   const hasTrained = asked === undefined && table.otherSheets?.some((name) => name === trained);
-  return hasTrained ? sniffTable([path], trained) : table;
+  return hasTrained ? sniffTable([path], encoding, trained) : table;
 }
 
 async function* samplesOf(
@@ -110,11 +117,11 @@ async function* samplesOf(
 
 export async function openPixels(
   path: string,
-  sheet: string | undefined,
+  { sheet, encoding }: FileChoices,
   spec: RealSpec,
   known: TrainingRequest['known'],
 ): Promise<NewSamples> {
-  const table = await sniffTable([path], sheet);
+  const table = await sniffTable([path], encoding, sheet);
   const form = await inferOtherForm(table);
   const furtherColumns = form?.furtherColumns ?? inferFurtherColumns(table);
   const isLabelLast = known.isLabelLast === true;

@@ -36,7 +36,7 @@ import { targetOf } from './table-schema.ts';
 
 export interface TableRequest extends Pick<
   DataRequest,
-  'table' | 'fields' | 'isPrivate' | 'holdOut' | 'groupBy' | 'recipe'
+  'table' | 'encoding' | 'fields' | 'isPrivate' | 'holdOut' | 'groupBy' | 'recipe'
 > {
   readonly wanted?: DataKind | undefined;
   readonly trainedTable?: KnownTable | undefined;
@@ -46,6 +46,7 @@ export interface TableRequest extends Pick<
 export async function inferTable(files: TableFiles, request: TableRequest): Promise<TableSpec> {
   const table = await sniffTable(
     files.train,
+    request.encoding,
     request.trainedTable?.schema?.sheet ?? request.table?.sheet,
   );
   if (request.trainedTable?.schema !== undefined) return inferColumns(table, files, request);
@@ -102,7 +103,8 @@ async function examineColumns(
   const isLeftOut = line !== undefined && !isPrivate;
   const table = isLeftOut ? withoutLine(whole, line) : whole;
   const profiles = isLeftOut ? await profilesOf(table, choices) : ofWhole;
-  const contest = known === undefined && choices.hasTarget && (await namesBeside(table, files));
+  const contest =
+    known === undefined && choices.hasTarget && (await namesBeside(table, files, request.encoding));
   const evidence = { table, profiles, ...contest, renames };
   const votes =
     isPrivate && known === undefined ? await privateRulesFor(table, choices) : undefined;
@@ -152,10 +154,11 @@ async function profilesOf(table: Table, { decimal }: TableChoices): Promise<Colu
 async function namesBeside(
   { format }: Table,
   { test = [], exampleAnswers }: TableFiles,
+  encoding: string | undefined,
 ): Promise<Pick<Evidence, 'testNames' | 'answerNames'>> {
   if (test.length === 0) return {};
   const namesIn = async (paths: readonly string[], sheet?: string) => {
-    const table = await sniffTable(paths, sheet).catch(asRefusal);
+    const table = await sniffTable(paths, encoding, sheet).catch(asRefusal);
     return table instanceof Error ? undefined : table.names;
   };
   return {

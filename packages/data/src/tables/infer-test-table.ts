@@ -25,9 +25,9 @@ import { findColumns, namesBy, namesOf } from './table-schema.ts';
 export async function inferTestTable(
   spec: TableSpec,
   { train, test: paths = [] }: TableFiles,
-  request: Pick<TableRequest, 'table'>,
+  request: Pick<TableRequest, 'table' | 'encoding'>,
 ): Promise<TableSpec> {
-  const table = await sniffTable(paths, request.table?.sheet);
+  const table = await sniffTable(paths, request.encoding, request.table?.sheet);
   await firstRowOf(table);
   const file = { ...table.format, sha256: await sha256OfFiles(paths) };
   const training = ['the training table', ...train.slice(0, 1)].join(' ');

@@ -88,7 +88,11 @@ describe('table data sets', () => {
       dataset.notes!.join(' '),
       /'price' holds numbers with a unit, which are read without it: \$\./,
     );
-    const german = await open(Buffer.from('a;b\n1;1.234,50 \x80\n2;0,50 \x80\n', 'latin1'));
+    const german = await open(
+      Buffer.from('a;b\n1;1.234,50 \x80\n2;0,50 \x80\n', 'latin1'),
+      'a.csv',
+      { encoding: 'windows-1252' },
+    );
     assert.deepEqual(valuesOf(german, 'b'), [1234.5, 0.5]);
     assert.deepEqual(
       (await open('a;b\n1;1.234 €\n2;500 €\n')).fields[1]!.names,
@@ -155,9 +159,10 @@ describe('table data sets', () => {
     );
     const unnamed = await open('5.1,3.5,setosa\n4.9,3,setosa\n', 'iris.data');
     assert.deepEqual(valuesOf(unnamed, 'column2'), [3.5, 3]);
-    const windows = await open(Buffer.from('größe;art\n1;süß\n', 'latin1'));
+    const windows = await open(Buffer.from('größe;art\n1;süß\n', 'latin1'), 'a.csv', {
+      encoding: 'latin-1',
+    });
     assert.deepEqual(windows.fields[1]!.names, ['süß']);
-    assert.match(windows.notes!.join(' '), /is not UTF-8: its words are read as Windows-1252/);
   });
 
   test('normalizes Unicode in class names, and reports names differing only in case', async () => {

@@ -9,34 +9,41 @@ import { isNumeric } from '../rows/infer-layout.ts';
 import { cellOf } from '../rows/table.ts';
 import type { FileFormat, TextFiles, TextSpec } from '../specs/text.ts';
 import { defaultTextField, textOf, textOfRecord, type TextRecord } from './texts-of-files.ts';
+import { encodedAs } from '../specs/rows.ts';
 import { fieldIn } from './text-dataset.ts';
 
 /** Throws `data-invalid`. */
 export async function inferText(
   files: TextFiles,
-  { fields }: Pick<DataRequest, 'fields'>,
+  { fields, encoding }: Pick<DataRequest, 'fields' | 'encoding'>,
 ): Promise<TextSpec> {
-  const formats = await inferFormats(files.paths, fieldIn(files, fields).from);
+  const formats = await inferFormats(files.paths, encoding, fieldIn(files, fields).from);
   return { kind: 'text', formats };
 }
 
 /** Guesses the format of each table among `paths` and, with a `field`, its column of texts. */
 export async function inferFormats(
   paths: readonly string[],
+  encoding: string | undefined,
   field?: string,
 ): Promise<FileFormat[]> {
   const ofTable = async (path: string): Promise<FileFormat> => ({
-    column: field === undefined ? undefined : await inferColumn(path, field),
-    ...(await inferRecordFormat(path)),
+    column: field === undefined ? undefined : await inferColumn(path, encoding, field),
+    ...(await inferRecordFormat(path, encoding)),
   });
   const formats: FileFormat[] = [];
-  for (const path of paths) formats.push(isTextTable(path) ? await ofTable(path) : {});
+  for (const path of paths)
+    formats.push(isTextTable(path) ? await ofTable(path) : encodedAs(encoding));
   const last = formats.at(-1);
   return formats.slice(0, formats.findLastIndex((each) => !isDeepStrictEqual(each, last)) + 2);
 }
 
-async function inferColumn(path: string, field: string): Promise<string> {
-  const records = await firstRecords(path);
+async function inferColumn(
+  path: string,
+  encoding: string | undefined,
+  field: string,
+): Promise<string> {
+  const records = await firstRecords(path, encoding);
   if (records.length === 0)
     refuseData(
       `${path}: this is not a table, despite its name: its first rows do not form columns. Save it as CSV.`,
@@ -56,8 +63,8 @@ async function inferColumn(path: string, field: string): Promise<string> {
 /**
  * Whether a table holds texts rather than numbers: columns called input and output may hold either.
  */
-export async function holdsTexts(path: string): Promise<boolean> {
-  const records = await firstRecords(path);
+export async function holdsTexts(path: string, encoding: string | undefined): Promise<boolean> {
+  const records = await firstRecords(path, encoding);
   const column = textColumn(records, defaultTextField);
   if (column === undefined || (column !== defaultTextField && areMeasurements(records)))
     return false;

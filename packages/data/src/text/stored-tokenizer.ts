@@ -1,6 +1,6 @@
 /** Reads the tokenizer that `--tokenizer` names: a file, or the folder of a model. */
 import { basename, dirname, join } from 'node:path';
-import { decodeText, exists, sha256, type Tokenizer, tokenizerName } from '@lockstep/shared';
+import { decodeSettings, exists, sha256, type Tokenizer, tokenizerName } from '@lockstep/shared';
 import { parseTokenizer, tokenizerOfParts } from './tokenizer-file.ts';
 import { readWhole } from '../common/data-file.ts';
 import { checkPath, refuseData } from '../common/refuse-data.ts';
@@ -20,7 +20,8 @@ const advice = `Save one as ${tokenizerName}, in Python with AutoTokenizer.from_
 
 /** Reads a tokenizer's JSON and computes its SHA-256, without parsing it. Throws `data-invalid`. */
 export async function readTokenizer(path: string): Promise<StoredTokenizer> {
-  const read = (file: string): string => decodeText(readWhole(file, '--tokenizer'));
+  const read = (file: string): string =>
+    decodeSettings(readWhole(file, '--tokenizer'), file, 'data-invalid');
   const refuse = (file: string, problem: string): never => refuseData(`${file}: ${problem}`);
   const isFolder = (await checkPath(path, '--tokenizer')).isDirectory();
   const folder = isFolder ? path : dirname(path);

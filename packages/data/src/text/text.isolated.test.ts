@@ -57,7 +57,6 @@ describe('text data sets', () => {
       'no last newline': text.slice(0, -1),
       'UTF-16': utf16(`\ufeff${text.replaceAll('\n', '\r\n')}`),
       'UTF-16, big-endian': utf16(`\ufeff${text}`).swap16(),
-      'UTF-16 without a mark': utf16(text),
     };
     for (const [name, content] of Object.entries(saved)) {
       const path = join(await place({ 'book.txt': content }), 'book.txt');
@@ -213,9 +212,7 @@ describe('text data sets', () => {
     const cases: [Readonly<Record<string, Uint8Array | string>>, RegExp][] = [
       [
         { "an old book's.txt": Buffer.concat([latin, Buffer.from('Köln', 'latin1')]) },
-        process.platform === 'win32'
-          ? /byte 28, in line 3, is not UTF-8.*save it again as UTF-8/
-          : /byte 28, in line 3, is not UTF-8.*iconv -f WINDOWS-1252 -t UTF-8 'an old book'\\''s\.txt' > converted/,
+        /byte 28, in line 3, is not UTF-8.*the line reads "Köln".*add --encoding windows-1252\.$/,
       ],
       [
         { 'a.txt': Buffer.concat([Buffer.from('abc'), Buffer.from([0xe2, 0x82])]) },
@@ -228,7 +225,7 @@ describe('text data sets', () => {
       [{ 'a.txt': 'abc\0def' }, /this is not a text file/],
       [
         { 'a.txt': Buffer.from('\ufeffabc', 'utf16le').subarray(0, -1) },
-        /has a UTF-16 byte-order mark, but is not valid UTF-16/,
+        /line 1 is not valid utf-16le, which its byte-order mark names/,
       ],
       [{ 'a.txt': '' }, /has 0 tokens, but one sample needs 2/],
       [{ 'a.jsonl': '{"text": "a"}\nb' }, /a\.jsonl: line 2 is not JSON/],

@@ -26,7 +26,7 @@ export async function* textsOf(
   source: TextSource,
 ): AsyncGenerator<AsyncIterable<string> | readonly string[]> {
   for (const file of source.files) {
-    if (!hasRecords(file.path)) yield readText(file.path);
+    if (!hasRecords(file.path)) yield readText(file.path, file.encoding);
     // Byte 0 marks the end of a text, so texts must not contain it.
     else
       for await (const text of textsOfRecords(file, source.field))

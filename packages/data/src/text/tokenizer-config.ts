@@ -1,6 +1,6 @@
 /** The settings that a published model keeps beside its tokenizer. */
 import { dirname, join } from 'node:path';
-import { decodeText, exists } from '@lockstep/shared';
+import { decodeSettings, exists } from '@lockstep/shared';
 import { readWhole } from '../common/data-file.ts';
 import { refuseData } from '../common/refuse-data.ts';
 import type { StoredTokenizer } from './stored-tokenizer.ts';
@@ -26,7 +26,9 @@ export async function readTokenizerConfig({
 }: Pick<StoredTokenizer, 'path'>): Promise<TokenizerConfig> {
   const read = async (name: string): Promise<string | undefined> => {
     const file = join(dirname(path), name);
-    return (await exists(file)) ? decodeText(readWhole(file, '--init-from')) : undefined;
+    return (await exists(file))
+      ? decodeSettings(readWhole(file, '--init-from'), file, 'data-invalid')
+      : undefined;
   };
   const json = (await read(tokenizerConfigName)) ?? '{}';
   const template = await read('chat_template.jinja');

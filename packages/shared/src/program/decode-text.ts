@@ -1,13 +1,94 @@
-/** Decodes a file that people edit: programs of Windows may write UTF-16, or a byte order mark. */
-export function decodeText(bytes: Uint8Array): string {
-  return new TextDecoder(encodingOf(bytes)).decode(bytes);
+/**
+ * The one place where bytes become text. A byte-order mark says the encoding, or else the user
+ * does, or else it is UTF-8. Nothing is guessed.
+ */
+import { isAscii } from 'node:buffer';
+import { createRequire } from 'node:module';
+import type iconv from 'iconv-lite';
+import { type ErrorCode, LockstepError } from './errors.ts';
+import type { UserMessage } from './user-message.ts';
+
+let library: typeof iconv | undefined;
+
+/** Loading takes 30 ms, which most commands can do without. */
+const loadLibrary = (): typeof iconv =>
+  (library ??= (createRequire(import.meta.url)('iconv-lite') as { default: typeof iconv }).default);
+
+/** The mark of UTF-32 begins with that of UTF-16. */
+const byteOrderMarks = [
+  ['utf-8', [0xef, 0xbb, 0xbf]],
+  ['utf-32le', [0xff, 0xfe, 0, 0]],
+  ['utf-32be', [0, 0, 0xfe, 0xff]],
+  ['utf-16le', [0xff, 0xfe]],
+  ['utf-16be', [0xfe, 0xff]],
+] as const;
+
+/** The encoding that the byte-order mark at the start of a file names. Undefined without one. */
+export const markedEncodingOf = (start: Uint8Array): string | undefined =>
+  byteOrderMarks.find(([, mark]) => mark.every((byte, at) => start[at] === byte))?.[0];
+
+/** Whether this names an encoding of text. The library also has some of binary data. */
+export const isEncoding = (name: string): boolean =>
+  loadLibrary().encodingExists(name) && !/^(base-?64|hex|binary)$/i.test(name);
+
+/** Decodes the next piece of a file. Without bytes, it ends the file. */
+export type Decoder = (bytes?: Uint8Array) => string;
+
+/**
+ * Creates the decoder of one file. For bytes that the encoding does not have, a strict one throws a
+ * `TypeError`, and another gives U+FFFD.
+ */
+export function createDecoder(encoding: string | undefined, isStrict: boolean): Decoder {
+  let decoder: ReturnType<typeof iconv.getDecoder> | undefined;
+  let isAtStart = true;
+  return (bytes) => {
+    if (bytes === undefined) return decoder?.end() ?? '';
+    const stripBOM = isAtStart;
+    isAtStart = false;
+    // The UTF-8 of a file that is ASCII so far is copied, which is five times as fast.
+    if (decoder === undefined && encoding === undefined && isAscii(bytes))
+      return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).toString('latin1');
+    decoder ??= loadLibrary().getDecoder(
+      (stripBOM ? markedEncodingOf(bytes) : undefined) ?? encoding ?? 'utf-8',
+      { fatal: isStrict, stripBOM },
+    );
+    return decoder.write(bytes);
+  };
 }
 
 /**
- * Guesses a text's encoding from its first two bytes: a byte order mark, or an ASCII character,
- * which has a zero byte in UTF-16.
+ * Decodes a whole file, with U+FFFD for wrong bytes. That suits code, which Node reads so, and what
+ * is only shown or is checked anyway.
  */
-export function encodingOf([first, second]: Uint8Array): 'utf-8' | 'utf-16le' | 'utf-16be' {
-  if ((first === 0xff && second === 0xfe) || second === 0) return 'utf-16le';
-  return (first === 0xfe && second === 0xff) || first === 0 ? 'utf-16be' : 'utf-8';
+export function decodeText(bytes: Uint8Array, encoding?: string): string {
+  const decode = createDecoder(encoding, false);
+  return decode(bytes) + decode();
+}
+
+/** Decodes a file of settings, such as a tokenizer. Throws `code` if it has wrong bytes or NULs. */
+export function decodeSettings(bytes: Uint8Array, path: string, code: ErrorCode): string {
+  const decode = createDecoder(undefined, true);
+  try {
+    const text = decode(bytes) + decode();
+    if (!text.includes('\0')) return text;
+  } catch (error) {
+    if (!(error instanceof TypeError)) throw error;
+  }
+  throw new LockstepError(
+    code,
+    `${path} is not text in UTF-8. Save it as UTF-8, or fetch it again.`,
+  );
+}
+
+/**
+ * The refusal of data that is not UTF-8, and for which no encoding was named. Its message ends with
+ * the advice to add `encoding`, and a program prints its whole command with that.
+ */
+export class EncodingError extends LockstepError {
+  readonly encoding: string;
+
+  constructor(sentence: UserMessage, encoding: string) {
+    super('data-invalid', sentence);
+    this.encoding = encoding;
+  }
 }

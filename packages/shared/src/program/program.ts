@@ -1,9 +1,11 @@
 import { setFlagsFromString } from 'node:v8';
 import { commandFor } from './command-for.ts';
+import { EncodingError } from './decode-text.ts';
 import { type ErrorCode, LockstepError } from './errors.ts';
 import { withManualPages } from './manual.ts';
 import { memoryError } from './memory.ts';
 import { outliveOutput } from './output.ts';
+import { shellWord } from './shell-word.ts';
 import { stackOf } from './stack.ts';
 
 /** Exit code after a bug of Lockstep. */
@@ -32,6 +34,15 @@ function setInterruptBudget(bytes: number): void {
   if (process.versions.node.startsWith('20.')) setFlagsFromString(`--interrupt-budget=${bytes}`);
 }
 
+/** What only the program can add to the message of an error. */
+function adviceAfter(name: string, error: LockstepError): string {
+  if (error instanceof EncodingError) {
+    const words = [...process.argv.slice(2), '--encoding', error.encoding].map(shellWord);
+    return ` The command is then: ${commandFor(name === 'worker' ? name : 'coordinator')} ${words.join(' ')}`;
+  }
+  return examined.includes(error.code) ? ` ${doctor()} says what this machine can train with.` : '';
+}
+
 /**
  * Runs a program and returns its exit code. Prints one sentence for a LockstepError, and a stack
  * for a bug; `record` gets the same text.
@@ -52,10 +63,7 @@ export async function runProgram(
   } catch (thrown) {
     const error = memoryError(thrown) ?? thrown;
     if (error instanceof LockstepError) {
-      const more = examined.includes(error.code)
-        ? ` ${doctor()} says what this machine can train with.`
-        : '';
-      logLine(`${name}: ${withManualPages(error.message)}${more}\n`);
+      logLine(`${name}: ${withManualPages(error.message)}${adviceAfter(name, error)}\n`);
       return error.exitCode;
     }
     logLine(

@@ -1,7 +1,25 @@
-/** Options on how a table is read, which the coordinator and a worker with --data both take. */
+/** Options on how tables and texts are read, which the coordinator and a worker with --data both take. */
+import { isEncoding } from './decode-text.ts';
+import { LockstepError } from './errors.ts';
 import { choice, matching, type OptionTable, text } from './option-table.ts';
 
+function encodingName(flag: string, value: unknown): string {
+  const name = text(flag, value);
+  if (isEncoding(name)) return name;
+  throw new LockstepError(
+    'usage',
+    `${flag} takes the name of an encoding, such as utf-8, windows-1252, windows-1250, windows-1251, cp932, gbk or utf-16le, not '${name}'.`,
+  );
+}
+
 export const tableOptions = {
+  encoding: {
+    defaultDescription: 'utf-8',
+    describe:
+      'Encoding of the tables, texts, chats and labels that have no byte-order mark, such as windows-1252 or cp932',
+    placeholder: 'NAME',
+    check: encodingName,
+  },
   columns: {
     defaultDescription: 'by what their cells hold',
     describe:

@@ -145,7 +145,16 @@ function dataFlagsOf(options: Options) {
   const { data, pictureSize, fields, holdOut, folders, tokenizer, columns, sheet, decimal } =
     options;
   const table = { columns, sheet, decimal };
-  return { path: data!, pictureSize, fields, holdOut, folders, tokenizer, table };
+  return {
+    path: data!,
+    pictureSize,
+    fields,
+    holdOut,
+    folders,
+    tokenizer,
+    encoding: options.encoding,
+    table,
+  };
 }
 
 async function openHere(options: Options, log: Logger) {

@@ -74,6 +74,7 @@ export const optionTable = {
     check: text,
   },
   columns: { ...tableOptions.columns, describe: "With --data: the coordinator's --columns" },
+  encoding: { ...tableOptions.encoding, describe: "With --data: the coordinator's --encoding" },
   sheet: { ...tableOptions.sheet, describe: "With --data: the coordinator's --sheet" },
   decimal: { ...tableOptions.decimal, describe: "With --data: the coordinator's --decimal" },
   tokenizer: {

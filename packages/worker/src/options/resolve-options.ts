@@ -36,6 +36,7 @@ const groups: readonly HelpGroup<keyof Options>[] = [
       'pictureSize',
       'fields',
       'columns',
+      'encoding',
       'sheet',
       'decimal',
       'tokenizer',
@@ -71,6 +72,7 @@ const replacedOptions = ['pictureSize', 'fields', 'holdOut', 'folders'] as const
 const readingOptions = [
   ...replacedOptions,
   'columns',
+  'encoding',
   'sheet',
   'decimal',
   'tokenizer',

@@ -22,6 +22,7 @@ import {
   type ResultFiles,
   silentLogger,
   systemErrorCode,
+  tableOptions,
   type ValuesOf,
   whole,
 } from '@lockstep/shared';
@@ -56,6 +57,10 @@ const evaluateTable = {
     defaultDescription: 'where the run had it',
     describe:
       'Where the data of the run is now, if it has moved. Or other samples, for the evaluations of the recipe; for image-to-image models, other pairs',
+  },
+  encoding: {
+    ...tableOptions.encoding,
+    describe: "Encoding of other samples in --data. The run's own data keeps the one that it has",
   },
   ...pairTable,
   ...tileTable,
@@ -117,7 +122,12 @@ export async function evaluate(argv: readonly string[]): Promise<number> {
     const ofKind = await scorer?.evaluate?.({ ...context, inProcess }, flags);
     const { results, page, summary } =
       (inProcess === undefined
-        ? await withRecipeEvaluations(ofKind, task, flags, otherData)
+        ? await withRecipeEvaluations(
+            ofKind,
+            task,
+            flags,
+            otherData === undefined ? undefined : { path: otherData, encoding: options.encoding },
+          )
         : ofKind) ?? refuseCommand(run, kind?.name);
     for (const line of summary) log.info(line);
     if (page.notice !== undefined) log.warn(page.notice);

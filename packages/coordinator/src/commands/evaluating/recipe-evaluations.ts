@@ -52,7 +52,7 @@ export async function withRecipeEvaluations(
   ofSamples: Evaluation | undefined,
   task: CommandTask,
   flags: { readonly count?: number },
-  otherData: string | undefined,
+  otherData: OtherData | undefined,
 ): Promise<Evaluation | undefined> {
   const { run, context } = task;
   if (!run.recipe.evaluations?.length) return ofSamples;
@@ -80,6 +80,9 @@ export async function withRecipeEvaluations(
     summary: [...summary, ...scored.map(summarize)],
   };
 }
+
+/** `--data` and `--encoding`, if they name other samples than the run's. */
+type OtherData = Parameters<typeof planOtherData>[1];
 
 /** The data of each evaluation that is computed, by its index in the recipe. */
 type Splits = readonly (readonly [index: number, request: PlanRequest])[];
@@ -120,7 +123,7 @@ async function opensTestSplit(request: PlanRequest): Promise<boolean> {
 /** Evaluations of the training split read other data only if the recipe has no others. */
 async function findOtherSplits(
   { prepared, path: runDir, checkpoint }: TrainedRun,
-  path: string,
+  other: OtherData,
 ): Promise<Splits> {
   const { recipe, plan, dataset } = prepared;
   const fields = [
@@ -133,12 +136,12 @@ async function findOtherSplits(
   const own = { runDir, step: checkpoint.cursor.step, recipe: plan.recipeFile };
   const request = await planOtherData(
     plan.request,
-    path,
+    other,
     Object.fromEntries(classOrder),
     async () => (await readWithData(own)) !== undefined,
   );
-  await checkUnlearned(request, path, plan.dataDecisions);
-  await checkNoCopy(request, path, own);
+  await checkUnlearned(request, other.path, plan.dataDecisions);
+  await checkNoCopy(request, other.path, own);
   const all = [...recipe.evaluations!.entries()];
   const ofTests = all.filter(([, { split }]) => split !== 'train');
   return (ofTests.length > 0 ? ofTests : all).map(([index]) => [index, request]);

@@ -70,6 +70,7 @@ const shared = [
   'fields',
   'target',
   'columns',
+  'encoding',
   'sheet',
   'decimal',
 ] as const;

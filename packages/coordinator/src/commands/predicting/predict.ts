@@ -72,6 +72,11 @@ const predictTable = {
   },
   ...imageTable,
   ...trainedRunTable,
+  encoding: {
+    ...tableOptions.encoding,
+    describe:
+      'Encoding of the table, unless it has a byte-order mark. That of the training data does not apply',
+  },
   sheet: tableOptions.sheet,
   backend: { ...samplingTable.backend, defaultDescription: 'the fastest that works' },
   logLevel: samplingTable.logLevel,
@@ -98,7 +103,7 @@ const usage = {
 
 export async function predict(argv: readonly string[]): Promise<number> {
   const options = await readOptions(argv, predictTable, usage);
-  const { data, to, reverse, sheet, backend, logLevel, runDir, step, recipe } = options;
+  const { data, to, reverse, encoding, sheet, backend, logLevel, runDir, step, recipe } = options;
   if (data === undefined)
     throw new LockstepError(
       'usage',
@@ -116,7 +121,7 @@ export async function predict(argv: readonly string[]): Promise<number> {
         'usage',
         `${flagOf(name)} is for models that translate images. Drop it.`,
       );
-  const table = await task.source.open(data, sheet);
+  const table = await task.source.open(data, { sheet, encoding });
   if (to !== undefined && (await realpath(to).catch(() => undefined)) === (await realpath(data)))
     throw new LockstepError('usage', `--to ${to} would overwrite the data. Give another file.`);
   const results = openResultFiles({ flag: '--to', log });

@@ -97,6 +97,7 @@ const readingOptions = [
   'captions',
   'fields',
   'columns',
+  'encoding',
   'sheet',
   'decimal',
 ] as const;

@@ -81,7 +81,14 @@ export type DataFlags = TableFlags &
   Pick<Options, 'data' | 'include' | 'exclude' | 'folders' | 'splits' | 'holdOut' | 'labels'> &
   Pick<
     Options,
-    'captions' | 'skipUnusable' | 'groupBy' | 'fields' | 'pictureSize' | 'tokenizer' | 'epsilon'
+    | 'captions'
+    | 'encoding'
+    | 'skipUnusable'
+    | 'groupBy'
+    | 'fields'
+    | 'pictureSize'
+    | 'tokenizer'
+    | 'epsilon'
   >;
 
 /**
@@ -116,6 +123,7 @@ export function requestOf(
     splits,
     labels,
     captions,
+    encoding: options.encoding,
     groupBy: options.groupBy,
     skipUnusable: options.skipUnusable,
     stored,

@@ -17,8 +17,10 @@ export const textReader: Reader<TextSpec, FoundSplits> = {
       );
     return inferText(textsOfSplit(found, 'train'), request);
   },
-  withTestSplit: (spec, { found, spec: { fields } }) =>
-    withTestFormats(spec, found, (texts) => inferFormats(texts.paths, fieldIn(texts, fields).from)),
+  withTestSplit: (spec, { found, spec: { fields } }, { encoding }) =>
+    withTestFormats(spec, found, (texts) =>
+      inferFormats(texts.paths, encoding, fieldIn(texts, fields).from),
+    ),
   async open(spec, plan, opening) {
     const texts = textsOfSplit(plan.found, splitOnDisk(plan));
     return { ...(await openText(spec, texts, readOptionsOf(plan), opening)), paths: texts.paths };

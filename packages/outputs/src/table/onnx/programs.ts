@@ -15,15 +15,20 @@ export const tablePrograms = (answer: string): Record<string, string> => ({
   'read_table.py': readTableProgram(),
   'predict.py': `# Predicts for the rows of a table, as 'coordinator predict' does. read_table.py beside it reads the cells.
 #   pip install onnxruntime && python predict.py new.csv
-import csv, json, pathlib, sys
+import argparse, csv, json, pathlib, sys
 import numpy, onnxruntime
 from read_table import read_inputs
+
+parser = argparse.ArgumentParser()
+parser.add_argument("table")
+parser.add_argument("--encoding", help="of a table that is not UTF-8 and has no byte-order mark, such as windows-1252")
+arguments = parser.parse_args()
 
 session = onnxruntime.InferenceSession(pathlib.Path(__file__).parent / "model.onnx")
 ${answer}
 
 metadata = session.get_modelmeta().custom_metadata_map
-columns = read_inputs(sys.argv[1], json.loads(metadata["table"]), json.loads(metadata["classes"]))
+columns = read_inputs(arguments.table, json.loads(metadata["table"]), json.loads(metadata["classes"]), arguments.encoding)
 types = {"tensor(string)": object, "tensor(double)": "float64", "tensor(float)": "float32", "tensor(int32)": "int32"}
 outputs = session.run(None, {each.name: numpy.array(columns[each.name], types[each.type]) for each in session.get_inputs()})
 sys.stdout.reconfigure(encoding="utf-8")

@@ -1,6 +1,6 @@
 # Reads a table as Lockstep does, by the schema in the metadata "table" of model.onnx.
 # Parquet needs pyarrow, and workbooks need openpyxl.
-import datetime, gzip, json, math, re, sys, unicodedata
+import codecs, datetime, gzip, json, math, re, shlex, sys, unicodedata
 
 MISSING_NUMBER = re.compile(r"(\?|[-–—]+|\.+|:|n[./]?a\.?|nan|null|none|\\n|<na>|#[^\W\d_]\S*)?", re.I)
 MISSING_WORD = re.compile(r"(\?|#N/A)?")
@@ -8,9 +8,9 @@ normalized = lambda cell: unicodedata.normalize("NFKC", cell)
 match = lambda pattern, text: re.fullmatch(pattern, text, re.I | re.A)
 
 
-def read_inputs(path, schema, classes):
+def read_inputs(path, schema, classes, encoding=None):
     """The values of each input: numbers, dates in seconds since 1970, or names of categories."""
-    separator, positions, rows = find_table(path, schema)
+    separator, positions, rows = find_table(path, schema, encoding)
     marks = decimal_marks(rows, separator, schema)
     inputs = {}
     for (name, column), position in zip(schema["inputs"].items(), positions):
@@ -34,12 +34,12 @@ def read_inputs(path, schema, classes):
 
 # Files and rows
 
-def find_table(path, schema):
+def find_table(path, schema, encoding):
     """The separator, the position of each input's column, and the rows below titles, names and units."""
     wanted = [column["name"] for column in schema["inputs"].values()]
     every = schema.get("columns", [])
     lacking = wanted
-    for separator, rows in readings(path, schema):
+    for separator, rows in readings(path, schema, encoding):
         rows = [row for row in rows if any(cell not in ("", "\x1a") for cell in row)]
         widths = [max(at + 1 for at, cell in enumerate(row) if cell) for row in rows[:100]]
         for at, (row, width) in enumerate(zip(rows, widths)):
@@ -81,27 +81,45 @@ def without_units(rows):
     return rows[1:] if filled and all(map(is_unit, filled)) else rows
 
 
-def readings(path, schema):
+def readings(path, schema, encoding):
     """Yields each way to read a file as rows of cells, with its separator."""
     if path.lower().endswith(".parquet"):
         yield None, parquet_rows(path)
     elif path.lower().endswith(".xlsx"):
         yield None, sheet_rows(path, schema.get("sheet"))
     else:
-        text = text_of(path)
+        text = text_of(path, encoding)
         for separator in dict.fromkeys([schema.get("separator", ","), "\t", ";", "|", ",", " "]):
             yield separator, split_rows(text, separator)
 
 
-def text_of(path):
+MARKS = [(codecs.BOM_UTF8, "utf-8-sig"), (codecs.BOM_UTF32_LE, "utf-32"), (codecs.BOM_UTF32_BE, "utf-32"), (codecs.BOM_UTF16_LE, "utf-16"), (codecs.BOM_UTF16_BE, "utf-16")]
+# As in browsers, these names stand for the larger encodings that Windows writes under them.
+WINDOWS_FORMS = {"iso8859-1": "cp1252", "iso8859-9": "cp1254", "shift_jis": "cp932", "gb2312": "gbk", "euc_kr": "cp949"}
+
+
+def text_of(path, encoding):
     with open(path, "rb") as file:
         data = file.read()
     if data[:2] == b"\x1f\x8b":
         data = gzip.decompress(data)
+    marked = next((name for mark, name in MARKS if data.startswith(mark)), None)
     try:
-        text = data.decode("utf-16" if data[:2] in (b"\xff\xfe", b"\xfe\xff") else "utf-8-sig")
-    except UnicodeDecodeError:
-        text = data.decode("cp1252", "replace")
+        name = codecs.lookup(marked or encoding or "utf-8").name
+        text = data.decode(WINDOWS_FORMS.get(name, name))
+    except LookupError:
+        sys.exit(f"--encoding takes the name of an encoding, such as windows-1252 or cp932, not {encoding!r}.")
+    except UnicodeDecodeError as error:
+        line = data.count(b"\n", 0, error.start) + 1
+        if marked or encoding:
+            sys.exit(f"{path}: line {line} is not valid {marked or encoding}. Name the encoding that it was saved in, or save it again as UTF-8.")
+        if b"\0" not in data:
+            shown = data.split(b"\n")[line - 1].decode("cp1252", "replace").strip()[:200]
+            sys.exit(f"{path}: line {line} is not UTF-8. In Windows-1252, which Excel writes in Western Europe and the Americas, it reads {shown!r}."
+                     f" If that is wrong, name another encoding. Otherwise: python {shlex.join(sys.argv)} --encoding windows-1252")
+        text = "\0"
+    if "\0" in text:
+        sys.exit(f"{path} has NUL bytes. If it is UTF-16 without a byte-order mark, add --encoding utf-16le.")
     return re.sub(r"\r\n?", "\n", text) + "\n"
 
 

@@ -1,0 +1,80 @@
+/** The encodings in which a stored run reads its own tables and texts. */
+import { EncodingError } from '@lockstep/shared';
+import type { DataRequest } from '../common/data-request.ts';
+import { isParquet, isWorkbook } from '../common/file-kinds.ts';
+import type { Listings } from '../common/listings.ts';
+import { asRefusal } from '../common/refuse-data.ts';
+import { checkText } from '../common/text-reader.ts';
+import { loadCsv } from '../rows/csv-table.ts';
+import type { TableFormat } from '../specs/rows.ts';
+import { findFiles } from './find-files.ts';
+import type { SplitFiles } from './found.ts';
+import { findGuessed, inferFilesAt } from './infer-spec.ts';
+import type { DatasetSpec } from './spec.ts';
+import type { StoredData } from './stored-data.ts';
+
+/** Undefined stands for UTF-8. */
+export interface Encodings {
+  readonly train: string | undefined;
+  readonly test: string | undefined;
+}
+
+/** Those of a run's spec, or else of its options. Throws `data-invalid` or `disk`. */
+export async function encodingsOfRun(
+  { spec, lacksEncoding }: StoredData,
+  request: DataRequest,
+  listings: Listings,
+): Promise<Encodings> {
+  if (!lacksEncoding) {
+    const encoding = (spec && encodingOf(spec)) ?? request.encoding;
+    return { train: encoding, test: encoding };
+  }
+  const found =
+    (spec && (await findFiles(spec, request, listings))) ??
+    (await findGuessed(await inferFilesAt(request, listings), request, listings));
+  if (found.kind !== 'splits') return { train: undefined, test: undefined };
+  return {
+    train: await unstoredEncodingOf(found.train),
+    test: 'refusal' in found.test ? undefined : await unstoredEncodingOf(found.test),
+  };
+}
+
+/**
+ * A run that `lacksEncoding` has read a file that is not UTF-8 in the encoding that its refusal now
+ * advises. The SHA-256 of its data shows whether the file is still the same.
+ */
+async function unstoredEncodingOf({ format, paths }: SplitFiles): Promise<string | undefined> {
+  const [path] = paths;
+  if (path === undefined || isParquet(path) || isWorkbook(path)) return undefined;
+  if (format !== 'table' && format !== 'text') return undefined;
+  // Of texts, which may be huge, only UTF-16 was read, and that shows at the start.
+  const reading = format === 'text' ? checkText(path, undefined, 1) : loadCsv(path, undefined);
+  const refusal = await reading.catch(asRefusal);
+  return refusal instanceof EncodingError ? refusal.encoding : undefined;
+}
+
+/** The encoding of a spec's training split. */
+export function encodingOf({ files, reader }: DatasetSpec): string | undefined {
+  if (files.kind === 'samples') return files.encoding;
+  if ('formats' in reader) return reader.formats[0]?.encoding;
+  return 'encoding' in reader ? reader.encoding : undefined;
+}
+
+/** The spec, with its tables and texts read in these encodings. */
+export function withEncodings(spec: DatasetSpec, { train, test }: Encodings): DatasetSpec {
+  const { reader } = spec;
+  if (reader.kind === 'table' || reader.kind === 'pixel-table') {
+    const ofTest = reader.test && { test: recoded(reader.test, test) };
+    return { ...spec, reader: { ...recoded(reader, train), ...ofTest } as typeof reader };
+  }
+  if (reader.kind !== 'text' && reader.kind !== 'chats') return spec;
+  const formats = reader.formats.map((format) => recoded(format, train));
+  const ofTest = reader.test && {
+    test: { ...reader.test, formats: reader.test.formats.map((format) => recoded(format, test)) },
+  };
+  return { ...spec, reader: { ...reader, formats, ...ofTest } };
+}
+
+function recoded<Format extends TableFormat>(format: Format, encoding: string | undefined): Format {
+  return format.encoding === encoding ? format : { ...format, encoding };
+}
