@@ -40,6 +40,8 @@ const texts = [
   'a:max',
   'pinsCudnnEngine',
   'sumsShardsOnGpu',
+  'cp1250',
+  'cp1251',
 ];
 const places = ['ipc://a', 'ipc://b', 'https://a/', 'https://b/', 's3://a', 's3://b'];
 

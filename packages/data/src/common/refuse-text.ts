@@ -52,10 +52,10 @@ export async function refuseText(
 }
 
 /** Refuses a file whose NULs are the upper halves of characters in UTF-16. */
-function checkNotUtf16(path: string, start: Uint8Array): void {
+export function checkNotUtf16(path: string, start: Uint8Array): void {
   const nulsAt = (parity: number): number =>
     start.filter((byte, at) => byte === 0 && at % 2 === parity).length;
-  if (nulsAt(0) + nulsAt(1) < 2) return;
+  if (nulsAt(0) + nulsAt(1) < 2 || markedEncodingOf(start) !== undefined) return;
   const encoding = nulsAt(0) > nulsAt(1) ? 'utf-16be' : 'utf-16le';
   const text = createDecoder(encoding, false)(start);
   if (/[^\P{Cc}\s]|\ufffd/u.test(text)) return;

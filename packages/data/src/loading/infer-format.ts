@@ -20,6 +20,8 @@ import {
 import { type Folder, foldersBelow, foldersIn } from '../common/folder.ts';
 import { refuseData } from '../common/refuse-data.ts';
 import { partIn, partOfFolder } from '../common/split-names.ts';
+import { readPart } from '../common/data-file.ts';
+import { checkNotUtf16 } from '../common/refuse-text.ts';
 import { isTextual, startOfText } from '../common/text-reader.ts';
 import { isTableInText } from '../rows/infer-tables-in-text.ts';
 import { holdsTexts } from '../text/infer-text.ts';
@@ -89,6 +91,8 @@ export async function guessFormat(search: Search): Promise<Format> {
   if (format !== undefined) return format;
   if (isTable(path) || isText(path)) return 'table';
   if (isFile && !isOtherFormat(path) && (await isTableInText(path, encoding))) return 'table';
+  if (isFile && !isOtherFormat(path) && encoding === undefined)
+    checkNotUtf16(path, readPart(path, Buffer.alloc(1024), 0));
   return refuseData(`${path}: this file is not a data set. ${adviceOn(path)}.`);
 }
 
