@@ -1,6 +1,6 @@
 /** Data in zip, tar and Parquet files, and archives that are refused. */
 import assert from 'node:assert/strict';
-import { mkdtemp, readdir, rename, rm } from 'node:fs/promises';
+import { mkdtemp, readdir, rename, rm, utimes } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, test } from 'node:test';
@@ -9,6 +9,7 @@ import { zipSync } from 'fflate';
 import { parquetWriteBuffer } from 'hyparquet-writer';
 import { PNG } from 'pngjs';
 import { Header, type HeaderData } from 'tar/header';
+import { checkMutations } from '../../../../test/support/mutations.ts';
 import { holdRenames } from '../../../shared/src/disk/testing.ts';
 import type { DataRequest } from '../common/data-request.ts';
 import { loadDataset } from '../plan-data.ts';
@@ -190,6 +191,29 @@ describe('data in archives', () => {
       await assert.rejects(open(name), refused(says));
       assert.deepEqual(await readdir(join(directory, '.cache/lockstep/unpacked')), []);
     });
+
+  test('a mutated zip or tar file is refused, or unpacks to the same files every time', async () => {
+    const files = { 'cats/1.png': png, 'dogs/1.png': png };
+    const valid = [
+      ['pets.zip', zip(files)],
+      ['pets.tar', tar(files)],
+    ] as const;
+    await writeFiles(directory, { 'nul.zip': zip({ 'a\0.png': png }) });
+    await assert.rejects(open('nul.zip'), refused(/is damaged: it has the name/));
+    let copies = 0;
+    for (const [name, archive] of valid)
+      await checkMutations(
+        [archive],
+        async (bytes) => {
+          // Another time of change keeps the cache from answering.
+          await writeFiles(directory, { [name]: bytes });
+          copies += 1;
+          await utimes(join(directory, name), copies, copies);
+          return samplesOf(await open(name));
+        },
+        { runs: 120 },
+      );
+  });
 });
 
 describe('an archive whose unpacked files a virus scanner holds', () => {

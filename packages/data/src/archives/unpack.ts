@@ -129,6 +129,8 @@ function createTarget(archive: string, folder: string, budget: Budget): Target &
       refuseData(
         `${archive} is not unpacked: it contains a path that leads outside the archive, ${JSON.stringify(name)}. Fetch the data from a source that you trust.`,
       );
+    if (name.includes('\0'))
+      refuseData(`${archive} is damaged: it has the name ${JSON.stringify(name)}. Fetch it again.`);
     return join(folder, ...parts);
   };
   return {

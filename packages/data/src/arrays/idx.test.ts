@@ -6,8 +6,7 @@ import { join } from 'node:path';
 import { after, describe, test } from 'node:test';
 import { gzipSync } from 'node:zlib';
 import { elementCount, LockstepError } from '@lockstep/shared';
-import fc from 'fast-check';
-import { scaleRuns } from '../../../../test/support/form.ts';
+import { checkMutations } from '../../../../test/support/mutations.ts';
 import {
   type DataFile,
   gunzipBounded,
@@ -223,23 +222,14 @@ describe('IDX files', () => {
     );
   });
 
-  test('arbitrary bytes either parse as one array or give a clear error', () => {
-    const property = fc.property(
-      fc.uint8Array({ maxLength: 40 }),
-      fc.constantFrom(1, 3),
-      fc.boolean(),
-      (tail, dimensions, honest) => {
-        const bytes = honest
-          ? Buffer.concat([idx([], new Uint8Array(0), 0x0800 | dimensions), tail])
-          : Buffer.from(tail);
-        try {
-          const { shape, offset } = readIdxHeader(residentFile('any', bytes), [dimensions]);
-          assert.equal(offset + elementCount(shape), bytes.length);
-        } catch (error) {
-          assert.ok(refused('any', /offset \d+: /)(error));
-        }
+  test('a mutated file is refused, or is one array', () =>
+    checkMutations(
+      [idx([3], new Uint8Array(3)), idx([2, 2, 3], new Uint8Array(12))],
+      (bytes) => {
+        const { shape, offset } = readIdxHeader(residentFile('any', bytes), [1, 3]);
+        assert.equal(offset + elementCount(shape), bytes.length);
+        return shape;
       },
-    );
-    fc.assert(property, { numRuns: scaleRuns(2000) });
-  });
+      { runs: 2000 },
+    ));
 });

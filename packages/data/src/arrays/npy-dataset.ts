@@ -3,8 +3,6 @@
  * training split.
  */
 import { basename, extname, join } from 'node:path';
-import { buffer } from 'node:stream/consumers';
-import type { Entry, ZipFile } from 'yauzl';
 import { elementCount, LockstepError } from '@lockstep/shared';
 import { adviceToRead } from '../common/cache.ts';
 import {
@@ -15,7 +13,7 @@ import {
   type StringArray,
   type UnusableField,
 } from '../common/dataset.ts';
-import { type DataFile, maximumResidentBytes, partOf, residentFile } from '../common/data-file.ts';
+import { type DataFile, maximumResidentBytes } from '../common/data-file.ts';
 import { fileDataset, withFiles } from '../common/file-dataset.ts';
 import { isNpy } from '../common/file-kinds.ts';
 import { refuseData, shortList } from '../common/refuse-data.ts';
@@ -26,6 +24,7 @@ import { type CountedColumn, joinClasses } from './class-arrays.ts';
 import { inRowOrder } from './fortran-order.ts';
 import { NoSamples, readNpyHeader } from './npy.ts';
 import { openNpyStrings } from './npy-strings.ts';
+import { type ArchivedArray, listArrays, openArrays, withChecksums } from './npz.ts';
 
 interface NamedArray {
   readonly name: string;
@@ -82,12 +81,12 @@ export async function openNpyFolder(
 
 export function openNpz(spec: ArraysSpec, path: string, split: Split): Promise<Dataset> {
   return withFiles([path], async (files) => {
-    const arrays = await openArchive(files[0]!);
+    const arrays = await listArrays(files[0]!);
     const names = [...arrays.keys()];
     const chosen = arraysOf(split, names, false);
     if (chosen.length === 0) noSplit(path, split, names, `Name arrays such as image_${split}`);
     const own = chosen.map((array) => [array, arrays.get(array.storedName)!] as const);
-    const dataset = datasetOf(`NumPy archive ${path}`, own, files, spec);
+    const dataset = await datasetOfArchives(`NumPy archive ${path}`, own, files, spec);
     // Read as one split, such an archive is other data, so its SHA-256 must differ.
     const wasOneSplit = chosen.length < names.length && !hasSplitEndings(names);
     return wasOneSplit ? distinguished(dataset, `the ${split} split`) : dataset;
@@ -117,9 +116,9 @@ export function openNpzFiles(
     noSplit(folder, split, names, 'Hold out a share of the samples: --hold-out 0.1');
   const paths = own.map((name) => join(folder, name));
   return withFiles(paths, async (files) => {
-    const arrays = new Map<string, readonly [NamedArray, DataFile]>();
+    const arrays = new Map<string, readonly [NamedArray, ArchivedArray]>();
     for (const file of files)
-      for (const [storedName, array] of await openArchive(file)) {
+      for (const [storedName, array] of await listArrays(file)) {
         // NumPy calls an array without a name arr_0.
         const name =
           storedName === 'arr_0'
@@ -131,8 +130,20 @@ export function openNpzFiles(
           );
         arrays.set(name, [{ name, storedName: name }, array]);
       }
-    return datasetOf(`NumPy archives in ${folder}`, [...arrays.values()], files, spec);
+    return datasetOfArchives(`NumPy archives in ${folder}`, [...arrays.values()], files, spec);
   });
+}
+
+async function datasetOfArchives(
+  source: string,
+  arrays: readonly (readonly [NamedArray, ArchivedArray])[],
+  files: readonly DataFile[],
+  spec: ArraysSpec,
+): Promise<Dataset> {
+  const archived = arrays.map(([, array]) => array);
+  const opened = await openArrays(archived);
+  const named = arrays.map(([name], index) => [name, opened[index]!] as const);
+  return withChecksums(datasetOf(source, named, files, spec), archived, opened);
 }
 
 const nameOf = (path: string): string => basename(path).replace(/\.npy$/i, '');
@@ -242,46 +253,4 @@ function warnOfUnread(
     chosen === undefined ? '' : ' --fields image=NAME chooses among arrays of equal length.';
   const summary = `Only the ${count} samples of ${nameInFile(field)} are read, and not those of ${shortList(unread.map((each) => nameInFile(each.field)))}.${choice} If each array is a class, join them: numpy.savez('data.npz', ${field.dtype === 'uint8' ? 'image' : 'x'}=numpy.concatenate(ARRAYS), label=numpy.repeat(range(len(ARRAYS)), [len(x) for x in ARRAYS])).`;
   return [{ topic: 'arrays', isWarning: true, summary }];
-}
-
-const maximumArrays = 64;
-/** The number by which a zip archive marks entries without compression. */
-const stored = 0;
-
-/**
- * Opens the arrays of an archive: a map by their names, without .npy, in the order of the archive.
- * Throws `data-invalid`.
- */
-async function openArchive(archive: DataFile): Promise<Map<string, DataFile>> {
-  const arrays = new Map<string, DataFile>();
-  let zip: ZipFile | undefined;
-  try {
-    // Imported here, since few data sets need it.
-    const { openPromise } = await import('yauzl');
-    zip = await openPromise(archive.path, { lazyEntries: true, autoClose: false });
-    for await (const entry of zip.eachEntry()) {
-      if (arrays.size === maximumArrays)
-        throw new Error(`the archive has more than ${maximumArrays} arrays, which is the limit`);
-      arrays.set(entry.fileName.replace(/\.npy$/i, ''), await arrayIn(archive, zip, entry));
-    }
-    return arrays;
-  } catch (cause) {
-    const problem = `${archive.path} cannot be used: ${(cause as Error).message}. Save it again with numpy.savez.`;
-    return refuseData(problem, cause);
-  } finally {
-    zip?.close();
-  }
-}
-
-async function arrayIn(archive: DataFile, zip: ZipFile, entry: Entry): Promise<DataFile> {
-  const path = `${archive.path}, ${entry.fileName}`;
-  if (entry.compressionMethod === stored && !entry.isEncrypted()) {
-    const { fileDataStart } = await zip.readLocalFileHeaderPromise(entry, { minimal: true });
-    return partOf(archive, path, fileDataStart, entry.uncompressedSize);
-  }
-  if (entry.uncompressedSize > maximumResidentBytes)
-    throw new Error(
-      `${entry.fileName} is compressed, and with ${entry.uncompressedSize} bytes too large to unpack in memory (at most ${maximumResidentBytes}); numpy.savez stores arrays uncompressed`,
-    );
-  return residentFile(path, await buffer(await zip.openReadStreamPromise(entry)));
 }

@@ -3,24 +3,27 @@
  * and files that are damaged.
  */
 import assert from 'node:assert/strict';
+import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, test } from 'node:test';
 import { fileURLToPath } from 'node:url';
 import { LockstepError } from '@lockstep/shared';
-import { scaleRuns } from '../../../../test/support/form.ts';
+import { checkMutations } from '../../../../test/support/mutations.ts';
 import { residentFile } from '../common/data-file.ts';
 import type { Dataset } from '../common/dataset.ts';
+import { createFolders } from '../loading/testing.ts';
 import { loadDataset } from '../plan-data.ts';
-import { refused, valuesOf } from '../testing.ts';
+import { npy, refused, valuesOf } from '../testing.ts';
 import { readNpyHeader } from './npy.ts';
-import fc from 'fast-check';
 
 const fixtures = fileURLToPath(new URL('../../../../test/fixtures/data', import.meta.url));
+const folderOf = await createFolders();
 const open = (name: string): Promise<Dataset> =>
   loadDataset({ path: join(fixtures, name), split: 'train' });
 
 const good: readonly [file: string, dtype: string, shape: number[], values: number[]][] = [
   ['f8-version1.npy', 'float32', [2], [0.1, -2.5, 1e30, 3].map(Math.fround)],
+  ['f2.npy', 'float32', [], [0, 1, 2]],
   ['version2.npy', 'float32', [2], [0, 1, 2, 3, 4, 5]],
   ['version3.npy', 'uint8', [2], [0, 1, 2, 3, 4, 5]],
   ['i8.npy', 'int32', [], [3, -4, 2 ** 31 - 1]],
@@ -31,7 +34,6 @@ const good: readonly [file: string, dtype: string, shape: number[], values: numb
 ];
 
 const bad: readonly [file: string, says: RegExp][] = [
-  ['f2.npy', /its dtype is '<f2'; b1, u1, .* can be read\. Save x\.astype\('float32'\)/],
   ['structured.npy', /its header has no numeric dtype \(structured arrays/],
   ['scalar.npy', /the array is a scalar, and needs a first axis/],
 ];
@@ -97,35 +99,32 @@ describe('NumPy files', () => {
     );
   });
 
-  test('arbitrary bytes after the magic either parse or give a clear error', () => {
-    const magic = Buffer.from('\x93NUMPY', 'latin1');
-    const text = fc.constantFrom(
-      "{'descr': '<f4', 'fortran_order': False, 'shape': (2, 3), }\n",
-      "{'descr': '|u1', 'fortran_order': False, 'shape': (), }\n",
-      "{'descr': '<i8', 'shape': (99999999999999999999,), 'fortran_order': False}",
-      "{'descr': '<f4', 'fortran_order': False, 'shape': (0, 3), }",
-      "{'descr': '__proto__', 'fortran_order': False, 'shape': (2,), }",
-    );
-    const property = fc.property(
-      fc.uint8Array({ maxLength: 60 }),
-      fc.nat({ max: 4 }),
-      text,
-      fc.boolean(),
-      (tail, version, header, honest) => {
-        const length = Buffer.from([header.length, 0]);
-        const start = honest
-          ? Buffer.concat([Buffer.from([version, 0]), length, Buffer.from(header)])
-          : Buffer.alloc(0);
-        try {
-          const file = residentFile('any.npy', Buffer.concat([magic, start, tail]));
-          const { shape, offset } = readNpyHeader(file);
-          assert.ok(offset < file.size && shape.every((size) => size > 0));
-        } catch (error) {
-          assert.ok(error instanceof LockstepError, String(error));
-          assert.match(error.message, /^any\.npy/);
-        }
+  test('a mutated file is refused, or gives one result', () => {
+    const valid = good.map(([name]) => readFileSync(join(fixtures, name)));
+    return checkMutations(
+      valid,
+      (bytes) => {
+        const file = residentFile('any.npy', bytes);
+        const { shape, offset, dtype } = readNpyHeader(file, true);
+        assert.ok(offset < file.size && shape.every((size) => size > 0));
+        return [shape, offset, dtype];
       },
+      { runs: 2000 },
     );
-    fc.assert(property, { numRuns: scaleRuns(2000) });
+  });
+
+  test('reads float16 exactly, in both byte orders, and names the types that it reads', async () => {
+    const bits = Buffer.from(Uint16Array.of(0x3d00, 0xfbff, 1).buffer);
+    const folder = await folderOf({
+      'little.npy': npy('<f2', [3], bits),
+      'big.npy': npy('>f2', [3], Buffer.from(bits).swap16()),
+    });
+    const dataset = await loadDataset({ path: folder, split: 'train' });
+    for (const name of ['little', 'big'])
+      assert.deepEqual(valuesOf(dataset, name), [1.25, -65_504, 2 ** -24]);
+    assert.throws(
+      () => readNpyHeader(residentFile('x.npy', npy('<c8', [1], new Float32Array(2)))),
+      refused(/its dtype is '<c8'; b1, u1, .* can be read\. Save x\.astype\('float32'\)/),
+    );
   });
 });

@@ -2,7 +2,7 @@
  * Reads headers of NumPy's array files, versions 1 to 3:
  * https://numpy.org/doc/stable/reference/generated/numpy.lib.format.html
  */
-import { type DataType, elementCount, LockstepError } from '@lockstep/shared';
+import { type DataType, elementCount, float16Table, LockstepError } from '@lockstep/shared';
 import type { DataFile } from '../common/data-file.ts';
 import type { StoredAs } from '../common/file-dataset.ts';
 import { maximumFortranBytes } from './fortran-order.ts';
@@ -47,6 +47,7 @@ const types: Readonly<Record<string, ElementType>> = {
   i4: { dtype: 'int32', get: (view, at, little) => view.getInt32(at, little) },
   u8: { dtype: 'int32', get: (view, at, little) => Number(view.getBigUint64(at, little)) },
   i8: { dtype: 'int32', get: (view, at, little) => Number(view.getBigInt64(at, little)) },
+  f2: { dtype: 'float32', get: (view, at, little) => float16Table()[view.getUint16(at, little)]! },
   f4: { dtype: 'float32', get: (view, at, little) => view.getFloat32(at, little) },
   f8: { dtype: 'float32', get: (view, at, little) => view.getFloat64(at, little) },
 };

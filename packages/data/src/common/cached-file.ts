@@ -40,8 +40,17 @@ export function openCached(path: string, stamp: string): DataFile | undefined {
   }
 }
 
+/** A file is flushed, unless it has checksums, which show what a power cut has left of it. */
+interface Finishing {
+  readonly hasChecksums?: boolean;
+}
+
 /** Writes one of many files, and leaves the tidying to the caller. Returns whether it could. */
-export function writeCached(path: string, pieces: Iterable<Uint8Array>): boolean {
+export function writeCached(
+  path: string,
+  pieces: Iterable<Uint8Array>,
+  finishing?: Finishing,
+): boolean {
   const file = createUnfinishedFile(path, makeCacheFolder);
   try {
     let size = 0;
@@ -49,7 +58,7 @@ export function writeCached(path: string, pieces: Iterable<Uint8Array>): boolean
       file.write(piece, size);
       size += piece.length;
     }
-    file.finish(size);
+    file.finish(size, finishing);
     return true;
   } catch {
     if (file.isOpen()) file.discard();
@@ -133,7 +142,7 @@ interface UnfinishedFile {
   readonly isOpen: () => boolean;
   readonly write: (bytes: Uint8Array, position: number) => void;
   /** Cuts the file to `size` bytes, and gives it its name. */
-  readonly finish: (size: number) => void;
+  readonly finish: (size: number, finishing?: Finishing) => void;
   readonly discard: () => void;
 }
 
@@ -158,9 +167,9 @@ function createUnfinishedFile(path: string, prepareFolder = tidyCacheFolder): Un
       for (let at = 0; at < bytes.length;)
         at += writeSync(descriptor, bytes, at, bytes.length - at, position + at);
     },
-    finish(size) {
+    finish(size, finishing) {
       ftruncateSync(descriptor!, size);
-      fsyncSync(descriptor!);
+      if (finishing?.hasChecksums !== true) fsyncSync(descriptor!);
       close();
       renamePatientlySync(unfinished, path);
     },

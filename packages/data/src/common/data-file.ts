@@ -121,16 +121,20 @@ export function openByPosition(path: string, size: number, stamp: string): DataF
   return { path, size, isResident: false, stamp, read, close: () => closeSync(descriptor) };
 }
 
+/** Reads all of a file. Each piece is valid until the next one is read. */
+export function* piecesOf(file: DataFile): Generator<Uint8Array> {
+  const buffer = new Uint8Array(Math.min(hashedBytes, file.size));
+  for (let position = 0; position < file.size; position += hashedBytes) {
+    const piece = buffer.subarray(0, file.size - position);
+    file.read(position, piece);
+    yield piece;
+  }
+}
+
 /** The SHA-256 of the content of several files, one after the other. */
 export function sha256Of(files: Iterable<DataFile>): string {
   const hash = createHash('sha256');
-  const chunk = new Uint8Array(hashedBytes);
-  for (const file of files)
-    for (let position = 0; position < file.size; position += hashedBytes) {
-      const part = chunk.subarray(0, file.size - position);
-      file.read(position, part);
-      hash.update(part);
-    }
+  for (const file of files) for (const piece of piecesOf(file)) hash.update(piece);
   return hash.digest('hex');
 }
 

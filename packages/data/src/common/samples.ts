@@ -320,8 +320,8 @@ function distinct(inputs: readonly DataInput[]): DataInput[] {
 }
 
 /**
- * Returns a warning if images are nearly black: their pixels may go from 0 to 1, or have 12 of 16
- * bits. Looks at 16 of them.
+ * Returns a warning if images are nearly black: their pixels may go from 0 to 1. Looks at 16 of
+ * them.
  */
 export function darkImages(
   inputs: readonly DataInput[],
@@ -341,7 +341,7 @@ export function darkImages(
     const brightest = samples.reduce((most, level) => Math.max(most, level), 0);
     // Images that are all black cannot be scaled.
     if (brightest === 0 || brightest > 16) continue;
-    return `The images in field '${fieldOf(input, dataset)!.name}' are nearly black: of ${count}, the brightest pixel has ${brightest} of 255. Scale pixels that go from 0 to 1, or that have 12 of 16 bits, and save them again.`;
+    return `The images in field '${fieldOf(input, dataset)!.name}' are nearly black: of ${count}, the brightest pixel has ${brightest} of 255. Scale pixels that go from 0 to 1, and save them again.`;
   }
   return undefined;
 }

@@ -24,8 +24,8 @@ export interface Vocabulary {
 }
 
 /**
- * The most words in the vocabulary, and the most letters of all of them together, since they travel
- * in the header of a message.
+ * The most words in the vocabulary, and the most letters of all of them together, since every
+ * worker and export gets them.
  */
 const mostDifferent = 5000;
 const mostLetters = 20_000;

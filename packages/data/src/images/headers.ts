@@ -5,7 +5,7 @@ import type { Listings } from '../common/listings.ts';
 import { collecting } from '../common/unusable-files.ts';
 import type { SampleSet } from '../layouts/sample-set.ts';
 import type { Extent } from './formats/format.ts';
-import { type FileHeader, isAnimated, imageHeader, wholeHeader } from './images.ts';
+import { type FileHeader, isAnimated, imageHeader, isTurnedPng, wholeHeader } from './images.ts';
 
 /** The facts about all images that a reader needs before it decodes one. Plain JSON. */
 export interface HeaderSummary {
@@ -16,6 +16,7 @@ export interface HeaderSummary {
   readonly formats: readonly string[];
   /** The number of images that are animations. */
   readonly animated: number;
+  readonly hasTurnedPng: boolean;
 }
 
 export interface ImageFile extends FileHeader {
@@ -33,8 +34,13 @@ export function readHeaders(
 ): ImageFile[] {
   const read = ({ path, size }: ListedFile): ImageFile => {
     const first = readStart(path);
-    const header = imageHeader(path, first) ?? wholeHeader(path, readWhole(path));
-    const last = size <= first.length ? first : readPart(path, end, size - end.length);
+    const isWhole = size <= first.length;
+    const last = isWhole ? first : readPart(path, end, size - end.length);
+    const early = imageHeader(path, first);
+    const header =
+      early === undefined || (!isWhole && early.format.hasHeaderAtEnd?.(last) === true)
+        ? wholeHeader(path, readWhole(path))
+        : early;
     const looksIntact = header.format.looksIntact?.(first, last, size) === true;
     return { ...header, path, isAnimated: isAnimated(first), looksIntact };
   };
@@ -55,6 +61,7 @@ export function summarizeHeaders(headers: readonly ImageFile[]): HeaderSummary {
     areGrey: headers.every(({ isGrey }) => isGrey),
     formats: [...new Set(headers.map(({ format }) => format.ending))],
     animated: headers.filter((header) => header.isAnimated).length,
+    hasTurnedPng: headers.some(isTurnedPng),
   };
 }
 
@@ -65,7 +72,7 @@ export function summarizeHeaders(headers: readonly ImageFile[]): HeaderSummary {
 const headerBytes = 65_536;
 /** Two buffers serve all files, since there may be a million. */
 const start = Buffer.alloc(headerBytes);
-const end = Buffer.alloc(16);
+const end = Buffer.alloc(16_384);
 
 /** The first bytes of a file, until the next call. Throws `data-invalid`. */
 export const readStart = (path: string): Buffer => readPart(path, start, 0);

@@ -3,7 +3,13 @@
  * classes and captions.
  */
 import { createHash } from 'node:crypto';
-import { type Dataset, type Field, fieldBytes, type PixelImage } from '../common/dataset.ts';
+import {
+  type Dataset,
+  distinguished,
+  type Field,
+  fieldBytes,
+  type PixelImage,
+} from '../common/dataset.ts';
 import type { DataRequest } from '../common/data-request.ts';
 import { readWhole } from '../common/data-file.ts';
 import { checkedField } from '../common/file-dataset.ts';
@@ -21,7 +27,13 @@ import { type SampleSet, type SampleSets, withoutFiles } from '../layouts/sample
 import type { ImagesSpec } from '../specs/images.ts';
 import { privateVocabularyOf, readsCaptions, withCaptions } from './caption-field.ts';
 import { type HeaderSummary, readHeaders, summarizeHeaders } from './headers.ts';
-import { createDecoder, type DecodedImage, type DecodeImage, formatWithEnding } from './images.ts';
+import {
+  createDecoder,
+  type DecodedImage,
+  type DecodeImage,
+  formatWithEnding,
+  turnedPngs,
+} from './images.ts';
 import { commonSize } from './image-size.ts';
 import { withLabels } from './label-field.ts';
 import { type CachedImage, createPixelCache, type PixelCache } from './pixel-cache.ts';
@@ -49,7 +61,7 @@ export function selectImages(spec: ImagesSpec, all: SampleSets, listings: Listin
  * Version of how images are decoded, as a part of a data set's stamp: to be raised when the same
  * files give other pixels than before.
  */
-const decoding = 'reading 2';
+const decoding = 'reading 3';
 /** Text added to what is hashed for each image that is turned upright or laid over white. */
 const adjusted = 'upright, on white\n';
 
@@ -106,7 +118,10 @@ export async function openImages(
     },
     close() {},
   };
-  const labelled = withLabels(images, set);
+  const labelled = withLabels(
+    headers.hasTurnedPng ? distinguished(images, turnedPngs) : images,
+    set,
+  );
   return readsCaptions(request)
     ? withCaptions(labelled, set, train, privateVocabularyOf(request))
     : labelled;

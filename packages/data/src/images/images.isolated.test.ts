@@ -266,6 +266,52 @@ describe('image decoding', () => {
     assert.notEqual(other.computeSha256(), dataset.computeSha256(), 'the size is part of the data');
   });
 
+  test('resizing has the bits of a plain weighted sum over each window', () => {
+    const side = fc.integer({ min: 1, max: 24 });
+    const weightsOf = (index: number, from: number, to: number): number[] => {
+      const start = (index * from) / to;
+      const end = ((index + 1) * from) / to;
+      const overlapOf = (pixel: number) => Math.min(end, pixel + 1) - Math.max(start, pixel);
+      return Array.from(
+        { length: from },
+        (_, pixel) => Math.max(0, overlapOf(pixel)) / (end - start),
+      );
+    };
+    const weighted = (weights: readonly number[], levelAt: (index: number) => number): number =>
+      weights.reduce((sum, weight, index) => sum + weight * levelAt(index), 0);
+    const property = fc.property(
+      side,
+      side,
+      side,
+      side,
+      fc.constantFrom(1, 3),
+      (width, height, toWidth, toHeight, channels) => {
+        const image = { width: width + 2, height: height + 1 };
+        const rgba = Uint8Array.from(
+          { length: 4 * image.width * image.height },
+          (_, at) => (at * at) % 251,
+        );
+        const scaled = new Uint8Array(toHeight * toWidth * channels);
+        resizeInto(
+          { ...image, rgba },
+          { top: 1, left: 2, width, height },
+          [toHeight, toWidth, channels],
+          scaled,
+        );
+        const plain = scaled.map((_, at) => {
+          const pixel = Math.floor(at / channels);
+          const across = weightsOf(pixel % toWidth, width, toWidth);
+          const sum = weighted(weightsOf(Math.floor(pixel / toWidth), height, toHeight), (y) =>
+            weighted(across, (x) => rgba[4 * ((y + 1) * image.width + x + 2) + (at % channels)]!),
+          );
+          return Math.floor(sum + 0.5);
+        });
+        assert.deepEqual(scaled, plain);
+      },
+    );
+    fc.assert(property);
+  });
+
   test('resizing preserves same-size images and solid colours, and averages whole blocks', () => {
     const sizes = fc.integer({ min: 1, max: 9 });
     fc.assert(

@@ -38,6 +38,11 @@ export function storedHeader<Header extends ImageHeader>(header: Header): Header
   };
 }
 
+/** Such files give a data set's SHA-256 the variant `turnedPngs`. */
+export const isTurnedPng = ({ format, orientation }: FileHeader): boolean =>
+  format === png && orientation > 1;
+export const turnedPngs = 'PNG files upright';
+
 /** The format that has this usual ending. */
 export const formatWithEnding = (ending: string): ImageFormat =>
   formats.find((format) => format.ending === ending)!;
@@ -98,7 +103,7 @@ function whatElse(bytes: Buffer): string {
 }
 
 export interface DecodedImage extends RasterImage {
-  /** Whether the image was rotated, or laid over white. */
+  /** Whether the image was rotated, or laid over white. `isTurnedPng` tells of a PNG's rotation. */
   readonly isAdjusted: boolean;
 }
 
@@ -116,7 +121,9 @@ export async function createDecoder(needed: Iterable<ImageFormat>): Promise<Deco
       throw new UnusableFile(path, 'it has changed its format since the data was opened');
     try {
       const image = decode(asBuffer(bytes), header);
-      return { ...image, isAdjusted: layOverWhite(image.rgba) || header.orientation > 1 };
+      const isOnWhite = header.format.isOpaque !== true && layOverWhite(image.rgba);
+      const isTurned = header.orientation > 1 && !isTurnedPng(header);
+      return { ...image, isAdjusted: isOnWhite || isTurned };
     } catch (cause) {
       throw new UnusableFile(path, (cause as Error).message, cause);
     }

@@ -10,6 +10,7 @@ import type { Extent } from './formats/format.ts';
 import { type ImageFile, readHeaders } from './headers.ts';
 import { createDecoder } from './images.ts';
 import { sizeGiven } from './image-size.ts';
+import { refuseNarrowLevels } from './narrow-levels.ts';
 
 /** Throws `data-invalid` if many images cannot be used. */
 export async function inferImages(
@@ -24,7 +25,7 @@ export async function inferImages(
 
 /**
  * Returns the images that are left out of `splits`, and the headers of the first split's others.
- * Throws `data-invalid` if many cannot be used.
+ * Throws `data-invalid` if many cannot be used, or if bytes would lose their levels.
  */
 export async function findUsable(
   splits: readonly CheckedSplit[],
@@ -40,10 +41,10 @@ export async function findUsable(
     collecting(problems, () =>
       listings.once(['decodes', path], () => void decode(path, readWhole(path))),
     );
-  return {
-    unusable: inferUnusable(problems, splits, 'image', request),
-    usable: headers[0]!.filter(({ path }) => !problems.has(path)),
-  };
+  const unusable = inferUnusable(problems, splits, 'image', request);
+  const usable = headers[0]!.filter(({ path }) => !problems.has(path));
+  await refuseNarrowLevels(usable);
+  return { unusable, usable };
 }
 
 function inferSize(

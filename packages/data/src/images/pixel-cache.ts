@@ -41,7 +41,7 @@ export interface PixelCache {
 }
 
 /** To be raised when the same image gives another cached file than before. */
-const formatVersion = 2;
+const formatVersion = 3;
 /** Smaller images decode about as fast as a file is written. */
 const leastPixelsOnDisk = 256 * 256;
 /** How often a file that is being read is marked as used. */
@@ -125,7 +125,7 @@ function createImageWriter(folder: string, roomBytes: number) {
     isTidy = true;
     if (hasFailed || room < bytes) return false;
     room -= bytes;
-    hasFailed = !writeCached(file, [encodePixelFile(file, image)]);
+    hasFailed = !writeCached(file, [encodePixelFile(file, image)], { hasChecksums: true });
     return !hasFailed;
   }
   function discard(file: string, shape: Shape): void {

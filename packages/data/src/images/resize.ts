@@ -31,21 +31,54 @@ export function resizeInto(
   out: Uint8Array,
 ): void {
   const [height, width, channels] = shape as readonly [number, number, number];
-  const rows = spans(part.top, part.height, height);
-  const columns = spans(part.left, part.width, width);
-  for (const [y, { first: top, weights: down }] of rows.entries()) {
-    for (const [x, { first: left, weights: across }] of columns.entries()) {
-      for (let channel = 0; channel < channels; channel += 1) {
-        let sum = 0;
-        for (let j = 0; j < down.length; j += 1) {
-          let line = 0;
-          for (let i = 0; i < across.length; i += 1)
-            line += across[i]! * image.rgba[((top + j) * image.width + left + i) * 4 + channel]!;
-          sum += down[j]! * line;
-        }
-        out[(y * width + x) * channels + channel] = Math.floor(sum + 0.5);
+  const rows = spansOf(part.top, part.height, height);
+  const columns = spansOf(part.left, part.width, width);
+  // Decoders give arrays of several classes, and V8 is fast only in a loop that sees one.
+  const rgba = new Uint8Array(image.rgba.buffer, image.rgba.byteOffset, image.rgba.length);
+  const rowBytes = 4 * image.width;
+  for (let y = 0; y < height; y += 1) resizeRow(rgba, rowBytes, rows, y, columns, channels, out);
+}
+
+/** Writes row `y` of the scaled image. The order of the additions decides the bits. */
+function resizeRow(
+  rgba: Uint8Array,
+  rowBytes: number,
+  rows: Spans,
+  y: number,
+  { firsts, bounds, weights }: Spans,
+  channels: number,
+  out: Uint8Array,
+): void {
+  const top = rows.firsts[y]! * rowBytes;
+  const firstDown = rows.bounds[y]!;
+  const endDown = rows.bounds[y + 1]!;
+  for (let x = 0; x < firsts.length; x += 1) {
+    const firstAcross = bounds[x]!;
+    const endAcross = bounds[x + 1]!;
+    let lineStart = top + 4 * firsts[x]!;
+    let red = 0;
+    let green = 0;
+    let blue = 0;
+    for (let down = firstDown; down < endDown; down += 1, lineStart += rowBytes) {
+      let lineRed = 0;
+      let lineGreen = 0;
+      let lineBlue = 0;
+      for (let across = firstAcross, at = lineStart; across < endAcross; across += 1, at += 4) {
+        const weight = weights[across]!;
+        lineRed += weight * rgba[at]!;
+        lineGreen += weight * rgba[at + 1]!;
+        lineBlue += weight * rgba[at + 2]!;
       }
+      const lineWeight = rows.weights[down]!;
+      red += lineWeight * lineRed;
+      green += lineWeight * lineGreen;
+      blue += lineWeight * lineBlue;
     }
+    const to = (y * firsts.length + x) * channels;
+    out[to] = Math.floor(red + 0.5);
+    if (channels === 1) continue;
+    out[to + 1] = Math.floor(green + 0.5);
+    out[to + 2] = Math.floor(blue + 0.5);
   }
 }
 
@@ -61,27 +94,33 @@ export function toGrey(rgba: RasterImage['rgba']): void {
         Math.floor((299 * rgba[at]! + 587 * rgba[at + 1]! + 114 * rgba[at + 2]! + 500) / 1000);
 }
 
-interface Span {
-  /** Index of the first pixel of the original that a scaled pixel covers. */
-  readonly first: number;
-  /** Weight of each pixel of the original in the scaled pixel, from `first` on. Their sum is 1. */
-  readonly weights: readonly number[];
+/** The pixels of the original that each pixel of a scaled line covers. */
+interface Spans {
+  /** For each scaled pixel, the index of the first of them. */
+  readonly firsts: Int32Array;
+  /** Where each scaled pixel's weights begin, and where those of the last one end. */
+  readonly bounds: Int32Array;
+  /** The weight of each covered pixel. Those of a scaled pixel have the sum 1. */
+  readonly weights: Float64Array;
 }
 
-/**
- * Scales a line of `from` pixels, which begins at `offset`, to `to` pixels: returns which pixels
- * each of the new ones covers.
- */
-function spans(offset: number, from: number, to: number): Span[] {
-  return Array.from({ length: to }, (_, index) => {
+/** Scales a line of `from` pixels, which begins at `offset`, to `to` pixels. */
+function spansOf(offset: number, from: number, to: number): Spans {
+  const firsts = new Int32Array(to);
+  const bounds = new Int32Array(to + 1);
+  // Neighbours share at most one pixel.
+  const weights = new Float64Array(from + to);
+  let count = 0;
+  for (let index = 0; index < to; index += 1) {
     const start = (index * from) / to;
     const end = ((index + 1) * from) / to;
     const first = Math.floor(start);
     const last = Math.max(first + 1, Math.min(from, Math.ceil(end)));
-    const weights = Array.from({ length: last - first }, (_each, offset) => {
-      const pixel = first + offset;
-      return Math.max(0, Math.min(end, pixel + 1) - Math.max(start, pixel)) / (end - start);
-    });
-    return { first: offset + first, weights };
-  });
+    for (let pixel = first; pixel < last; pixel += 1, count += 1)
+      weights[count] =
+        Math.max(0, Math.min(end, pixel + 1) - Math.max(start, pixel)) / (end - start);
+    firsts[index] = offset + first;
+    bounds[index + 1] = count;
+  }
+  return { firsts, bounds, weights };
 }

@@ -10,7 +10,9 @@ import { archiveEnding, isAnyImage } from '../common/file-kinds.ts';
 import { checkReadable, type ListedFile, listedFile, listFiles } from '../common/file-list.ts';
 import { createListings } from '../common/listings.ts';
 import { asRefusal, checkPath, refuseData } from '../common/refuse-data.ts';
+import { readHeaders } from '../images/headers.ts';
 import { scalingFor } from '../images/image-size.ts';
+import { refuseNarrowLevels } from '../images/narrow-levels.ts';
 import { readPicture } from '../images/read-image.ts';
 import type {
   ModelSample,
@@ -32,6 +34,9 @@ export function sampleSourceFor(
     ? imageSource(spec, training)
     : rowSource(inputs, training);
 }
+
+/** Fewer images may all be faint by chance, whatever the range of their instrument. */
+const fewestWithRange = 8;
 
 function imageSource(spec: RealSpec, { pictureSize, known }: TrainingRequest): SampleSource {
   const scaling = scalingFor(spec, pictureSize);
@@ -55,6 +60,8 @@ function imageSource(spec: RealSpec, { pictureSize, known }: TrainingRequest): S
     async open(path, choices = {}) {
       if (await isTableFile(path, choices.encoding)) return openPixels(path, choices, spec, known);
       const files = await listImages(path);
+      if (files.length >= fewestWithRange)
+        await refuseNarrowLevels(readHeaders({ files }, new Map()));
       return {
         names: ['file'],
         isFromSpreadsheet: false,

@@ -1,5 +1,5 @@
 /** Finds the labels beside images in arrays or a table of pixels, and the classes that they have. */
-import { elementCount, maximumClassNameCharacters, shellWord } from '@lockstep/shared';
+import { elementCount, shellWord } from '@lockstep/shared';
 import type { Dataset, Field } from '../common/dataset.ts';
 import type { DataRequest } from '../common/data-request.ts';
 import { type LabelValue, readLabelValues } from '../common/label-values.ts';
@@ -20,8 +20,6 @@ const listOfNames = /^(classes|(class|label|target)_?names)$/i;
 const longestName = 256;
 /** From this many samples on, labels that all differ are taken for identifiers. */
 const fewestIdentifiers = 20;
-/** Labels with gaps that are too many to name stay indices, if they are all below this. */
-const mostIndices = 2 ** 18;
 
 type Choices = Pick<DataRequest, 'labels' | 'fields'>;
 type NamedArray = Pick<Field, 'name' | 'storedName'>;
@@ -123,8 +121,6 @@ function readClasses(dataset: Dataset, name: string): LabelSource | string {
   const wrong = labels.findIndex((label) => !isClass(label, field));
   if (wrong >= 0) return explainValue(wrong, labels[wrong]!, field);
   const values = sortValues([...new Set(labels)]);
-  if (field !== undefined && values.join('').length > maximumClassNameCharacters)
-    return keepAsIndices(name, values as number[], field.names);
   return { field: name, values, names: field && findNames(dataset, field, values as number[]) };
 }
 
@@ -157,18 +153,6 @@ function explainUnreadable({ stringArrays, unusable, count }: Dataset, name: str
     : `it has ${strings.count} strings for ${count} images.`;
 }
 
-/** A recipe gets no names that are too long together, and then each index must be the value. */
-function keepAsIndices(
-  field: string,
-  values: readonly number[],
-  names: Field['names'],
-): LabelSource | string {
-  const highest = values.at(-1)!;
-  return values[0]! < 0 || highest >= mostIndices
-    ? `its ${values.length} values are too many to name. Number them from 0: numpy.unique(y, return_inverse=True)[1].`
-    : { field, values: Array.from({ length: highest + 1 }, (_, index) => index), names };
-}
-
 /** An array with a string for each sample holds labels, whatever it is called. */
 const findListOfNames = (dataset: Dataset) =>
   dataset.stringArrays?.find(
@@ -194,9 +178,7 @@ function findNames(dataset: Dataset, field: Field, values: readonly number[]): F
   const list = field.names ?? (isLikeliest ? readListOfNames(dataset) : undefined);
   const names = values.map((value) => list?.[value] ?? '');
   const areUsable =
-    names.every((name) => isClass(name, undefined)) &&
-    new Set(names).size === names.length &&
-    (field.names !== undefined || names.join('').length <= maximumClassNameCharacters);
+    names.every((name) => isClass(name, undefined)) && new Set(names).size === names.length;
   return areUsable ? names : undefined;
 }
 

@@ -5,6 +5,9 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { describe, test, type TestContext } from 'node:test';
 import { listClasses } from '@lockstep/shared';
+import { checkMutations } from '../../../../test/support/mutations.ts';
+import { openNpyStrings } from '../arrays/npy-strings.ts';
+import { residentFile } from '../common/data-file.ts';
 import type { Dataset } from '../common/dataset.ts';
 import { givenData } from '../loading/field-specs.ts';
 import { loadDataset, planData, type PlanRequest } from '../plan-data.ts';
@@ -142,6 +145,23 @@ describe('labels of arrays', () => {
       assert.match(warnings(await loadDataset(request)).join(), reason);
       await assert.rejects(loadDataset({ ...request, labels: 'y' }), refused(reason));
     }
+  });
+
+  test('mutated strings and pickles are refused, or give one result', () =>
+    checkMutations(
+      [strings('a', 'Käfer', 'a', 'b'), pickled(protocol3), pickled(protocol4)],
+      (bytes) => openNpyStrings(residentFile('y.npy', bytes))?.read(),
+      { runs: 2000 },
+    ));
+
+  test('thousands of classes keep their names and values', async (t) => {
+    const values = Array.from({ length: 8000 }, (_, index) => 1_000_000 + 2 * (index >> 1));
+    const files = {
+      'x.npy': npy('|u1', [8000, 8, 8], new Uint8Array(512_000)),
+      'y.npy': integers(...values),
+    };
+    const classes = classesOf(await open(t, files));
+    assert.deepEqual([classes.length, classes[3999]!.name], [4000, '1007998']);
   });
 
   test('the test split has the classes of the training split', async (t) => {

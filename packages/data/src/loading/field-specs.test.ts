@@ -77,4 +77,14 @@ describe('field statistics', () => {
     const many = await loadDataset({ path, split: 'train' });
     assert.throws(() => givenData(many), refused(/a\.csv has 2000 fields, which are more than/));
   });
+
+  test('gives the names of all classes, up to a limit that it states', () => {
+    const withClasses = (length: number) => {
+      const names = Array.from({ length }, (_, index) => `${index}`.padStart(200, 'n'));
+      const fields = [{ name: 'label', shape: [], dtype: 'int32', names } as const];
+      return givenData({ source: 'photos', count: 1, isResident: true, fields, read() {} });
+    };
+    assert.equal(withClasses(40_000).data.label.names?.length, 40_000);
+    assert.throws(() => withClasses(42_000), refused(/names of the classes .* limit is 8388608/));
+  });
 });

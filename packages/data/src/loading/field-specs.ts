@@ -6,7 +6,6 @@ import {
   type ClassSpec,
   type DataSpec,
   elementCount,
-  maximumClassNameCharacters,
   maximumStandardized,
   type NumberSpec,
   type RealSpec,
@@ -17,8 +16,10 @@ import { type Numbers, readField } from '../common/reading.ts';
 import { refuseData } from '../common/refuse-data.ts';
 import { captionField, exampleCaptions, isCaption } from '../images/caption-field.ts';
 
-/** The most characters of a data set's description, which travels in the header of a message. */
+/** The most characters of a data set's description, without the names and values of classes. */
 const maximumData = 50_000;
+/** The most bytes of those, which travel to the workers in one message. */
+const maximumClassBytes = 8 * 2 ** 20;
 /** Number of a field's values that are read at once, to compute their mean or to count classes. */
 const portion = 65_536;
 
@@ -52,10 +53,7 @@ export function givenData(
   const image = fields['image'] ?? real ?? { shape: [28, 28, 1], range: [0, 1] };
   const oneClass: ClassSpec = { shape: [], dtype: 'int32', classes: 1 };
   const data = { label: oneClass, ...fields, image: image as RealSpec };
-  if (JSON.stringify(data).length > maximumData)
-    refuseData(
-      `${dataset.source} has ${dataset.fields.length} fields, which are more than a recipe can adapt to. Put numbers that belong together into one array, with numpy.save.`,
-    );
+  checkSize(data, dataset);
   const target = dataset.fields.find(({ isTarget }) => isTarget);
   return {
     data,
@@ -63,6 +61,28 @@ export function givenData(
     samples: dataset.expectedCount ?? dataset.count,
     ...(target && { target: targetOf(target, dataset) }),
   };
+}
+
+/** Throws `data-invalid` if the description of the data is too large for a recipe. */
+function checkSize(
+  data: Readonly<Record<string, object>>,
+  { source, fields }: DescribedData,
+): void {
+  const withoutClasses = Object.entries(data).map(([name, spec]) => [
+    name,
+    { ...spec, names: undefined, values: undefined },
+  ]);
+  if (JSON.stringify(Object.fromEntries(withoutClasses)).length > maximumData)
+    refuseData(
+      `${source} has ${fields.length} fields, which are more than a recipe can adapt to. Put numbers that belong together into one array, with numpy.save.`,
+    );
+  const bytes = Buffer.byteLength(
+    JSON.stringify(fields.map(({ names, values }) => [names, values])),
+  );
+  if (bytes > maximumClassBytes)
+    refuseData(
+      `${source}: the names of the classes take ${bytes} bytes, and the limit is ${maximumClassBytes}. Shorten them, or leave out rare classes.`,
+    );
 }
 
 /**
@@ -100,12 +120,11 @@ function specOf(field: Field, dataset: ReadableDataset): DataSpec {
   if (dtype === 'float32') return { shape, dtype, ...momentsOf(field, dataset) };
   const classes =
     names?.length ?? vocabulary ?? (shape.length === 0 ? countClasses(field, dataset) : undefined);
-  const hasNames = names !== undefined && names.join('').length <= maximumClassNameCharacters;
   return {
     shape,
     dtype: 'int32',
     ...(classes === undefined ? {} : { classes }),
-    ...(hasNames ? { names, ...(values && { values }) } : {}),
+    ...(names && { names, ...(values && { values }) }),
   };
 }
 

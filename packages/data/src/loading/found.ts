@@ -36,6 +36,7 @@ export interface FoundPairs extends PairSets {
   readonly kind: 'pairs';
   /** The usual endings of the formats that occur. */
   readonly formats: readonly string[];
+  readonly hasTurnedPng: boolean;
   /** The pixels of all files of each split and side. */
   readonly filePixels: Readonly<Record<keyof PairSets, Both<number>>>;
   readonly decisions: readonly Decision[];

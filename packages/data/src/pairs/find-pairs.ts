@@ -3,6 +3,7 @@ import { isAnyImage } from '../common/file-kinds.ts';
 import type { Listings } from '../common/listings.ts';
 import { checkStillUsable, describeUnusable, namesOfUnusable } from '../common/unusable-files.ts';
 import { readHeaders } from '../images/headers.ts';
+import { isTurnedPng } from '../images/images.ts';
 import type { Both, PairSet } from '../layouts/pair-set.ts';
 import { describeFiles } from '../loading/describe-files.ts';
 import type { FoundPairs } from '../loading/found.ts';
@@ -39,6 +40,7 @@ export async function findPairs(
     test,
     filePixels: { train: pixelsOf(train), test: pixelsOf(test) },
     formats: [...new Set(headers.map(({ format }) => format.ending))],
+    hasTurnedPng: headers.some(isTurnedPng),
     decisions: [describeFiles(all, files), ...describeUnusable(layout.unusable, 'image')],
   };
 }

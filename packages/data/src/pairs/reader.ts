@@ -1,6 +1,8 @@
 /** Two images in each sample. No other kind has such files, so this reader also finds them. */
+import { distinguished } from '../common/dataset.ts';
 import { isAnyImage } from '../common/file-kinds.ts';
 import { baseOf, bytesOf, checkReadable } from '../common/file-list.ts';
+import { turnedPngs } from '../images/images.ts';
 import { type FoundPairs, refuseTestSplit } from '../loading/found.ts';
 import { inferSelection } from '../loading/infer-files.ts';
 import { isArrays } from '../loading/infer-format.ts';
@@ -36,7 +38,8 @@ export const pairReader: PairReader = {
       filePixels: found.filePixels[split],
     });
     const decisions = describePairs(found, layout, spec);
-    return { ...dataset, decisions, hasTestSplit: found.test?.isPaired === true };
+    const upright = found.hasTurnedPng ? distinguished(dataset, turnedPngs) : dataset;
+    return { ...upright, decisions, hasTestSplit: found.test?.isPaired === true };
   },
 };
 

@@ -28,7 +28,7 @@ import type { BaseTensor } from './base-tensors.ts';
 import { ggufAt, openGguf } from './gguf-base.ts';
 
 /**
- * The longest config.json that recipes are given: it is part of a message's header. Those of
+ * The longest config.json that recipes are given: it is part of a message. Those of
  * language models take one or two KB.
  */
 const maximumConfigBytes = 24 * 1024;

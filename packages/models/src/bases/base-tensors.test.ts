@@ -3,6 +3,7 @@ import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, test, type TestContext } from 'node:test';
 import { sha256 } from '@lockstep/shared';
+import { checkMutations } from '../../../../test/support/mutations.ts';
 import { scratchDirectory } from '../../../shared/src/disk/testing.ts';
 import { ggufFile } from '../export/gguf-file.ts';
 import { blockTypes } from '../formats/ggml-blocks.ts';
@@ -73,6 +74,16 @@ describe('base model tensors', () => {
       readGguf(writeRow(t, 16, 256, Buffer.alloc(66))),
       /'row' has the dtype IQ2_XXS.* Q4_K_M or Q8_0/,
     );
+  });
+
+  test('a mutated GGUF file is refused, or gives one result', (t) => {
+    const { type, blocks, count } = known['Q4_0']!;
+    const path = writeRow(t, type, count, Buffer.from(blocks, 'base64'));
+    const read = async (bytes: Buffer): Promise<unknown> => {
+      writeFileSync(path, bytes);
+      return (await readGguf(path)).tensors;
+    };
+    return checkMutations([readFileSync(path)], read, { runs: 400 });
   });
 
   test('quantization error stays within one step, for any scale and row range', async (t) => {

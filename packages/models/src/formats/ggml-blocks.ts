@@ -2,9 +2,8 @@
  * The quantized types of GGUF files (ggml's `block_q4_0` and so on), and how a row of each becomes
  * one of a `Quantized`, exactly. Pure.
  */
-import type { QuantizedRow } from '@lockstep/shared';
+import { float16Table, type QuantizedRow } from '@lockstep/shared';
 import type { QuantizedLayout } from './quantized.ts';
-import { float16Table } from './safetensors.ts';
 
 /**
  * Some bits of each code of a block, laid out for SIMD: `span` bytes from `at` on hold `width` bits

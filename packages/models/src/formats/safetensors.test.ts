@@ -8,6 +8,7 @@ import { readFileSync, truncateSync, writeFileSync } from 'node:fs';
 import Module from 'node:module';
 import { join } from 'node:path';
 import { describe, test, type TestContext } from 'node:test';
+import { checkMutations } from '../../../../test/support/mutations.ts';
 import { scratchDirectory } from '../../../shared/src/disk/testing.ts';
 import { readSafetensors } from './safetensors.ts';
 import { float32, type TestTensor, writeSafetensors } from './testing.ts';
@@ -159,5 +160,18 @@ describe('invalid safetensors files', () => {
     await assert.rejects(readSafetensors(`${path}.pipe`, all), {
       message: /it is not a regular file/,
     });
+  });
+
+  test('a mutated file is refused, or gives one result', (t) => {
+    const path = pathIn(t);
+    writeSafetensors(path, { plain: float32([2, 1], 1.5, -0), half: halves('F16', 0x3c00) });
+    return checkMutations(
+      [readFileSync(path)],
+      (bytes) => {
+        writeFileSync(path, bytes);
+        return readSafetensors(path, all);
+      },
+      { runs: 400 },
+    );
   });
 });

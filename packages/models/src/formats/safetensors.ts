@@ -3,6 +3,7 @@ import {
   elementCount,
   explain,
   flatFromLittleEndian,
+  float16Table,
   readAt,
   valueIn,
   withFile,
@@ -116,15 +117,6 @@ export async function readSafetensors(
   return weights;
 }
 
-/** The value of each of the 65,536 numbers of float16; made when it is first needed. */
-let float16Values: Float32Array | undefined;
-
-export function float16Table(): Float32Array {
-  return (float16Values ??= Float32Array.from({ length: 2 ** 16 }, (_, half) =>
-    float16Value(half),
-  ));
-}
-
 /**
  * Converts the bytes of a tensor to float32, which is exact. For `F32` the result shares their
  * memory.
@@ -147,15 +139,6 @@ export function float32Of(dtype: string, bytes: Buffer): Float32Array {
   const numbers = new Float32Array(halves.length);
   for (let index = 0; index < halves.length; index += 1) numbers[index] = values[halves[index]!]!;
   return numbers;
-}
-
-/** The number that 16 bits stand for in float16. */
-function float16Value(bits: number): number {
-  const sign = bits < 0x8000 ? 1 : -1;
-  const exponent = (bits >> 10) & 0x1f;
-  const fraction = bits & 0x3ff;
-  if (exponent === 0x1f) return fraction === 0 ? sign * Infinity : NaN;
-  return sign * (exponent === 0 ? fraction * 2 ** -24 : (1024 + fraction) * 2 ** (exponent - 25));
 }
 
 /**

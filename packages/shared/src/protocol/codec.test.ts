@@ -202,7 +202,7 @@ const packr = new Packr({ useRecords: false });
 describe('codec', () => {
   for (const [type, message] of Object.entries(examples) as [Message['type'], Message][]) {
     test(`${type} survives encoding and decoding, with its frames`, () => {
-      // The only frame that a WELCOME can have is its `dataSpec`, and that of a REPORT its `later`.
+      // A WELCOME and a REPORT have no frames but those of their long fields.
       const frames = type === 'welcome' || type === 'report' ? [] : [new Uint8Array([1, 2, 3])];
       const decoded = decodeAny(type, encode(message, frames));
       assert.deepEqual(decoded, { ok: true, message, frames: frames.map((frame) => [frame]) });
@@ -422,12 +422,13 @@ describe('codec', () => {
   });
 });
 
-test('the codec sends a long data spec in an optional frame of its own', () => {
-  const welcome = { ...examples.welcome, dataSpec: 'x'.repeat(2 * maximumHeaderBytes) };
+test('the codec sends long settings and an optional data spec in frames of their own', () => {
+  const long = 'x'.repeat(2 * maximumHeaderBytes);
+  const welcome = { ...examples.welcome, run: { long }, dataSpec: long };
   assert.deepEqual(decode(toWorker, cut(encode(welcome))), {
     ok: true,
     message: welcome,
     frames: [],
   });
-  assert.equal(encode(examples.welcome).length, 1);
+  assert.equal(encode(examples.welcome).length, 2);
 });

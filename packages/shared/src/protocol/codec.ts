@@ -1,7 +1,7 @@
 /**
- * From messages to bytes and back: frame 0 is `[protocolVersion, message]` in msgpack. One field of
- * WELCOME, READY, RESULT, REPORT and SLICES, which may be long, is frame 1. The other frames are the
- * carrier's. Nothing that a peer sends passes this file unchecked.
+ * From messages to bytes and back: frame 0 is `[protocolVersion, message]` in msgpack. The fields of
+ * WELCOME, READY, RESULT, REPORT and SLICES that may be long follow, each in a frame. The other frames
+ * are the carrier's. Nothing that a peer sends passes this file unchecked.
  */
 import { Packr, Unpackr } from 'msgpackr';
 import { z } from 'zod';
@@ -29,10 +29,13 @@ const maximumOutcomesBytes = 8 * 1024 * 1024;
 /** Greatest size of the spec of a run's data in a WELCOME. */
 export const maximumDataSpecBytes = 8 * 1024 * 1024;
 
+/** Greatest size of a run's settings in a WELCOME. Most of it is for the names of classes. */
+const maximumRunBytes = 16 * 1024 * 1024;
+
 interface LongField {
   readonly field: string;
   readonly maximumBytes: number;
-  /** Whether the field may be absent, and its frame too. Such a message has no other frames. */
+  /** Whether the field may be absent, and its frame too. No other frames follow it. */
   readonly isOptional?: true;
 }
 
@@ -40,12 +43,15 @@ interface LongField {
  * Fields that are sent in a frame of their own, by message type: some options and recipes make them
  * too long for a header.
  */
-const longFields: Readonly<Partial<Record<string, LongField>>> = {
-  welcome: { field: 'dataSpec', maximumBytes: maximumDataSpecBytes, isOptional: true },
-  ready: { field: 'manifests', maximumBytes: maximumManifestsBytes },
-  result: { field: 'outcomes', maximumBytes: maximumOutcomesBytes },
-  report: { field: 'later', maximumBytes: maximumOutcomesBytes, isOptional: true },
-  slices: { field: 'outcomes', maximumBytes: maximumOutcomesBytes },
+const longFields: Readonly<Partial<Record<string, readonly LongField[]>>> = {
+  welcome: [
+    { field: 'run', maximumBytes: maximumRunBytes },
+    { field: 'dataSpec', maximumBytes: maximumDataSpecBytes, isOptional: true },
+  ],
+  ready: [{ field: 'manifests', maximumBytes: maximumManifestsBytes }],
+  result: [{ field: 'outcomes', maximumBytes: maximumOutcomesBytes }],
+  report: [{ field: 'later', maximumBytes: maximumOutcomesBytes, isOptional: true }],
+  slices: [{ field: 'outcomes', maximumBytes: maximumOutcomesBytes }],
 };
 
 // The types of msgpackr do not know `skipValues`.
@@ -53,16 +59,17 @@ const options = { useRecords: false, skipValues: [undefined] };
 const packr = new Packr(options);
 
 export function encode(message: Draft<Message>, frames: Frames = []): Frames {
-  const long = longFields[message.type];
-  if (long === undefined)
-    return [
-      bounded('header', message.type, [protocolVersion, message], maximumHeaderBytes),
-      ...frames,
-    ];
-  const { [long.field]: value, ...rest } = message as Readonly<Record<string, unknown>>;
-  const header = bounded('header', message.type, [protocolVersion, rest], maximumHeaderBytes);
-  if (long.isOptional && value === undefined) return [header];
-  return [header, bounded(long.field, message.type, value, long.maximumBytes), ...frames];
+  // Undefined fields are not packed.
+  const short: Record<string, unknown> = { ...message };
+  const long: Uint8Array[] = [];
+  let endsEarly = false;
+  for (const { field, maximumBytes, isOptional } of longFields[message.type] ?? []) {
+    if (isOptional && short[field] === undefined) endsEarly = true;
+    else long.push(bounded(field, message.type, short[field], maximumBytes));
+    short[field] = undefined;
+  }
+  const header = bounded('header', message.type, [protocolVersion, short], maximumHeaderBytes);
+  return [header, ...long, ...(endsEarly ? [] : frames)];
 }
 
 function bounded(what: string, type: string, value: unknown, maximumBytes: number): Uint8Array {
@@ -128,7 +135,7 @@ export function decode<M>(schema: z.ZodType<M>, pieces: Pieces): Decoded<M> {
   const otherRelease = findOtherRelease(protocol, message);
   if (otherRelease !== undefined)
     return { ok: false, reason: `a message of ${otherRelease.name}`, otherRelease };
-  const whole = withLongField(message, frames[1]);
+  const whole = withLongFields(message, frames);
   if (typeof whole === 'string') return { ok: false, reason: whole };
   const parsed = checked(compiledOnceBusy(schema), whole.message);
   if ('fault' in parsed)
@@ -170,26 +177,29 @@ function checked<M>(schema: z.ZodType<M>, message: unknown): { message: M } | { 
 }
 
 /**
- * Puts the field that has a frame of its own back into the message, if its type has one. Returns a
- * string if something is wrong with it.
+ * Puts the fields that have frames of their own back into the message. Returns a string if something
+ * is wrong with one.
  */
-function withLongField(
+function withLongFields(
   header: unknown,
-  pieces: Pieces | undefined,
+  frames: readonly Pieces[],
 ): { message: unknown; framesRead: number } | string {
   const type: unknown = (header as { type?: unknown } | null | undefined)?.type;
-  const long =
-    typeof type === 'string' && Object.hasOwn(longFields, type) ? longFields[type] : undefined;
-  if (long === undefined || (long.isOptional && pieces === undefined))
-    return { message: header, framesRead: 1 };
-  const { field, maximumBytes } = long;
-  if (pieces === undefined) return `no frame with ${field}`;
-  const frame = join(pieces);
-  if (frame.length > maximumBytes) return `${field} of ${frame.length} bytes`;
-  const value = unpacked(frame);
-  return value === undefined
-    ? `${field} that are not msgpack`
-    : { message: { ...(header as object), [field]: value }, framesRead: 2 };
+  const long = typeof type === 'string' && Object.hasOwn(longFields, type) ? longFields[type]! : [];
+  let message = header;
+  let framesRead = 1;
+  for (const { field, maximumBytes, isOptional } of long) {
+    const pieces = frames[framesRead];
+    if (pieces === undefined && isOptional) break;
+    if (pieces === undefined) return `no frame with ${field}`;
+    const frame = join(pieces);
+    if (frame.length > maximumBytes) return `${field} of ${frame.length} bytes`;
+    const value = unpacked(frame);
+    if (value === undefined) return `${field} that are not msgpack`;
+    message = { ...(message as object), [field]: value };
+    framesRead += 1;
+  }
+  return { message, framesRead };
 }
 
 function unpacked(bytes: Uint8Array): unknown {

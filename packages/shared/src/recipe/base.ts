@@ -75,7 +75,7 @@ export interface PretrainedBase {
 }
 
 export const maximumBases = 8;
-/** The most files of all bases of a run together. Their list is part of a message's header. */
+/** The most files of all bases of a run together. Their list is part of a message. */
 export const maximumBaseFiles = 100;
 
 const sha256 = z.string().regex(/^[0-9a-f]{64}$/);

@@ -17,9 +17,6 @@ export interface DataClass {
 
 type Classes = Pick<NumberSpec, 'classes' | 'names' | 'values' | 'counts'>;
 
-/** The most characters of a field's class names together, which travel in a message's header. */
-export const maximumClassNameCharacters = 24_000;
-
 const isInteger = (name: string): boolean => /^-?\d{1,15}$/.test(name);
 
 export const className = ({ names }: Classes, index: number): string =>

@@ -625,7 +625,7 @@ export interface ImageStatistics {
   readonly classCounts?: readonly number[];
 }
 
-/** The most classes that `ImageStatistics` counts, since it travels in the header of a message. */
+/** The most classes that `ImageStatistics` counts. */
 export const mostCountedClasses = 1000;
 
 /**

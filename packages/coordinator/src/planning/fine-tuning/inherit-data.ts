@@ -9,7 +9,6 @@ import {
   type RecipeArguments,
   type GivenColumn,
   listClasses,
-  maximumClassNameCharacters,
   mostCountedClasses,
   nameFirst,
   type NumberSpec,
@@ -133,10 +132,6 @@ function mergeClasses(
   if (isLearned && added.length === found.length)
     return {
       warning: `All classes of ${field} are new: they replace those of the earlier run, ${listed(known)}.`,
-    };
-  if (names.join('').length > maximumClassNameCharacters)
-    return {
-      warning: `${field} has too many classes in the two runs together: they are numbered anew, and must be learned again.`,
     };
   const changes = [
     ...(added.length > 0 ? [`New in ${field}, and yet to be learned: ${listed(added)}.`] : []),

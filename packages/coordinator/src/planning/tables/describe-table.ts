@@ -43,7 +43,7 @@ interface DescribeOptions extends Pick<Options, 'epsilon' | 'delta'> {
 }
 
 const defaultBins = 32;
-/** The most characters of a description, which travels in the header of a message. */
+/** The most characters of a description, which travels in a message. */
 const maximumCharacters = 58_000;
 
 export function describeTable(

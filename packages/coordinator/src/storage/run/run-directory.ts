@@ -117,7 +117,8 @@ export interface RunDirectoryOptions extends HistoryOptions {
 
 /** The folders that every run has from its start. */
 export const runFolders = ['grids', 'checkpoints', 'model'];
-const maximumConfigBytes = 1024 * 1024;
+/** It may list the names of a million classes several times. */
+const maximumConfigBytes = 256 * 1024 * 1024;
 
 /** Makes the directory of a new run. Throws `run-exists` if it holds a run already, or `disk`. */
 export async function createRunDirectory(

@@ -13,11 +13,32 @@ export interface Extent {
 export interface RasterImage extends Extent {
   /** The pixels, in four bytes each: red, green, blue and alpha. */
   readonly rgba: Uint8Array | Uint8ClampedArray;
+  /** Of a file that `hasSixteenBits`: its levels before they were rounded to bytes. */
+  readonly levels?: LevelRange;
+}
+
+/**
+ * The least and the greatest of the levels from 1 to 65,534. Black and white do not count, since
+ * they often mark missing and saturated pixels.
+ */
+export interface LevelRange {
+  darkest: number;
+  brightest: number;
+}
+
+export const emptyRange = (): LevelRange => ({ darkest: 65_535, brightest: 0 });
+
+export function includeLevel(range: LevelRange, level: number): void {
+  if (level === 0 || level === 65_535) return;
+  range.darkest = Math.min(range.darkest, level);
+  range.brightest = Math.max(range.brightest, level);
 }
 
 /** Its size is that of the upright image. */
 export interface ImageHeader extends Extent {
   readonly isGrey: boolean;
+  /** Whether its levels go from 0 to 65,535. */
+  readonly hasSixteenBits?: boolean;
   /** How the stored pixels are turned upright, from 1 (not at all) to 8, as in EXIF. */
   readonly orientation: number;
 }
@@ -30,11 +51,15 @@ export interface ImageFormat {
   readonly ending: string;
   /** Matches the first 32 bytes of a file, as Latin-1. */
   readonly signature: RegExp;
+  /** Whether the format has no transparency. */
+  readonly isOpaque?: true;
   /**
    * Reads the header from the start of a file. Undefined, or a RangeError, if it is longer. Another
    * Error says why the file is refused.
    */
   header(bytes: Buffer): ImageHeader | undefined;
+  /** Whether the last bytes of a file may hold a part of its header, so that all of it is needed. */
+  hasHeaderAtEnd?(end: Buffer): boolean;
   /** Whether a file has several frames, judged by its start. Absent for formats that have none. */
   isAnimated?(start: Buffer): boolean;
   /**

@@ -1,5 +1,6 @@
 /** GIF, decoded by omggif. Of an animation, the first frame is read. */
 import type { ImageFormat } from './format.ts';
+import { checkCodes } from './gif-codes.ts';
 
 export const gif: ImageFormat = {
   ending: 'gif',
@@ -21,6 +22,7 @@ export const gif: ImageFormat = {
         throw new Error('the file is truncated');
       if (frame.x + frame.width > width || frame.y + frame.height > height)
         throw new Error('its first frame is larger than its header says');
+      checkCodes(bytes, frame.data_offset, frame.width * frame.height);
       const rgba = new Uint8Array(width * height * 4);
       reader.decodeAndBlitFrameRGBA(0, rgba);
       return { width, height, rgba };

@@ -18,6 +18,8 @@ interface Channel extends Extent {
 }
 
 interface Libheif {
+  /** Its memory. This is another array once that has grown. */
+  readonly HEAPU8: Uint8Array;
   readonly heif_error_code: { readonly heif_error_Ok: unknown };
   readonly heif_colorspace: { readonly heif_colorspace_RGB: unknown };
   readonly heif_chroma: { readonly heif_chroma_interleaved_RGBA: unknown };
@@ -47,7 +49,14 @@ export const heic: ImageFormat = {
           cause,
         ),
     );
-    return (bytes) => decode(libheif, bytes);
+    // Where a file is damaged, libheif reports nothing, and returns what earlier images have left in
+    // its memory. So each image begins with the same memory.
+    const initialMemory = libheif.HEAPU8.slice();
+    return (bytes) => {
+      libheif.HEAPU8.set(initialMemory);
+      libheif.HEAPU8.fill(0, initialMemory.length);
+      return decode(libheif, bytes);
+    };
   },
 };
 

@@ -19,6 +19,7 @@ const harmless =
 export const jpeg: ImageFormat = {
   ending: 'jpg',
   signature: /^\xff\xd8/,
+  isOpaque: true,
   header: (bytes) => frameOf(bytes)?.header,
   looksIntact: (_, end) => end.readUInt16BE(end.length - 2) === 0xffd9,
   async load() {

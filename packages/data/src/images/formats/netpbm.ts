@@ -1,12 +1,20 @@
 /** PBM, PGM and PPM, binary and plain: a header in ASCII, and the pixels row by row. */
-import type { Extent, ImageFormat, RasterImage } from './format.ts';
+import {
+  emptyRange,
+  type Extent,
+  type ImageFormat,
+  includeLevel,
+  type RasterImage,
+} from './format.ts';
 
 export const netpbm: ImageFormat = {
   ending: 'pnm',
   signature: /^P[1-6]\s+(#|\d+\s)/,
+  isOpaque: true,
   header(bytes) {
-    const { width, height, channels } = layoutOf(bytes);
-    return { width, height, isGrey: channels === 1, orientation: 1 };
+    const { width, height, channels, maximum } = layoutOf(bytes);
+    const hasSixteenBits = maximum === 65_535;
+    return { width, height, isGrey: channels === 1, hasSixteenBits, orientation: 1 };
   },
   load: async () => decode,
 };
@@ -56,14 +64,16 @@ function decode(bytes: Buffer): RasterImage {
   const { width, height, channels, isBitmap, maximum } = layout;
   const sampleAt = layout.isPlain ? plainSamples(bytes, layout) : binarySamples(bytes, layout);
   const rgba = new Uint8Array(4 * width * height).fill(255);
+  const levels = maximum === 65_535 ? emptyRange() : undefined;
   for (let pixel = 0; pixel < width * height; pixel += 1)
     for (let channel = 0; channel < 3; channel += 1) {
       const sample = sampleAt(channels * pixel + (channel % channels));
       if (!(sample <= maximum))
         throw new Error(`it has a pixel that is not a number from 0 to ${maximum}`);
       rgba[4 * pixel + channel] = Math.round((255 * (isBitmap ? 1 - sample : sample)) / maximum);
+      if (levels !== undefined) includeLevel(levels, sample);
     }
-  return { width, height, rgba };
+  return { width, height, rgba, ...(levels && { levels }) };
 }
 
 function plainSamples(

@@ -6,9 +6,10 @@ import type { Extent, RasterImage } from './format.ts';
 
 /**
  * The orientation in EXIF data: tag 0x0112 of the first directory of its TIFF header (Exif 2.32,
- * 4.6.4).
+ * 4.6.4). JPEG has a prefix before that header, and some programs copy it into other formats.
  */
-export function exifOrientation(tiff: Uint8Array): number | undefined {
+export function exifOrientation(exif: Buffer): number | undefined {
+  const tiff = exif.subarray(exif.toString('latin1', 0, 4) === 'Exif' ? 6 : 0);
   const view = new DataView(tiff.buffer, tiff.byteOffset, tiff.length);
   const isWithin = (end: number): boolean => end <= view.byteLength;
   if (!isWithin(8)) return undefined;

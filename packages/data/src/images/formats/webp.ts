@@ -55,8 +55,7 @@ function header(bytes: Buffer): ImageHeader | undefined {
   if ((bytes.readUInt8(20) & hasExif) !== 0 && bytes.length < 8 + bytes.readUInt32LE(4))
     return undefined;
   const exif = chunkOf(bytes, 'EXIF');
-  const orientation =
-    (exif && exifOrientation(exif.subarray(exif.toString('latin1', 0, 4) === 'Exif' ? 6 : 0))) ?? 1;
+  const orientation = (exif && exifOrientation(exif)) ?? 1;
   return {
     ...uprightSize(bytes.readUIntLE(24, 3) + 1, bytes.readUIntLE(27, 3) + 1, orientation),
     isGrey: false,

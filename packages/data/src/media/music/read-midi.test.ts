@@ -5,7 +5,7 @@
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { describe, test } from 'node:test';
-import fc from 'fast-check';
+import { checkMutations } from '../../../../../test/support/mutations.ts';
 import { UnusableSource } from '../medium.ts';
 import { drums, type Piece } from './piece.ts';
 import { readMidi } from './read-midi.ts';
@@ -175,22 +175,15 @@ describe('MIDI reader', () => {
       instruments: [0, 33],
       tempo: { usual: 120, varies: true },
     });
-    const changes = fc.array(fc.tuple(fc.nat(band.length - 1), fc.nat(255)), {
-      minLength: 1,
-      maxLength: 3,
-    });
-    const property = fc.property(changes, (changed) => {
-      const file = Buffer.from(band);
-      for (const [at, byte] of changed) file[at] = byte;
-      try {
+    return checkMutations(
+      [band],
+      (file) => {
         const tokens = tokensOfPiece(read(file), format, () => {});
-        return (
-          tokens.length < 5000 && tokens.every((token) => Number.isInteger(token) && token >= 0)
-        );
-      } catch (error) {
-        return error instanceof UnusableSource;
-      }
-    });
-    fc.assert(property, { numRuns: 500 });
+        assert.ok(tokens.length < 5000);
+        assert.ok(tokens.every((token) => Number.isInteger(token) && token >= 0));
+        return tokens;
+      },
+      { Refusal: UnusableSource, runs: 2000 },
+    );
   });
 });

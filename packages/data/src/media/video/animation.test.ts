@@ -4,8 +4,10 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, describe, test } from 'node:test';
 import { GifReader, GifWriter } from 'omggif';
+import { checkMutations } from '../../../../../test/support/mutations.ts';
 import { video } from '../../../../outputs/src/video/index.ts';
-import { isAnimated } from '../../images/images.ts';
+import { collecting } from '../../common/unusable-files.ts';
+import { isAnimated, wholeHeader } from '../../images/images.ts';
 import { UnusableSource } from '../medium.ts';
 import { paste } from './animation.ts';
 import { fixture, format, meanError, read, scene, times } from './testing.ts';
@@ -38,6 +40,21 @@ describe('animations', () => {
       for (const length of [0, 12, bytes.length - 5])
         await assert.rejects(read(saved(bytes.subarray(0, length))), UnusableSource);
     });
+
+  test('a mutated animation is refused, or gives one result', () => {
+    const valid = readdirSync(fixture(''))
+      .toSorted()
+      .map((name) => readFileSync(fixture(name)));
+    return checkMutations(
+      valid,
+      (bytes) => {
+        // Large canvases only take time.
+        const { width = 0, height = 0 } = collecting(new Map(), () => wholeHeader('', bytes)) ?? {};
+        return width * height > 10_000 ? undefined : read(saved(bytes));
+      },
+      { Refusal: UnusableSource, runs: 400 },
+    );
+  });
 
   test("honours a GIF frame's disposal method", async () => {
     const bytes = Buffer.alloc(1000);

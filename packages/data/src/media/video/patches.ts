@@ -5,10 +5,10 @@
 import { crc32 } from 'node:zlib';
 import type { GifReader } from 'omggif';
 import type { Decode } from '../../images/formats/format.ts';
+import { checkCodes } from '../../images/formats/gif-codes.ts';
 import { pngChunks, upToEnd } from '../../images/formats/png.ts';
 import { asFile, riffChunks } from '../../images/formats/webp.ts';
 import { type Patch, paste } from './animation.ts';
-import { checkCodes } from './gif-codes.ts';
 
 /**
  * Throws an Error that says what is wrong with the file. `decode`: the decoder of the format's

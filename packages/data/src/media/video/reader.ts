@@ -7,7 +7,7 @@ import { sourcesAmong } from './sources.ts';
 import { startFrom } from './start-from.ts';
 
 export const reader: MediumReader<VideoFormat> = {
-  version: 1,
+  version: 2,
   sourcesAmong,
   records,
   startFrom,

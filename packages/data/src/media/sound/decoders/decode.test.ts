@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { after, describe, test } from 'node:test';
 import { fileURLToPath } from 'node:url';
 import { sha256 } from '@lockstep/shared';
-import fc from 'fast-check';
+import { checkMutations } from '../../../../../../test/support/mutations.ts';
 import { listedFile } from '../../../common/file-list.ts';
 import { UnusableSource } from '../../medium.ts';
 import { joined } from '../pieces.ts';
@@ -190,19 +190,7 @@ describe('audio decoders', () => {
     const names = readdirSync(fixtures)
       .toSorted()
       .filter((name) => Object.hasOwn(files, name));
-    const changes = fc.array(fc.tuple(fc.oneof(fc.nat(80), fc.nat()), fc.nat(255)), {
-      minLength: 1,
-      maxLength: 8,
-    });
-    const survives = fc.asyncProperty(fc.constantFrom(...names), changes, async (name, bytes) => {
-      const file = patched(fixture(name), (copy) =>
-        bytes.map(([at, value]) => (copy[at % copy.length] = value)),
-      );
-      await decoded(file).catch((error: unknown) =>
-        assert.ok(error instanceof UnusableSource, error as Error),
-      );
-    });
-    await fc.assert(survives, { numRuns: 60 });
+    await checkMutations(names.map(fixture), decoded, { Refusal: UnusableSource, runs: 240 });
     assert.equal(printed.mock.callCount(), 0);
   });
 });
