@@ -47,11 +47,12 @@ describe('migrateData', () => {
     assert.deepEqual(chats.decisions, [decisions[2]]);
   });
 
-  test('keeps the spec of 0.10.0 and later, unless an earlier release began the run', () => {
+  test('keeps the spec of 0.10.0 and later, unless it reads images or an earlier release began the run', () => {
     const about = aboutOf('releases/0.18.0');
     const own = migrated(about);
-    assert.equal(own.reading, 8);
-    assert.notEqual(own.spec, undefined);
+    assert.deepEqual([own.reading, own.earlier?.unverifiable], [8, []]);
+    const arrays = migrated(aboutOf('inner-layer'));
+    assert.deepEqual([arrays.reading, arrays.earlier], [newestReading, undefined]);
     assert.doesNotMatch(JSON.stringify(own), /conventions|adjustsPixels/);
     const upgraded = migrated({ ...about, data: { ...(about['data'] as object), beganWith: 6 } });
     assert.deepEqual([upgraded.reading, upgraded.earlier?.wasSplitByPosition], [6, true]);

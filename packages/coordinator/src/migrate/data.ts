@@ -81,7 +81,7 @@ function fromFormatted(data: unknown): Stored | undefined {
   const { beganWith, spec } = second;
   return storedDataSchema.safeParse({
     format: 3,
-    reading: beganWith === firstWithGroups ? firstWithSpecs : beganWith,
+    reading: beganWith === firstWithGroups ? readingWithSpec(spec) : beganWith,
     spec,
     beganIndependent: spec.isIndependent,
     ...(readsText(spec) && { lacksEncoding: true }),
@@ -89,14 +89,18 @@ function fromFormatted(data: unknown): Stored | undefined {
   }).data;
 }
 
+const kindOf = ({ reader }: Values): string => String((reader as Values | undefined)?.['kind']);
+
+/** The edition after the first with specs turns PNG files upright, and reads other data as before. */
+const readingWithSpec = (spec: Values): number =>
+  ['images', 'pairs'].includes(kindOf(spec)) ? firstWithSpecs : firstWithSpecs + 1;
+
 /**
  * Up to 0.18.0, a table that was not UTF-8 was read as Windows-1252, and a file with a NUL in its
  * first two bytes as UTF-16. Only the files tell whether that happened.
  */
-const readsText = ({ reader }: Values): boolean =>
-  ['table', 'pixel-table', 'text', 'chats'].includes(
-    String((reader as Values | undefined)?.['kind']),
-  );
+const readsText = (spec: Values): boolean =>
+  ['table', 'pixel-table', 'text', 'chats'].includes(kindOf(spec));
 
 /** The model's interface, and what else tells whether the run's samples have changed. */
 function earlierReadingOf(stored: Stored, given: unknown): Values {
