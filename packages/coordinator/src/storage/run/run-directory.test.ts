@@ -6,6 +6,7 @@ import {
   readdirSync,
   rmSync,
   statSync,
+  truncateSync,
   writeFileSync,
 } from 'node:fs';
 import { join } from 'node:path';
@@ -177,8 +178,8 @@ describe("a run's config.json", () => {
       readRunConfig(path),
       isError('config-invalid', /config\.json is not valid JSON/),
     );
-    writeFileSync(join(path, 'config.json'), Buffer.alloc(2 * 1024 * 1024, ' '));
-    await assert.rejects(readRunConfig(path), isError('config-invalid', /2097152 bytes/));
+    truncateSync(join(path, 'config.json'), 2 ** 28 + 1);
+    await assert.rejects(readRunConfig(path), isError('config-invalid', /268435457 bytes/));
   });
 });
 
