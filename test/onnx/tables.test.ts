@@ -17,6 +17,7 @@ import {
   sampleSourceFor,
 } from '@lockstep/data';
 import type { DataInput, GeneratedColumn } from '@lockstep/shared';
+import { csvLine, printRowInPython } from '../../packages/outputs/src/common/csv-lines.ts';
 import { readTableProgram } from '../../packages/outputs/src/table/onnx/programs.ts';
 import { loadAsRun, said, valuesOf } from '../../packages/data/src/testing.ts';
 import { encodeCsv } from '../../packages/outputs/src/table/csv.ts';
@@ -182,6 +183,13 @@ describe('tables in ONNX exports', () => {
         }
     },
   );
+
+  test('predict.py writes text as predict does', { skip: noRuntime }, async (t) => {
+    const cells = ['=1+1', '@home', ' +A1', '-1.5', '-5%', 'a;=1', 'say "no"', '＝1', 'Köln'];
+    const program = join(await folderFor(t), 'print.py');
+    await writeFile(program, `import re, sys\n${printRowInPython}\nprint_row(${JSON.stringify(cells)})`);
+    assert.equal((await outputOf(python, program)).trim(), csvLine(cells, ',').trim());
+  });
 
   test('rows round-trip through their schema', async (t) => {
     const folder = await folderFor(t);

@@ -10,6 +10,7 @@ import {
   decodeSettings,
   flagOf,
   LockstepError,
+  parseJson,
   shellWord,
   silentLogger,
   tokenizerName,
@@ -166,7 +167,7 @@ async function readConfigOption(path: string): Promise<{ file: unknown; warnings
   const text = decodeSettings(bytes, `--config ${path}`, 'config-invalid');
   let file: unknown;
   try {
-    file = JSON.parse(text);
+    file = parseJson(text);
   } catch (error) {
     throw new LockstepError(
       'config-invalid',

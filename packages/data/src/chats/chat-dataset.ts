@@ -43,11 +43,11 @@ export async function openChats(
   spec: ChatsSpec,
   files: TextFiles,
   options: ReadOptions,
-  { logLine }: OpenOptions,
+  opening: OpenOptions,
 ): Promise<Dataset> {
   const { recipe, split, holdOut, isPrivate: isIndependent = false } = options;
-  const examples = await loadChats(spec, files, options, logLine);
   const size = recipe === undefined ? spec.rows : rowsOfRecipe(recipe);
+  const examples = await loadChats(spec, files, options, size.length, opening);
   const { chats, total, warning } = fitChats(examples, size);
   const isSplit = files.isOfSplit && holdOut === undefined;
   const splits = isSplit ? undefined : splitChats(chats, spec, options);

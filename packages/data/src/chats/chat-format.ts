@@ -13,7 +13,7 @@ import {
 } from '../text/tokenizer-config.ts';
 import { textEndings } from '../text/tokenizer-file.ts';
 import type { Conversation, Message } from './conversation.ts';
-import { type CompiledTemplate, compileTemplate } from './jinja.ts';
+import { type CompiledTemplate, compileTemplate, TemplateLimitError } from './jinja.ts';
 import { reasoningFields, reasoningTags, type ThoughtTags, defaultTags } from './usual-names.ts';
 
 export interface ChatFormat {
@@ -214,11 +214,11 @@ async function rendererOf(
   tokens: object,
   folder: string,
 ): Promise<ChatFormat['render']> {
-  const { Template } = await import('@huggingface/jinja');
+  const jinja = await import('@huggingface/jinja');
   const compiled = (wanted: string): CompiledTemplate | undefined => {
     const source = templateNamed(config, wanted);
     try {
-      return source ? compileTemplate(Template, source) : undefined;
+      return source ? compileTemplate(jinja, source) : undefined;
     } catch (cause) {
       return refuseData(
         `The chat template in ${folder} cannot be read: ${(cause as Error).message}. Put a valid template into that folder, as chat_template.jinja.`,
@@ -241,6 +241,11 @@ async function rendererOf(
         ...tokens,
       });
     } catch (cause) {
+      if (cause instanceof TemplateLimitError)
+        refuseData(
+          `${location}: the chat template in ${folder} cannot write this chat: ${cause.message}. Put another template into that folder, as chat_template.jinja, or shorten the chat.`,
+          cause,
+        );
       return refuseData(
         `${location}: the model's chat template refuses this chat: ${(cause as Error).message.replace(/\.$/, '')}. Change the chat.`,
         cause,

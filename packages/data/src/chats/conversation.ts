@@ -2,7 +2,7 @@
  * Reads the forms in which data for fine-tuning is published, and gives messages as chat templates
  * take them.
  */
-import { shellWord } from '@lockstep/shared';
+import { parseJson, shellWord } from '@lockstep/shared';
 import { refuseData } from '../common/refuse-data.ts';
 import { conversationNames } from '../text/texts-of-files.ts';
 import { answerNames, canonicalRecord, severalRejected, taskNames } from './canonical-record.ts';
@@ -411,7 +411,7 @@ function textOf(value: unknown, location: string): string {
 function parsedIfJson(value: unknown): unknown {
   if (typeof value !== 'string' || !/^\s*[[{]/.test(value)) return value;
   try {
-    return JSON.parse(value);
+    return parseJson(value);
   } catch {
     return value;
   }

@@ -2,6 +2,7 @@
  * JSON whose numbers keep their digits. `JSON.parse` would make 20 of 20.0, and change the last
  * digits of a long identifier.
  */
+import { NestingError, parseJson } from '@lockstep/shared';
 import type { SchemaTree } from 'hyparquet';
 
 /** A number that JavaScript would write otherwise than the file does. */
@@ -46,8 +47,9 @@ const numberOf = (digits: string): number | ExactNumber =>
  * uses.
  */
 const digitsKey = '\ufdd0';
+/** A string may lack its end: otherwise a truncated line is searched again from each of its quotes. */
 const stringsAndNumbers =
-  /"[^"\\]*(?:\\.[^"\\]*)*"|-?(?:0|[1-9]\d*)(?:\.\d+)?(?:[eE][+-]?\d+)?|\bNaN\b/g;
+  /"[^"\\]*(?:\\.[^"\\]*)*"?|-?(?:0|[1-9]\d*)(?:\.\d+)?(?:[eE][+-]?\d+)?|\bNaN\b/g;
 
 /** Like `JSON.parse`, with exact numbers. NaN, which Python writes for an empty cell, is null. */
 export function parseExactly(json: string): unknown {
@@ -57,15 +59,23 @@ export function parseExactly(json: string): unknown {
       ? token
       : `{"${digitsKey}":"${token}"}`;
   });
-  if (wrapped === json) return JSON.parse(json);
+  if (wrapped === json) return parseJson(json);
   try {
-    return JSON.parse(wrapped, (_, value: unknown) =>
-      isObject(value) && digitsKey in value ? numberOf(String(value[digitsKey])) : value,
-    );
-  } catch {
+    return withExactNumbers(parseJson(wrapped));
+  } catch (error) {
+    if (error instanceof NestingError) throw error;
     // Throws again, with positions in the file's own text.
-    return JSON.parse(json);
+    return parseJson(json);
   }
+}
+
+function withExactNumbers(value: unknown): unknown {
+  if (Array.isArray(value)) return value.map(withExactNumbers);
+  if (!isObject(value)) return value;
+  if (digitsKey in value) return numberOf(String(value[digitsKey]));
+  return Object.fromEntries(
+    Object.entries(value).map(([name, each]) => [name, withExactNumbers(each)]),
+  );
 }
 
 const pythonTokens =
@@ -95,14 +105,15 @@ function jsonOfPython(printed: string): string {
 
 /**
  * The list or object that a text holds, as JSON or as Python prints it. Other values are returned
- * as they are.
+ * as they are. Throws a `NestingError`.
  */
 export function parsedCell(value: unknown): unknown {
   if (typeof value !== 'string' || !/^\s*[[{]/.test(value)) return value;
   for (const asJson of [String, jsonOfPython])
     try {
       return parseExactly(asJson(value));
-    } catch {
+    } catch (error) {
+      if (error instanceof NestingError) throw error;
       // It is written in the other way, or is a text that begins with a bracket.
     }
   return value;

@@ -10,6 +10,7 @@ import {
   fitChats,
   loadChats,
   type LoadedChats,
+  longestChosenRow,
   longestOf,
   rowsOfRecipe,
   sequencesIn,
@@ -20,7 +21,7 @@ import type { Chat, Examples } from './read-examples.ts';
 /**
  * The longest rows that are chosen, for chats and for plain text, which loses nothing by being cut.
  */
-const longestChosen = { chats: 2048, text: 512 };
+const longestChosen = { chats: longestChosenRow, text: 512 };
 
 /** The length of a private run's rows, which may not follow from its chats. */
 const privateLength = 512;
@@ -39,7 +40,8 @@ export async function inferChats(
     { ...reading, groupBy },
     files,
     { ...request, split: 'train' },
-    logLine,
+    recipe ? rowsOfRecipe(recipe).length : request.packing!.length,
+    { logLine },
   );
   const rows = recipe ? rowsOfRecipe(recipe) : inferRows(loaded, request.packing!, isIndependent);
   const { chats } = fitChats(loaded, rows);

@@ -58,8 +58,34 @@ function printed(wrapped: JinjaValue, isItem = true): string {
   return `{${[...(value as Map<string, JinjaValue>)].map(([name, each]) => `${quoted(name)}: ${printed(each)}`).join(', ')}}`;
 }
 
+/**
+ * What one rendering may take. A template is a program from a stranger, and a usual one takes about
+ * a hundred steps for each message.
+ */
+const limits = { steps: 5_000_000, items: 100_000, characters: 2 ** 27 } as const;
+
+/** The error of a template that passes a limit. */
+export class TemplateLimitError extends Error {
+  constructor(excess: string) {
+    super(`it needs ${excess}, which is the limit`);
+  }
+}
+
+const constants = { true: true, false: false, none: null, True: true, False: false, None: null };
+
 const functions = {
-  strftime_fixed: (format: string): string =>
+  raise_exception(message: string): never {
+    throw new Error(message);
+  },
+  range(first: number, second?: number, step = 1): number[] {
+    if (step === 0) throw new Error('range() step must not be zero');
+    const start = second === undefined ? 0 : first;
+    const length = Math.ceil(((second ?? first) - start) / step);
+    if (length > limits.items)
+      throw new TemplateLimitError(`a range of more than ${limits.items} numbers`);
+    return Array.from({ length }, (_, index) => start + index * step);
+  },
+  strftime_now: (format: string): string =>
     format.replaceAll(/%\w/g, (code) => fixedDate[code] ?? '00'),
   /**
    * The library's `strip`, `lstrip` and `rstrip` ignore their argument, and so take the indentation
@@ -157,12 +183,60 @@ function mend(tree: unknown): void {
   Object.assign(tree, asInPython(tree));
 }
 
+interface Scope {
+  set(name: string, value: unknown): void;
+}
+
+/** What is used of the library, whose own declarations of these classes do not resolve. */
+interface Library {
+  readonly Template: typeof Template;
+  readonly Environment: new (parent?: Scope) => Scope;
+  readonly Interpreter: new (scope: Scope) => {
+    run(program: unknown): JinjaValue;
+    evaluate(node: unknown, scope: Scope): JinjaValue;
+  };
+}
+
 export type CompiledTemplate = (variables: Readonly<Record<string, unknown>>) => string;
 
 /** This and the result throw plain errors, as the template's `raise_exception` does. */
-export function compileTemplate(Parser: typeof Template, source: string): CompiledTemplate {
-  const template = new Parser(source.replaceAll(/\bstrftime_now\b/g, 'strftime_fixed'));
-  mend(template.parsed);
+export function compileTemplate(
+  { Environment, Interpreter, Template: Parser }: Library,
+  source: string,
+): CompiledTemplate {
+  const { parsed } = new Parser(source);
+  mend(parsed);
+  const environmentOf = (values: object, parent?: Scope): Scope => {
+    const environment = new Environment(parent);
+    for (const [name, value] of Object.entries(values)) environment.set(name, value);
+    return environment;
+  };
+  // Templates set their variables in the environment of one rendering, so this one never changes.
+  const globals = environmentOf({ ...constants, ...functions });
+
+  class LimitedInterpreter extends Interpreter {
+    #steps = 0;
+
+    override evaluate(node: unknown, scope: Scope): JinjaValue {
+      this.#steps += 1;
+      if (this.#steps > limits.steps)
+        throw new TemplateLimitError(`more than ${limits.steps} steps`);
+      const result = super.evaluate(node, scope);
+      checkSize(result.value);
+      return result;
+    }
+  }
   return (variables) =>
-    writtenExactly(variables, (ordinary) => template.render({ ...ordinary, ...functions }));
+    writtenExactly(
+      variables,
+      (ordinary) =>
+        new LimitedInterpreter(environmentOf(ordinary, globals)).run(parsed).value as string,
+    );
+}
+
+function checkSize(value: unknown): void {
+  if (typeof value === 'string' && value.length > limits.characters)
+    throw new TemplateLimitError(`a text of more than ${limits.characters} characters`);
+  if (Array.isArray(value) && value.length > limits.items)
+    throw new TemplateLimitError(`a list of more than ${limits.items} items`);
 }

@@ -4,6 +4,7 @@ import { refuseData } from '../common/refuse-data.ts';
 import type { Decision } from '../common/understanding.ts';
 import type { ChatsSpec } from '../specs/chats.ts';
 import { type TextFiles, withFormats } from '../specs/text.ts';
+import type { OpenOptions } from '../text/token-file.ts';
 import { groupFieldOf } from './chat-splits.ts';
 import { cutToFit, roomOf, type RowSize } from './packing.ts';
 import { type Chat, type Examples, readExamples } from './read-examples.ts';
@@ -15,14 +16,18 @@ export interface LoadedChats extends Examples {
   readonly source: string;
 }
 
-/** Throws `data-invalid` if there is nothing to learn. */
+/** The length of the longest rows that are chosen for chats. */
+export const longestChosenRow = 2048;
+
+/** `rowLength`: undefined while it is yet to be chosen. Throws `data-invalid` if there is nothing to learn. */
 export async function loadChats(
   spec: Pick<ChatsSpec, 'formats' | 'test' | 'hasPairs'> & {
     groupBy?: string | undefined;
   },
   files: TextFiles,
   options: ReadOptions,
-  logLine?: (sentence: string) => void,
+  rowLength: number | undefined,
+  opening: OpenOptions,
 ): Promise<LoadedChats> {
   const { hasPairs, groupBy } = spec;
   const source = files.source.replace(/^(the text( in)?|\d+ texts in) /, '');
@@ -32,8 +37,14 @@ export async function loadChats(
       refuseData(
         `The model of --init-from has no tokenizer.json, which ${source} needs. Give a tokenizer with --tokenizer.`,
       ),
-    { renames: options.fields, hasPairs, groupField: groupFieldOf(groupBy) },
-    logLine,
+    {
+      renames: options.fields,
+      hasPairs,
+      groupField: groupFieldOf(groupBy),
+      rowLength: Math.max(rowLength ?? 0, longestChosenRow),
+      isPrivate: options.isPrivate === true,
+    },
+    opening,
   );
   if (examples.chats.length === 0 && examples.texts.length === 0) {
     const reasons = decisionsOf(examples.remarks).filter(({ isWarning }) => isWarning);
@@ -116,6 +127,7 @@ function fitted(
   const fate = tooLong[0]!.sequences[0]!.rejected
     ? 'They are left out, since pairs are not truncated'
     : `${tooLong.length - leftOut} are truncated, and ${leftOut} are left out, since no answer begins within the row`;
-  const summary = `Too long for rows of ${size.length} tokens: ${tooLong.length} of ${all.length} chats, first ${tooLong[0]!.location}. ${fate}. The longest has ${longestOf(tooLong)} tokens.`;
+  const hasMore = tooLong.some(({ sequences }) => sequences.at(-1)!.hasMore);
+  const summary = `Too long for rows of ${size.length} tokens: ${tooLong.length} of ${all.length} chats, first ${tooLong[0]!.location}. ${fate}. The longest has ${hasMore ? 'more than ' : ''}${longestOf(tooLong)} tokens.`;
   return { chats, warning: [{ topic: 'long chats', summary, isWarning: true }] };
 }

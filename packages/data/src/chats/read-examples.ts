@@ -1,12 +1,16 @@
 /** Reads files of chats and of plain text, and turns them into tokens. */
-import { stat } from 'node:fs/promises';
+import { resolve } from 'node:path';
+import { NestingError } from '@lockstep/shared';
 import { hasRecords } from '../common/file-kinds.ts';
-import { refuseData } from '../common/refuse-data.ts';
+import { checkPath, refuseData } from '../common/refuse-data.ts';
 import { readText } from '../common/text-reader.ts';
 import { recordsOf } from '../rows/records.ts';
+import { tableFormat } from '../specs/rows.ts';
 import type { TextFile } from '../specs/text.ts';
 import { readTokenizer } from '../text/stored-tokenizer.ts';
 import { readTokenizerConfig } from '../text/tokenizer-config.ts';
+import type { OpenOptions } from '../text/token-file.ts';
+import { cacheExamples, readCachedExamples } from './cached-examples.ts';
 import { type ChatFormat, chatFormatOf } from './chat-format.ts';
 import {
   type Conversation,
@@ -50,7 +54,7 @@ const maximumTokens = 2 ** 28;
 const recordsPerReport = 20_000;
 
 /** The examples that were read last, for each split: a run opens its data three times. */
-const latest = new Map<string, Promise<Examples>>();
+const latest = new Map<string, { examples: Promise<Examples>; isRecomputed: boolean }>();
 
 /**
  * The most sets of fields whose first record is tried for unread ones, which reads it once for each
@@ -61,25 +65,47 @@ const mostShapes = 100;
 interface FileReading extends RecordOptions {
   /** The field of the records that names their group. */
   readonly groupField?: string | undefined;
+  /** The most tokens of a row. Answers that begin later need not be read. */
+  readonly rowLength?: number | undefined;
+  readonly isPrivate?: boolean | undefined;
 }
 
-/** Throws `data-invalid`. */
+/** Smaller files are tokenized in a moment, and are not cached. */
+const leastCachedBytes = 2 ** 16;
+
+/** Reads the examples of files, from the user's cache if they are there. Throws `data-invalid`. */
 export async function readExamples(
   files: readonly TextFile[],
   tokenizer: string,
   reading: FileReading,
-  logLine?: (sentence: string) => void,
+  { logLine, recompute = false }: OpenOptions = {},
 ): Promise<Examples> {
   const stored = await readTokenizer(tokenizer);
-  const stamps = await Promise.all(
-    files.map((file) => stat(file.path).then(({ size, mtimeMs }) => [file, size, mtimeMs], String)),
-  );
+  const facts = await Promise.all(files.map(({ path }) => checkPath(path)));
+  const stamps = files.map((file, index) => {
+    const { size, mtimeMs } = facts[index]!;
+    // The fields of a format have another order once it is stored.
+    return [file.path, resolve(file.path), size, mtimeMs, tableFormat.parse(file)];
+  });
   const key = JSON.stringify([stamps, stored.sha256, await readTokenizerConfig(stored), reading]);
-  if (!latest.has(key)) {
-    if (latest.size === 2) latest.delete(latest.keys().next().value!);
-    latest.set(key, tokenized(files, await chatFormatOf(stored), reading, logLine));
-  }
-  return latest.get(key)!;
+  const bytes = facts.reduce((sum, { size }) => sum + size, 0);
+  // The chats of a private run leave no copy.
+  const isCached = bytes >= leastCachedBytes && reading.isPrivate !== true;
+  const read = async (): Promise<Examples> => {
+    const format = await chatFormatOf(stored);
+    const cached = isCached && !recompute ? readCachedExamples(key) : undefined;
+    if (cached !== undefined) return { ...cached, format };
+    const examples = await tokenized(files, format, reading, logLine);
+    if (isCached) await cacheExamples(key, examples, bytes);
+    return examples;
+  };
+  const known = latest.get(key);
+  if (known !== undefined && (known.isRecomputed || !recompute)) return known.examples;
+  latest.delete(key);
+  if (latest.size === 2) latest.delete(latest.keys().next().value!);
+  const examples = read();
+  latest.set(key, { examples, isRecomputed: recompute || !isCached });
+  return examples;
 }
 
 async function tokenized(
@@ -122,7 +148,12 @@ async function tokenized(
       for await (const { value, location } of recordsWithGaps(file)) {
         if ((recordCount += 1) % recordsPerReport === 0)
           logLine?.(`Tokenized ${recordCount} records of ${path}.`);
-        await addRecord(value, location);
+        await addRecord(value, location).catch((error: unknown) => {
+          if (!(error instanceof NestingError)) throw error;
+          refuseData(
+            `${location} has a text with JSON that is too deep: ${error.message}. Remove that field.`,
+          );
+        });
       }
   }
   const unpaired = remarks.get('no rejected');
@@ -178,14 +209,14 @@ function readRecord(
   format: ChatFormat,
   value: unknown,
   location: string,
-  reading: RecordOptions,
+  reading: FileReading,
   remark: Remark,
 ): Chat | string | undefined {
   const original = exampleOf(value, location, reading);
   if (original.remark !== undefined) remark(original.remark);
   return original.remark === 'disliked' && !('text' in original)
     ? undefined
-    : chatOf(format, original, location, remark);
+    : chatOf(format, original, location, remark, reading.rowLength);
 }
 
 /** A record with a sequence for each of its pairs. Undefined if it is left out. */
@@ -193,12 +224,14 @@ function readPair(
   format: ChatFormat,
   value: unknown,
   location: string,
-  reading: RecordOptions,
+  reading: FileReading,
   remark: Remark,
 ): Chat | undefined {
   const { chosen, rejected } = pairOf(value, location, reading);
   if (rejected.length !== 1) remark(rejected.length === 0 ? 'no rejected' : 'several rejected');
-  const pairs = rejected.flatMap((each) => paired(format, chosen, each, location, remark) ?? []);
+  const pairs = rejected.flatMap(
+    (each) => paired(format, chosen, each, location, remark, reading.rowLength) ?? [],
+  );
   return pairs[0] && { ...pairs[0], sequences: pairs.flatMap(({ sequences }) => sequences) };
 }
 
@@ -212,6 +245,7 @@ function paired(
   rejected: Conversation,
   location: string,
   remark: Remark,
+  rowLength: number | undefined,
 ): Chat | undefined {
   const said = (message: Message): string => jsonText({ ...message, weight: undefined });
   const start = chosen.messages.findIndex(
@@ -227,7 +261,9 @@ function paired(
     const answered = messages.map((message, turn) =>
       turn < start ? { ...message, weight: 0 } : message,
     );
-    return chatOf(format, { messages: answered, tools }, location, remark) as Chat | undefined;
+    return chatOf(format, { messages: answered, tools }, location, remark, rowLength) as
+      | Chat
+      | undefined;
   });
   if (first === undefined || second === undefined) return undefined;
   if (first.sequences.length > 1 || second.sequences.length > 1) return leftOut('long pair');
@@ -239,6 +275,7 @@ function chatOf(
   original: Example,
   location: string,
   remark: Remark,
+  rowLength: number | undefined,
 ): Chat | string | undefined {
   const example = 'text' in original ? original : withMarks(format, original, remark);
   const pieces = piecesOfFormatted(format, example, remark);
@@ -249,7 +286,7 @@ function chatOf(
       question: pieces[0]!.text.slice(-400),
     };
   if ('text' in example) return example.text;
-  const sequences = sequencesOf(format, example, location, remark);
+  const sequences = sequencesOf(format, example, location, remark, rowLength);
   if (sequences.length > 0) return { location, sequences, ...messagesToShow(example) };
   remark('no answer');
   return undefined;

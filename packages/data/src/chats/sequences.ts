@@ -31,19 +31,27 @@ export interface Sequence {
    * For the chosen answer of a pair: the same prompt with the rejected one. They stand in one row.
    */
   readonly rejected?: Sequence;
+  /** Whether the chat has further answers, which no row could hold. */
+  readonly hasMore?: true;
 }
+
+/** So many answers of a chat are read in any case, so that messages have the length of usual chats. */
+const leastAnswers = 32;
 
 /**
  * The sequences from which a conversation is learned. Masks follow from what the template adds for
  * each answer, so no marker has to be configured. It is one sequence, unless the template writes a
  * turn otherwise once another follows, as Qwen 3 drops earlier reasoning: then each answer is
- * learned after the prompt that the model would get for it. Throws `data-invalid`.
+ * learned after the prompt that the model would get for it. The template writes the whole
+ * chat again for each answer, so a long chat is read only until its prompts exceed `rowLength`.
+ * Throws `data-invalid`.
  */
 export function sequencesOf(
   format: ChatFormat,
   original: Conversation,
   location: string,
   remark: Remark,
+  rowLength = Infinity,
 ): Sequence[] {
   const marks = [...format.special.values()].filter(
     (mark) => !format.reasoning?.tags.includes(mark),
@@ -65,27 +73,38 @@ export function sequencesOf(
   // Several results of tools may have become one message, so turns have other numbers than in the
   // file.
   const inFile = original.messages.filter((_, turn) => isLearned(original.messages, turn));
+  const lastQuestion = messages.findLastIndex(({ role }) => role === 'user');
+  let answers = 0;
+  let isBeyondRow = false;
+  let hasMore = false;
   for (const [turn, message] of messages.entries()) {
     if (!isLearned(messages, turn)) continue;
+    hasMore = isBeyondRow && answers >= leastAnswers;
+    if (hasMore) break;
     const before = { messages: messages.slice(0, turn), tools };
     const { prompt, answer } = writtenTurn(format, before, message, location);
     if (writers.length === 0 || !prompt.startsWith(writers.at(-1)!.text()))
       writers.push(createWriter(format, location));
     const writer = writers.at(-1)!;
     writer.append({ text: prompt.slice(writer.text().length), isAnswer: false });
+    // A later question may shorten the prompt, if the template then drops the reasoning before it.
+    isBeyondRow =
+      writer.length() > rowLength && (lastQuestion < turn || messages[turn - 1]!.role === 'user');
     const learned = writer.append({ text: answer, isAnswer: true });
     if (/^\s*(<think>\s*)?<\/think>/.test(answer)) remark('empty thoughts');
     checkPrompt(before.messages, prompt, remark);
     checkAnswer(
       format,
-      inFile.shift()!,
+      inFile[answers]!,
       message.tool_calls?.map(({ id }) => id) ?? [],
       learned,
       remark,
     );
+    answers += 1;
   }
   if (writers.length > 1) remark('split');
-  return writers.flatMap((writer) => writer.sequence() ?? []);
+  const sequences = writers.flatMap((writer) => writer.sequence() ?? []);
+  return hasMore ? sequences.with(-1, { ...sequences.at(-1)!, hasMore }) : sequences;
 }
 
 /** The sequence of a chat that is text already. */
@@ -102,6 +121,8 @@ export function sequencesOfPieces(
 /** Makes a sequence of pieces of text. */
 interface Writer {
   text(): string;
+  /** The number of its tokens. */
+  length(): number;
   /** Returns the tokens of the piece that count. */
   append(piece: Piece): number[];
   /** Undefined if no token counts. */
@@ -114,6 +135,7 @@ function createWriter(format: ChatFormat, location: string): Writer {
   let written = '';
   return {
     text: () => written,
+    length: () => tokens.length,
     append({ text, isAnswer }) {
       const added = continuation(format, written, tokens, text);
       const last = isAnswer ? added.findLastIndex((token) => format.special.has(token)) : -1;

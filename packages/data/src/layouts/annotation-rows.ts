@@ -3,6 +3,7 @@
  * other trainers give such files.
  */
 import { extname } from 'node:path';
+import { parseJson } from '@lockstep/shared';
 import { readWhole } from '../common/data-file.ts';
 import { isImage, isJson, isJsonLines, isParquet } from '../common/file-kinds.ts';
 import type { ListedFile } from '../common/file-list.ts';
@@ -116,7 +117,7 @@ export async function jsonOf(
     );
   const text = await wholeText(path, encoding);
   try {
-    return JSON.parse(
+    return parseJson(
       areLinesOfJson(text.slice(0, 65_536))
         ? `[${text.trim().replaceAll(/\s*\n\s*/g, ',')}]`
         : text,

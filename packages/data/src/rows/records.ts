@@ -1,7 +1,7 @@
 /**
  * Reads files of records: lines of JSON, a list in JSON, or the rows of a table or a Parquet file.
  */
-import { shellWord, unixAdvice } from '@lockstep/shared';
+import { NestingError, parseJson, shellWord, unixAdvice } from '@lockstep/shared';
 import { isJson, isJsonLines, isParquet } from '../common/file-kinds.ts';
 import { refuseData } from '../common/refuse-data.ts';
 import { areLinesOfJson, readText, startOfText } from '../common/text-reader.ts';
@@ -35,7 +35,7 @@ interface ValueReaders {
 export function recordsOf(
   path: string,
   format: TableFormat,
-  { parse = JSON.parse, parquetValue }: ValueReaders = {},
+  { parse = parseJson, parquetValue }: ValueReaders = {},
 ): AsyncGenerator<FileRecord> {
   if (isJsonLines(path)) return valuesOfLines(path, format, parse);
   if (isParquet(path)) return rowsOfParquet(path, parquetValue);
@@ -126,6 +126,8 @@ function parsed(parse: Parse, json: string, subject: string, advice: string): un
   try {
     return parse(json);
   } catch (cause) {
+    if (cause instanceof NestingError)
+      refuseData(`${subject} too deep: ${cause.message}. Remove that field.`, cause);
     refuseData(`${subject} not JSON: ${(cause as Error).message}. ${advice}.`, cause);
   }
 }

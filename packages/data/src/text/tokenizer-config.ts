@@ -1,6 +1,6 @@
 /** The settings that a published model keeps beside its tokenizer. */
 import { dirname, join } from 'node:path';
-import { decodeSettings, exists } from '@lockstep/shared';
+import { decodeSettings, exists, parseJson } from '@lockstep/shared';
 import { readWhole } from '../common/data-file.ts';
 import { refuseData } from '../common/refuse-data.ts';
 import type { StoredTokenizer } from './stored-tokenizer.ts';
@@ -34,7 +34,7 @@ export async function readTokenizerConfig({
   const template = await read('chat_template.jinja');
   try {
     return {
-      ...(JSON.parse(json) as object),
+      ...(parseJson(json) as object),
       ...(template === undefined ? {} : { chat_template: template }),
     };
   } catch (cause) {

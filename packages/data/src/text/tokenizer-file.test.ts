@@ -1,5 +1,8 @@
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
+import { Tokenizer } from '@huggingface/tokenizers';
+import fc from 'fast-check';
+import { tokenizerJson } from '../testing.ts';
 import { LockstepError } from '@lockstep/shared';
 import { parseTokenizer, tokenizerOfParts } from './tokenizer-file.ts';
 
@@ -78,4 +81,24 @@ describe('tokenizer files', () => {
       });
     }
   });
+});
+
+test('the fast spelling of bytes gives the tokens of the library', async () => {
+  const stored = JSON.parse(tokenizerJson()) as { pre_tokenizer: object };
+  const bytes = stored.pre_tokenizer;
+  const digits = { type: 'Digits', individual_digits: true };
+  for (const splitter of [
+    bytes,
+    { ...bytes, add_prefix_space: true },
+    { type: 'Sequence', pretokenizers: [digits, { ...bytes, use_regex: false }] },
+  ]) {
+    const json = { ...stored, pre_tokenizer: splitter };
+    const plain = new Tokenizer(json, {});
+    const fast = await parseTokenizer(JSON.stringify(json), 'tokenizer.json');
+    const unit = fc.constantFrom('the', ' ', '\n', "'s", '12', 'ü', '世', '👋', '\x7f', '\ud800');
+    const property = fc.property(fc.string({ unit }), (text) =>
+      assert.deepEqual(fast.encode(text), plain.encode(text, { add_special_tokens: false }).ids),
+    );
+    fc.assert(property);
+  }
 });

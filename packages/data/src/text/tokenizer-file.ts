@@ -1,5 +1,5 @@
 /** Reads tokenizers in the format of Hugging Face, `tokenizer.json`. Runs in browsers too. */
-import { LockstepError, type Tokenizer } from '@lockstep/shared';
+import { LockstepError, parseJson, type Tokenizer } from '@lockstep/shared';
 
 /** Names of the token that ends a text. The file does not say which one it is. */
 export const textEndings = ['<|endoftext|>', '</s>', '<|end_of_text|>', '<eos>'];
@@ -14,7 +14,7 @@ const special = [...textEndings, '<s>', '<pad>', '<unk>', '<mask>'];
 export function tokenizerOfParts(vocabulary: string, merges: string): string | undefined {
   let vocab: Readonly<Record<string, unknown>>;
   try {
-    vocab = JSON.parse(vocabulary) as typeof vocab;
+    vocab = parseJson(vocabulary) as typeof vocab;
   } catch {
     return undefined;
   }
@@ -33,6 +33,40 @@ export function tokenizerOfParts(vocabulary: string, merges: string): string | u
   });
 }
 
+/** What is used of the library's pre-tokenizers: a sequence of them, or that of bytes. */
+interface PreTokenizer {
+  readonly tokenizers?: readonly (PreTokenizer | null)[];
+  readonly byte_encoder?: Readonly<Record<number, string>>;
+  readonly add_prefix_space: boolean;
+  readonly use_regex: boolean;
+  readonly pattern: RegExp;
+  pre_tokenize_text(text: string): string[];
+}
+
+/**
+ * The library makes an array of the UTF-8 of each word, to spell its bytes, and that takes half of
+ * its time. The bytes of a word in ASCII are its characters.
+ */
+function speedUpBytes(splitter: PreTokenizer | null): void {
+  splitter?.tokenizers?.forEach(speedUpBytes);
+  const letters = splitter?.byte_encoder;
+  if (!splitter || letters === undefined) return;
+  const encoder = new TextEncoder();
+  const spelled = (word: string): string => {
+    let text = '';
+    for (let at = 0; at < word.length; at += 1) {
+      const code = word.charCodeAt(at);
+      if (code > 127) return Array.from(encoder.encode(word), (byte) => letters[byte]).join('');
+      text += letters[code]!;
+    }
+    return text;
+  };
+  splitter.pre_tokenize_text = (text) => {
+    const spaced = splitter.add_prefix_space && !text.startsWith(' ') ? ` ${text}` : text;
+    return (splitter.use_regex ? (spaced.match(splitter.pattern) ?? []) : [spaced]).map(spelled);
+  };
+}
+
 /**
  * Creates the tokenizer of a tokenizer.json. Special tokens in a text (`<|endoftext|>`) are read as
  * such. Throws `data-invalid`.
@@ -48,8 +82,9 @@ export async function parseTokenizer(text: string, path: string): Promise<Tokeni
     );
   };
   try {
-    const stored = JSON.parse(text) as { readonly model?: { readonly unk_token?: string | null } };
+    const stored = parseJson(text) as { readonly model?: { readonly unk_token?: string | null } };
     const parsed = new Parsed(stored, { unk_token: stored.model?.unk_token });
+    speedUpBytes(parsed.pre_tokenizer as PreTokenizer | null);
     const encode = (part: string, isWhole = false): number[] =>
       parsed.encode(part, { add_special_tokens: isWhole }).ids;
     // Some tokenizers add a token at the end of a whole text.

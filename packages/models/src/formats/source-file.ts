@@ -1,7 +1,7 @@
 /** Files that initial weights are read from. Every error names the file. */
 import { readFile, stat } from 'node:fs/promises';
 import { dirname, isAbsolute, join, normalize } from 'node:path';
-import { decodeSettings, explain, LockstepError, valueIn } from '@lockstep/shared';
+import { decodeSettings, explain, LockstepError, NestingError, parseJson } from '@lockstep/shared';
 import type { z } from 'zod';
 
 /** The largest JSON file that is read, larger than any topology in use. */
@@ -31,10 +31,18 @@ export async function readJsonFile<T>(
   schema: z.ZodType<T>,
   what: string,
 ): Promise<T> {
-  const value = valueIn(
-    decodeSettings(await readPlainFile(path, maximumJsonBytes), path, 'init-invalid'),
-  );
-  if (value === undefined) invalid(path, 'it is not JSON (truncated, or another kind of file)');
+  const text = decodeSettings(await readPlainFile(path, maximumJsonBytes), path, 'init-invalid');
+  let value: unknown;
+  try {
+    value = parseJson(text);
+  } catch (error) {
+    invalid(
+      path,
+      error instanceof NestingError
+        ? error.message
+        : 'it is not JSON (truncated, or another kind of file)',
+    );
+  }
   const checked = schema.safeParse(value);
   return checked.success
     ? checked.data

@@ -4,6 +4,8 @@
 const formula = /^\s*[=+\-@＝＋－＠]|^[\t\r]/;
 /** Matches numbers with a sign, also amounts and percentages, and a dash for a missing one. */
 const harmless = /^[+-]([$€£¥₹]?[\d.,]+(e[+-]?\d+)?( ?[%$€£¥₹])?)?$/i;
+/** A spreadsheet of another country splits at another character. */
+const needsQuotes = /[",;\t\r\n]|^\s|\s$/;
 
 /**
  * A row as a line of CSV. Text that could be a formula gets an apostrophe before it, by which
@@ -12,10 +14,19 @@ const harmless = /^[+-]([$€£¥₹]?[\d.,]+(e[+-]?\d+)?( ?[%$€£¥₹])?)?$/
 export function csvLine(cells: readonly string[], separator: string): string {
   const written = cells.map((cell) => {
     const text = formula.test(cell) && !harmless.test(cell) ? `'${cell}` : cell;
-    // A spreadsheet of another country splits at another character.
-    return text.includes(separator) || /[",;\t\r\n]|^\s|\s$/.test(text)
+    return text.includes(separator) || needsQuotes.test(text)
       ? `"${text.replaceAll('"', '""')}"`
       : text;
   });
   return `${written.join(separator)}\n`;
 }
+
+/** Python's `print_row`, which writes a row to standard output as `coordinator predict` does. */
+export const printRowInPython = String.raw`sys.stdout.reconfigure(encoding="utf-8", errors="surrogateescape")
+
+def print_row(cells):
+    # Text that a spreadsheet would compute gets an apostrophe, and a terminal gets no control characters.
+    is_formula = lambda text: re.match(r"${formula.source}", text) and not re.fullmatch(r"${harmless.source}", text, re.I | re.A)
+    texts = ("'" + text if is_formula(text) else text for text in map(str, cells))
+    line = ",".join('"' + text.replace('"', '""') + '"' if re.search(r'^$|${needsQuotes.source}', text) else text for text in texts)
+    print(re.sub(r"[\x00-\x08\x0b-\x1f\x7f-\x9f\u202a-\u202e\u2066-\u2069]", "\ufffd", line) if sys.stdout.isatty() else line)`;

@@ -5,6 +5,7 @@ import { type ErrorCode, LockstepError } from './errors.ts';
 import { withManualPages } from './manual.ts';
 import { memoryError } from './memory.ts';
 import { outliveOutput } from './output.ts';
+import { printable } from './printable.ts';
 import { shellWord } from './shell-word.ts';
 import { stackOf } from './stack.ts';
 
@@ -55,8 +56,9 @@ export async function runProgram(
   optimizeLater();
   outliveOutput();
   const logLine = (text: string): void => {
-    process.stderr.write(text);
-    record(text);
+    const shown = printable(text);
+    process.stderr.write(shown);
+    record(shown);
   };
   try {
     return await main();

@@ -4,6 +4,7 @@ import { basename, join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import {
   commandFor,
+  forOutput,
   LockstepError,
   objectIn,
   onDisk,
@@ -66,7 +67,7 @@ export async function checkpoint(argv: readonly string[]): Promise<number> {
           written = basename(String(saved));
       });
       if (written !== undefined) {
-        console.log(join(path, 'checkpoints', written));
+        console.log(forOutput(join(path, 'checkpoints', written)));
         return 0;
       }
       if (!isLive) throw notLive;

@@ -4,16 +4,17 @@
  */
 import {
   address,
+  autoGpuBackend,
   commandFor,
   errorTable,
   filePath,
   LockstepError,
   type OptionTable,
-  truth,
+  printable,
   readOptions,
   readWorkerKey,
-  autoGpuBackend,
   runsOn,
+  truth,
 } from '@lockstep/shared';
 import { examineBackends } from './backends.ts';
 import { tryConnection } from './connection.ts';
@@ -56,7 +57,7 @@ export async function doctor(argv: readonly string[]): Promise<number> {
   const all: Finding[] = [];
   const report = (findings: readonly Finding[]): void => {
     all.push(...findings);
-    if (!json) for (const finding of findings) console.log(describeFinding(finding));
+    if (!json) for (const finding of findings) console.log(printable(describeFinding(finding)));
   };
   report(await examineMachine());
   report(examinePlace());

@@ -13,6 +13,7 @@ import {
   type OptionTable,
   parseCommandLine,
   plainLogger,
+  printable,
   type ResultFiles,
   whole,
 } from '@lockstep/shared';
@@ -100,8 +101,7 @@ const usage = {
 const mostDetails = 1000;
 
 /** Control characters in names and texts would steer the terminal. */
-const print = (line = ''): void =>
-  void process.stdout.write(`${line.replaceAll(/[^\P{Cc}\n]/gu, '\ufffd')}\n`);
+const print = (line = ''): void => void process.stdout.write(`${printable(line)}\n`);
 
 export async function inspect(argv: readonly string[]): Promise<number> {
   const {

@@ -16,17 +16,18 @@ import {
   choice,
   createLogger,
   errorTable,
-  flagOf,
-  type Logger,
-  type Translation,
-  truth,
-  type ValuesOf,
   filePath,
+  flagOf,
+  forOutput,
   LockstepError,
+  type Logger,
   openResultFiles,
   type OptionTable,
   readOptions,
   tableOptions,
+  type Translation,
+  truth,
+  type ValuesOf,
 } from '@lockstep/shared';
 import { loadTensorFlow } from '@lockstep/tensorflow';
 import { createShareLog } from '../trained/progress-log.ts';
@@ -174,7 +175,7 @@ async function translate(
 async function print(text: AsyncIterable<string>): Promise<void> {
   for await (const piece of text) {
     const error = await new Promise<NodeJS.ErrnoException | null | undefined>((done) =>
-      process.stdout.write(piece, done),
+      process.stdout.write(forOutput(piece), done),
     );
     if (error?.code === 'EPIPE') return;
     if (error)

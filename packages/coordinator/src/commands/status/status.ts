@@ -1,5 +1,12 @@
 /** `coordinator status`: says where a run stands, live or ended. */
-import { createLogger, type OptionTable, readOptions, truth } from '@lockstep/shared';
+import {
+  createLogger,
+  forOutput,
+  type OptionTable,
+  printable,
+  readOptions,
+  truth,
+} from '@lockstep/shared';
 import { findRuns, runDirTable } from '../find-runs.ts';
 import { formatStatus } from './format-status.ts';
 import { readStatus } from './read-status.ts';
@@ -26,6 +33,10 @@ export async function status(argv: readonly string[]): Promise<number> {
   const log = createLogger({ level: 'info', destination: process.stderr });
   const [path] = await findRuns(runDir);
   const found = await readStatus(path, log.info);
-  console.log(json ? JSON.stringify(found, undefined, 2) : formatStatus(found, Date.now()));
+  console.log(
+    json
+      ? forOutput(JSON.stringify(found, undefined, 2))
+      : printable(formatStatus(found, Date.now())),
+  );
   return 0;
 }

@@ -16,6 +16,7 @@ import {
   defaultsOf,
   errorTable,
   filePath,
+  forOutput,
   logLevels,
   type OptionTable,
   parseCommandLine,
@@ -141,7 +142,7 @@ export async function withTrained(
     model,
     seed,
     log,
-    print: (text) => void process.stdout.write(text),
+    print: (text) => void process.stdout.write(forOutput(text)),
     openModel: (runDir) => openModel({ runDir, step: undefined, recipe: undefined }),
   };
   const directoryIn = (folder: string, suffix?: string): string => {

@@ -58,6 +58,9 @@ export interface LlamaConfig extends Positions, Traits {
   readonly mlpBias: boolean;
 }
 
+/** The largest published models have about 130. Each takes memory before a weight is read. */
+const maximumLayers = 1000;
+
 const isMultimodal = (json: Json): boolean =>
   Object.hasOwn(multimodalTypes, String(json['model_type']));
 const architectureOf = ({ model_type: type }: Json): Architecture | undefined =>
@@ -118,6 +121,8 @@ export function parseLlamaConfig(json: unknown, where: string): LlamaConfig {
   const hiddenSize = whole('hidden_size');
   const heads = whole('num_attention_heads');
   const layers = whole('num_hidden_layers');
+  if (layers > maximumLayers)
+    refuse(`has num_hidden_layers ${layers}, and the limit is ${maximumLayers}`);
   const keyValueHeads = whole('num_key_value_heads', heads);
   const headSize = whole('head_dim', Math.floor(hiddenSize / heads));
   if (heads % keyValueHeads !== 0)

@@ -3,6 +3,7 @@
  * model: example.json has the rest.
  */
 import { resultRecordName } from '@lockstep/shared';
+import { printRowInPython } from '../../common/csv-lines.ts';
 import { tablePrograms } from '../exported-table.ts';
 import type { ExportedFunction } from './functions.ts';
 
@@ -156,7 +157,7 @@ for path, to in jobs.values():
 
 const images = `# Predicts for images, as 'coordinator predict' does. The model crops and scales them itself.
 #   pip install onnxruntime pillow && python predict.py photos/*.jpg
-import csv, pathlib, sys
+import pathlib, re, sys
 import numpy, onnxruntime
 from PIL import Image, ImageOps
 
@@ -166,10 +167,11 @@ ${answer}
 
 ${readPixels}
 
-out = csv.writer(sys.stdout, lineterminator="\\n")
-out.writerow(["file", *names])
+${printRowInPython}
+
+print_row(["file", *names])
 for path in sys.argv[1:]:
-    out.writerow([path, *answer(session.run(None, {given.name: pixels(path)[None]}), 0)])
+    print_row([path, *answer(session.run(None, {given.name: pixels(path)[None]}), 0)])
 `;
 
 /** The programs for a model, by the names of their files. */

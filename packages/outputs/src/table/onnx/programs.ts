@@ -1,4 +1,5 @@
 import { readFileSync } from 'node:fs';
+import { printRowInPython } from '../../common/csv-lines.ts';
 import { packageFile } from '../../common/package-file.ts';
 
 /**
@@ -15,7 +16,7 @@ export const tablePrograms = (answer: string): Record<string, string> => ({
   'read_table.py': readTableProgram(),
   'predict.py': `# Predicts for the rows of a table, as 'coordinator predict' does. read_table.py beside it reads the cells.
 #   pip install onnxruntime && python predict.py new.csv
-import argparse, csv, json, pathlib, sys
+import argparse, json, pathlib, re, sys
 import numpy, onnxruntime
 from read_table import read_inputs
 
@@ -27,11 +28,14 @@ arguments = parser.parse_args()
 session = onnxruntime.InferenceSession(pathlib.Path(__file__).parent / "model.onnx")
 ${answer}
 
+${printRowInPython}
+
 metadata = session.get_modelmeta().custom_metadata_map
 columns = read_inputs(arguments.table, json.loads(metadata["table"]), json.loads(metadata["classes"]), arguments.encoding)
 types = {"tensor(string)": object, "tensor(double)": "float64", "tensor(float)": "float32", "tensor(int32)": "int32"}
 outputs = session.run(None, {each.name: numpy.array(columns[each.name], types[each.type]) for each in session.get_inputs()})
-sys.stdout.reconfigure(encoding="utf-8")
-csv.writer(sys.stdout, lineterminator="\\n").writerows([names, *(answer(outputs, row) for row in range(len(outputs[0])))])
+print_row(names)
+for row in range(len(outputs[0])):
+    print_row(answer(outputs, row))
 `,
 });

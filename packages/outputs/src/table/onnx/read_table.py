@@ -26,8 +26,8 @@ def read_inputs(path, schema, classes, encoding=None):
             values, missing = [number_in(column, cell, mark, order, unit_of(cell)) for cell in cells], math.nan
         unread = [cell for cell, value in zip(cells, values) if value is None]
         if unread:
-            print(f"The column '{column['name']}' holds values that the model does not know in {len(unread)} of {len(cells)} rows,"
-                  f" first '{unread[0][:60]}'. Such cells are read as missing.", file=sys.stderr)
+            print(f"The column {column['name']!r} holds values that the model does not know in {len(unread)} of {len(cells)} rows,"
+                  f" first {unread[0][:60]!r}. Such cells are read as missing.", file=sys.stderr)
         inputs[name] = [missing if value is None else value for value in values]
     return inputs
 
@@ -55,7 +55,7 @@ def find_table(path, schema, encoding):
                 data = rows[widths.index(len(own)):]
                 if not schema["hasNames"] or 2 * sum(map(is_numeric, data[0])) >= len(own):
                     return separator, find_columns(wanted, [column["name"] for column in own], every), data
-    sys.exit(f"{path} lacks columns that the model reads: {', '.join(lacking)}.")
+    sys.exit(f"{path} lacks columns that the model reads: {', '.join(name if name.isprintable() else repr(name) for name in lacking)}.")
 
 
 def find_columns(wanted, names, every):
@@ -301,6 +301,6 @@ def date_order(column, cells):
     trained = by_mark if column.get("isOrderByMark") else column.get("dateOrder")
     order = by_mark if by_mark == "dmy" else trained or by_mark
     if either and order != trained:
-        print(f"The column '{column['name']}' holds dates such as '{either}', which are read with the"
+        print(f"The column {column['name']!r} holds dates such as '{either}', which are read with the"
               f" {'day' if order == 'dmy' else 'month'} first. If that is wrong, write them as 2021-11-30.", file=sys.stderr)
     return order
