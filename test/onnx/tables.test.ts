@@ -187,7 +187,10 @@ describe('tables in ONNX exports', () => {
   test('predict.py writes text as predict does', { skip: noRuntime }, async (t) => {
     const cells = ['=1+1', '@home', ' +A1', '-1.5', '-5%', 'a;=1', 'say "no"', '＝1', 'Köln'];
     const program = join(await folderFor(t), 'print.py');
-    await writeFile(program, `import re, sys\n${printRowInPython}\nprint_row(${JSON.stringify(cells)})`);
+    await writeFile(
+      program,
+      `import re, sys\n${printRowInPython}\nprint_row(${JSON.stringify(cells)})`,
+    );
     assert.equal((await outputOf(python, program)).trim(), csvLine(cells, ',').trim());
   });
 

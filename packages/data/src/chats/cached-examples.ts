@@ -9,9 +9,14 @@ import { sha256, version } from '@lockstep/shared';
 import { cacheFolder, roomInCache } from '../common/cache.ts';
 import { openCached, tidyCacheFolder, writeCached } from '../common/cached-file.ts';
 import type { DataFile } from '../common/data-file.ts';
-import type { Examples } from './read-examples.ts';
+import type { Remarks } from './remarks.ts';
 
-type CachedExamples = Omit<Examples, 'format'>;
+interface CachedExamples<Chat = unknown> {
+  readonly chats: readonly Chat[];
+  readonly texts: readonly Int32Array[];
+  readonly unread: readonly string[];
+  readonly remarks: Remarks;
+}
 
 /** To be raised when the same files give other examples than before, within a release. */
 const conversion = 'chats 1';
@@ -51,7 +56,7 @@ function frameOf(value: unknown): Uint8Array[] {
 }
 
 /** Undefined if the cache lacks them, or if its file is damaged or of a later version of Node. */
-export function readCachedExamples(key: string): CachedExamples | undefined {
+export function readCachedExamples<Chat>(key: string): CachedExamples<Chat> | undefined {
   const file = openCached(pathOf(key), key);
   if (file === undefined) return undefined;
   try {
@@ -60,7 +65,7 @@ export function readCachedExamples(key: string): CachedExamples | undefined {
     const items = lists.flat();
     if (items.length !== counts[0] + counts[1]) return undefined;
     const chats = items.slice(0, counts[0]);
-    return { chats, texts: items.slice(counts[0]), unread, remarks } as CachedExamples;
+    return { chats, texts: items.slice(counts[0]), unread, remarks } as CachedExamples<Chat>;
   } catch {
     return undefined;
   } finally {

@@ -106,7 +106,7 @@ describe('the cache of chats', () => {
     assert.deepEqual(others, []);
     const cached = join(cacheFolder('tokens'), name!);
     const whole = await readFile(cached);
-    for (const damaged of [whole.subarray(0, -1), whole.with(-2, ~whole.at(-2)!), '']) {
+    for (const damaged of [whole.subarray(0, -1), whole.with(100, ~whole[100]!), '']) {
       await writeFile(cached, damaged);
       assert.deepEqual(await read(), changed);
     }
@@ -128,7 +128,12 @@ describe('mutated files of chats and texts', () => {
       ],
       tools: [{ name: 'f' }],
     },
-    { conversations: [{ from: 'human', value: 'q' }, { from: 'gpt', value: 'a' }] },
+    {
+      conversations: [
+        { from: 'human', value: 'q' },
+        { from: 'gpt', value: 'a' },
+      ],
+    },
     { instruction: 'q', input: '', output: 'a', history: [['q', 'a']] },
     { prompt: 'q', chosen: 'a', rejected: 'b' },
   ];

@@ -93,7 +93,7 @@ export async function readExamples(
   const isCached = bytes >= leastCachedBytes && reading.isPrivate !== true;
   const read = async (): Promise<Examples> => {
     const format = await chatFormatOf(stored);
-    const cached = isCached && !recompute ? readCachedExamples(key) : undefined;
+    const cached = isCached && !recompute ? readCachedExamples<Chat>(key) : undefined;
     if (cached !== undefined) return { ...cached, format };
     const examples = await tokenized(files, format, reading, logLine);
     if (isCached) await cacheExamples(key, examples, bytes);

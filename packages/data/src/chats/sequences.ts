@@ -104,7 +104,7 @@ export function sequencesOf(
   }
   if (writers.length > 1) remark('split');
   const sequences = writers.flatMap((writer) => writer.sequence() ?? []);
-  return hasMore ? sequences.with(-1, { ...sequences.at(-1)!, hasMore }) : sequences;
+  return hasMore ? [...sequences.slice(0, -1), { ...sequences.at(-1)!, hasMore }] : sequences;
 }
 
 /** The sequence of a chat that is text already. */
