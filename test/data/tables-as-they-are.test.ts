@@ -268,7 +268,9 @@ describe('generated and predicted tables', () => {
         silentLogger,
       ),
     );
-    const { values: expected } = await source.of({ sold: '2021-11-02', age: 1 }, 'a row');
+    const expected: unknown[] = [];
+    for await (const { sample } of source.of([{ sold: '2021-11-02', age: 1 }], 1))
+      expected.push(sample);
     const forms: [dates: string[], isGuessed: boolean][] = [
       [['02.11.2021', '25.03.2021'], false],
       [['02/11/2021', '25/03/2021'], false],
@@ -288,7 +290,7 @@ describe('generated and predicted tables', () => {
       };
       assert.deepEqual(
         [first.sample, warnings!.length > 0],
-        [{ values: expected, unread: [] }, isGuessed],
+        [expected[0], isGuessed],
         dates.join(),
       );
     }

@@ -149,6 +149,14 @@ describe('tables in ONNX exports', () => {
           await written('days.csv', (row) => `0${1 + (row % 9)}/02/2021,${row}.5`, 'x,y\n'),
           { columns: 'x=date-dmy' },
         ],
+        [
+          await written(
+            'accounts.csv',
+            (row) =>
+              `${row % 4 ? row : `(${row}.5)`};${['$ -', `$  ${row}.5`, `$(${row})`][row % 3]};${row}${row % 2 ? ' ' : ''}kg;${row % 7}.5;;${row === 3 ? 'checked' : ''}`,
+            'gain;cash;weight;y;;\n',
+          ),
+        ],
         [fixture('cars.xlsx'), { target: 'origin' }],
         [fixture('types.parquet'), { target: 'day', columns: 'day=category' }],
       ];

@@ -187,8 +187,12 @@ export const fieldBytes = ({ shape, dtype }: Field): number =>
  * memory.
  */
 export function* idsInPortions(count: number, size: number): Generator<Uint32Array> {
-  for (let first = 0; first < count; first += size)
-    yield Uint32Array.from({ length: Math.min(size, count - first) }, (_, index) => first + index);
+  for (let first = 0; first < count; first += size) {
+    // `Uint32Array.from` is many times slower.
+    const ids = new Uint32Array(Math.min(size, count - first));
+    for (let index = 0; index < ids.length; index += 1) ids[index] = first + index;
+    yield ids;
+  }
 }
 
 /**

@@ -94,8 +94,8 @@ export function checkedField(
 ): Field {
   const field = fields.find((each) => each.name === name);
   if (field === undefined) throw new Error(`The data set has no field ${name}`);
-  const bad = ids.find((id) => id >= count);
-  if (bad !== undefined) throw new Error(`The data set has no sample ${bad}`);
+  for (let index = 0; index < ids.length; index += 1)
+    if (ids[index]! >= count) throw new Error(`The data set has no sample ${ids[index]}`);
   const bytes = fieldBytes(field);
   if (out.length !== ids.length * bytes)
     throw new Error(

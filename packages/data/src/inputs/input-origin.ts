@@ -6,7 +6,8 @@ import { type DataInput, LockstepError } from '@lockstep/shared';
 import { scalingFor } from '../images/image-size.ts';
 import type { TrainingRequest } from '../loading/new-samples.ts';
 import { type ExportedColumn, exportedColumn } from '../tables/exported-schema.ts';
-import { type ModelColumn, modelColumns, sampleOfRow } from '../tables/new-rows.ts';
+import { type ModelColumn, modelColumns } from '../tables/new-rows.ts';
+import { categoryIn, findCategory } from '../tables/table-columns.ts';
 
 export type InputOrigin =
   /** `shape`: [height, width, channels], to which images are scaled. */
@@ -48,7 +49,6 @@ export function originOfInput(
 }
 
 function spellingsOf(column: ModelColumn): Map<string, number> {
-  const lenient = { ...column, spec: { ...column.spec, missing: -1 } };
   const capitalized = (name: string): string =>
     name.toLowerCase().replaceAll(/(?<!\p{L})\p{L}/gu, (letter) => letter.toUpperCase());
   const cells = column.spec.names!.flatMap((name) => [
@@ -58,9 +58,10 @@ function spellingsOf(column: ModelColumn): Map<string, number> {
     name.normalize('NFD'),
     `${name}.0`,
   ]);
-  const read = cells.map(
-    (cell) => [cell, sampleOfRow([lenient], [cell], () => '').values[0]![0]!] as const,
-  );
+  const read = cells.map((cell) => {
+    const name = categoryIn(column.schema, cell, true);
+    return [cell, name === undefined ? -1 : (findCategory(column.categories, name) ?? -1)] as const;
+  });
   return new Map([
     ...read.filter(([, index]) => index >= 0),
     ...column.spec.names!.map((name, index) => [name, index] as const),

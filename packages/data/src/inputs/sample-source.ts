@@ -53,7 +53,7 @@ function imageSource(spec: RealSpec, { pictureSize, known }: TrainingRequest): S
 
   async function* imagesOf(files: readonly ListedFile[]): AsyncGenerator<NewSample> {
     for (const { name, path } of files)
-      yield { location: name, cells: [name], sample: await read(path).catch(asRefusal) };
+      yield { rows: [[name]], sample: await read(path).catch(asRefusal) };
   }
 
   return {
@@ -70,12 +70,15 @@ function imageSource(spec: RealSpec, { pictureSize, known }: TrainingRequest): S
         samples: imagesOf(files),
       };
     },
-    of: async (path, location) =>
-      read(
-        typeof path === 'string'
-          ? path
-          : refuseData(`${location} is not a path: the model needs the path of an image file.`),
-      ),
+    async *of(paths) {
+      for (const [index, path] of paths.entries()) {
+        if (typeof path !== 'string')
+          refuseData(
+            `The sample at index ${index} is not a path: the model needs the path of an image file.`,
+          );
+        yield { rows: [[path]], sample: await read(path) };
+      }
+    },
   };
 }
 

@@ -1,6 +1,6 @@
 /** Guesses the format of texts, tables and arrays, and which files make up a split. */
-import { stat } from 'node:fs/promises';
-import { basename, dirname, extname, join } from 'node:path';
+import { readdir, stat } from 'node:fs/promises';
+import { basename, dirname, extname, join, resolve } from 'node:path';
 import { cifarAmong, cifarFiles } from '../arrays/cifar-dataset.ts';
 import { isIdx } from '../arrays/idx-dataset.ts';
 import { adviceToRead } from '../common/cache.ts';
@@ -164,8 +164,22 @@ async function refuseFolder(
   const found = await findDeeper(folder);
   if (found === undefined)
     return fail(`there is no data set in this directory. --data takes ${formatsRead}`);
+  // Folders such as region=north are the partitions of one table.
+  let whole = found;
+  while (resolve(whole) !== resolve(path) && isPartition(whole)) whole = dirname(whole);
+  if (whole !== found) await refusePartitions(whole, found);
   const advice = isOfSplit ? `Move its contents to ${path}` : `Give ${adviceToRead(found)}`;
   return fail(`there is no data set in this directory itself, but in ${found}. ${advice}`);
+}
+
+const isPartition = (folder: string): boolean => /^[^=]+=/.test(basename(folder));
+
+async function refusePartitions(folder: string, first: string): Promise<never> {
+  const format = (await readdir(first)).some(isParquet) ? 'parquet' : 'csv';
+  const joined = `${basename(resolve(folder))}.parquet`;
+  refuseData(
+    `${folder} is a table in partitions, such as ${first}: each has some of the rows, and a column only in its name. Join them in Python, and give --data that file: import pyarrow.dataset as ds, pyarrow.parquet as pq; pq.write_table(ds.dataset(${JSON.stringify(folder)}, format="${format}", partitioning="hive").to_table(), ${JSON.stringify(joined)})`,
+  );
 }
 
 const maximumSearched = 200;

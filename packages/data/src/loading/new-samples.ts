@@ -10,20 +10,25 @@ export interface TrainingRequest extends Pick<DataRequest, 'fields' | 'pictureSi
   readonly known: KnownTable;
 }
 
-/** A sample as the functions of a recipe get it. */
+/** One sample or several, as the functions of a recipe get them. */
 export interface ModelSample {
-  /** The numbers of each input of the model. */
+  /** The numbers of each input of the model, sample after sample. */
   readonly values: readonly ArrayLike<number>[];
-  /** The cells that hold something that the model does not know, and that are read as missing. */
-  readonly unread: readonly { readonly column: string; readonly cell: string }[];
+  /**
+   * The cells of a program's rows that hold something that the model does not know, and that are
+   * read as missing. `row` counts within these samples.
+   */
+  readonly unread: readonly {
+    readonly row: number;
+    readonly column: string;
+    readonly cell: string;
+  }[];
 }
 
 export interface NewSample {
-  /** Where the sample is, for messages: 'line 3', or the name of an image's file. */
-  readonly location: string;
-  /** Identifies the sample beside its answer: the cells of its row, or the name of its file. */
-  readonly cells: readonly string[];
-  /** The sample as the model gets it, or why its image cannot be read. */
+  /** Identifies each sample beside its answer: the cells of its row, or the name of its file. */
+  readonly rows: readonly (readonly string[])[];
+  /** The samples as the model gets them, or why the image of the only one cannot be read. */
   readonly sample: ModelSample | LockstepError;
 }
 
@@ -32,7 +37,7 @@ export interface NewSamples extends Pick<
   'names' | 'separator' | 'isFromSpreadsheet' | 'notes'
 > {
   readonly hasDecimalComma: boolean;
-  /** Warnings about cells whose meaning had to be guessed. */
+  /** Warnings about cells whose meaning had to be guessed, or that are read as missing. */
   readonly warnings?: readonly string[];
   readonly samples: AsyncIterable<NewSample>;
 }
@@ -41,11 +46,11 @@ export interface NewSamples extends Pick<
 export type FileChoices = Pick<TableFormat, 'sheet' | 'encoding'>;
 
 export interface SampleSource {
-  /** Opens a file or a folder. Throws `data-invalid`, also while samples are read. */
-  open(path: string, choices?: FileChoices): Promise<NewSamples>;
   /**
-   * Reads a value of a program: a row as an object, or the path of an image. `location` is for
-   * messages. Throws `data-invalid`.
+   * Opens a file or a folder. The rows of a table of columns come in
+   * batches of `batchSize`, and images one by one. Throws `data-invalid`, also while samples are read.
    */
-  of(value: unknown, location: string): Promise<ModelSample>;
+  open(path: string, choices?: FileChoices, batchSize?: number): Promise<NewSamples>;
+  /** Reads the values of a program in the same way: rows as objects, or the paths of images. */
+  of(values: readonly unknown[], batchSize: number): AsyncIterable<NewSample>;
 }

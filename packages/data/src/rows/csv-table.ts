@@ -5,8 +5,17 @@ import { cacheLatest } from '../common/latest.ts';
 import { refuseText } from '../common/refuse-text.ts';
 import { createLineDecoder } from '../common/text-reader.ts';
 import { encodedAs, type TableLayout } from '../specs/rows.ts';
-import { quoted, refuseChangedTable, refuseTable, type Table } from './table.ts';
-import { createRowReader, filled, namesIn, type Row } from './table-rows.ts';
+import { notesOnRemarks, quoted, refuseChangedTable, refuseTable, type Table } from './table.ts';
+import {
+  createRemarkCheck,
+  createRowReader,
+  filled,
+  namesIn,
+  type Row,
+  type RowBlock,
+  someRowsOf,
+  type TextBlock,
+} from './table-rows.ts';
 
 /** The number of bytes that are decoded at once. */
 const pieceBytes = 2 ** 18;
@@ -26,42 +35,79 @@ export async function loadCsv(
     : undefined;
 }
 
+/** The blocks of each text that is in memory, and their layout as JSON: a table is parsed once. */
+const parsed = new WeakMap<DecodedText, { readonly key: string; readonly blocks: RowBlock[] }>();
+
 export function csvTable(text: DecodedText, layout: TableLayout): Table {
   const { file, encoding, isFromSpreadsheet, lineCount } = text;
   const { path } = file;
   const { separator = ',', width, hasNames } = layout;
-  function* rowsFrom(firstLine: number): Generator<Row> {
+  const locationOf = (line: number): string => `line ${line}`;
+  function* blocksFrom(firstLine: number): Generator<TextBlock> {
     const reader = createRowReader(path, { separator, firstLine });
     for (const piece of text.pieces()) yield* reader.read(piece);
-    reader.end();
+    yield* reader.end();
   }
+  const [top = []] = blocksFrom(layout.topLine);
+  const start = [...top];
+  const names = namesIn(start, layout) ?? refuseChangedTable(path);
+  const topLength = start[0]!.cells.length;
+
   function* rows(): Generator<Row> {
-    for (const row of rowsFrom(layout.firstLine)) {
-      // Separators at the end of a row are no columns.
-      const count = Math.max(filled(row.cells), Math.min(row.cells.length, width));
-      if (count !== width)
-        refuseTable(
-          path,
-          `line ${row.line} has ${count} columns, but the first row has ${width}: ${quoted(row.cells.join(separator))}`,
-        );
-      yield row;
+    const isInTable = createRowCheck(path, layout, topLength);
+    for (const block of blocksFrom(layout.firstLine))
+      for (let row = 0; row < block.lines.length; row += 1)
+        if (isInTable(block, row)) yield block.rowAt(row);
+  }
+  function blocks(): RowBlock[] {
+    const key = JSON.stringify(layout);
+    if (parsed.get(text)?.key !== key) {
+      const isInTable = createRowCheck(path, layout, topLength);
+      const checked = (block: TextBlock): RowBlock =>
+        someRowsOf(block, (row) => isInTable(block, row));
+      parsed.set(text, { key, blocks: Array.from(blocksFrom(layout.firstLine), checked) });
     }
+    return parsed.get(text)!.blocks;
   }
   return {
     format: { ...encodedAs(encoding), layout },
-    names: namesIn(rowsFrom(layout.topLine), layout) ?? refuseChangedTable(path),
+    names,
     hasNames,
     separator,
-    notes: [],
+    notes: notesOnRemarks(start, width, locationOf),
     isFromSpreadsheet,
     maximumRows: lineCount,
     path,
     stamp: file.stamp,
     computeSha256: () => sha256Of([file]),
     portions: () => [rows()],
-    locationOf: (line) => `line ${line}`,
+    blocks,
+    locationOf,
   };
 }
+
+  /**
+ * Makes the function that says whether a row is in the table, or only beside it. `topLength`: the
+ * number of cells in its first row.
+ */
+  function createRowCheck(path: string, { separator = ',', width }: TableLayout, topLength: number): (block: TextBlock, row: number) => boolean {
+    const mayHaveRemarks = createRemarkCheck();
+    mayHaveRemarks(topLength);
+    return (block, row) => {
+      const isPadded = mayHaveRemarks(block.widthOf(row));
+      if (block.widthOf(row) === width) return true;
+      const { line, cells } = block.rowAt(row);
+      if (isPadded) return filled(cells.slice(0, width)) > 0;
+      // Separators at the end of a row are no columns.
+      const count = Math.max(filled(cells), Math.min(cells.length, width));
+      if (count !== width)
+        refuseTable(
+          path,
+          `line ${line} has ${count} columns, but the first row has ${width}: ${quoted(cells.join(separator))}`,
+        );
+      return true;
+    };
+  }
 
 interface DecodedText extends Pick<Table, 'isFromSpreadsheet'> {
   readonly file: DataFile;

@@ -4,15 +4,15 @@ import { isJson, isJsonLines, isParquet, isTextTable, isWorkbook } from '../comm
 import { checkText, defaultStartBytes, startOfText } from '../common/text-reader.ts';
 import { encodedAs, type TableFormat, type TableLayout } from '../specs/rows.ts';
 import { csvTable, loadCsv } from './csv-table.ts';
-import { inferSheetLayout, inferTextLayout, sampledRows } from './infer-layout.ts';
+import { beyondAllLines, inferSheetLayout, inferTextLayout, sampledRows } from './infer-layout.ts';
 import { readParquetTable } from './parquet-table.ts';
 import { recordOf, recordsOf } from './records.ts';
 import { refuseTable, type Table } from './table.ts';
 import { markIn } from './table-numbers.ts';
-import { createRowReader, maximumRow, namesIn, type Row } from './table-rows.ts';
+import { maximumRow, namesIn, type Row, rowsInStart } from './table-rows.ts';
 import { loadWorkbook, sheetCalled, sheetTable } from './xlsx-table.ts';
 
-/** The most characters from which the layout of a table is guessed. */
+/** The characters from which the layout of a table is guessed, unless its first rows are longer. */
 const layoutCharacters = 2 ** 24;
 
 /**
@@ -33,12 +33,30 @@ export async function sniffTable(
       path,
       `it is larger than 256 MiB. Save it as Parquet, in Python: ${await readingInPandas(path, encoding)}.to_parquet("table.parquet")`,
     );
-  let start = '';
-  for (const piece of text.pieces()) {
-    start += piece;
-    if (start.length > layoutCharacters) break;
-  }
-  return csvTable(text, inferTextLayout(path, start) ?? refuseTable(path, 'it has no rows'));
+  const layoutIn = (characters: number): TableLayout | undefined => {
+    let start = '';
+    for (const piece of text.pieces()) {
+      start += piece;
+      if (start.length > characters) break;
+    }
+    return inferTextLayout(path, start);
+  };
+  const usual = layoutIn(layoutCharacters);
+  const hasRows = usual !== undefined && usual.firstLine !== beyondAllLines;
+  const layout = hasRows ? usual : layoutIn(maximumRow);
+  return csvTable(text, layout ?? refuseTable(path, 'it has no rows'));
+}
+
+/** Opens the sheet that is `asked` for, or else the one of the training table, or the largest. */
+export async function sniffOtherTable(
+  paths: readonly string[],
+  encoding: string | undefined,
+  asked: string | undefined,
+  trained: string | undefined,
+): Promise<Table> {
+  const table = await sniffTable(paths, encoding, asked);
+  const hasTrained = asked === undefined && table.otherSheets?.some((name) => name === trained);
+  return hasTrained ? sniffTable(paths, encoding, trained) : table;
 }
 
 async function sniffWorkbook(path: string, sheet: string | undefined): Promise<Table> {
@@ -98,7 +116,7 @@ export async function startOfTable(
 function tableInStart(path: string, start: string): TableStart | undefined {
   const layout = inferTextLayout(path, start);
   if (layout === undefined) return undefined;
-  const all = [...createRowReader(path, { ...layout, firstLine: 1 }).read(start)];
+  const all = [...rowsInStart(path, start, { ...layout, firstLine: 1 })];
   const rows = all.filter(({ line }) => line >= layout.firstLine);
   return { layout, names: namesIn(all, layout)!, rows };
 }

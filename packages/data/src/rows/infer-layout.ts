@@ -1,7 +1,7 @@
 /** Guesses the separator of a table, and where its names and its rows are, from its first rows. */
 import type { TableLayout } from '../specs/rows.ts';
 import { missingNumber } from './table-numbers.ts';
-import { createRowReader, filled, type Row } from './table-rows.ts';
+import { filled, type Row, rowsInStart } from './table-rows.ts';
 
 /**
  * Characters that can separate cells. The first that fits is chosen. Commas are last, since cells
@@ -16,7 +16,7 @@ export const sampledRows = 100;
 const saysSeparator = /^sep=(.)\n/i;
 
 /** The `firstLine` of a table in which no row of data was found. */
-const beyondAllLines = Number.MAX_SAFE_INTEGER;
+export const beyondAllLines = Number.MAX_SAFE_INTEGER;
 
 /** Guesses the layout of a file of text from its `start`. Undefined without rows. */
 export function inferTextLayout(path: string, start: string): TableLayout | undefined {
@@ -39,7 +39,9 @@ export function inferTextLayout(path: string, start: string): TableLayout | unde
   const fewest = Math.min(...candidates.map(({ others }) => others));
   const { separator, width, rows } = candidates.find(({ others }) => others === fewest)!;
   const own = rows.filter(({ line }) => said === undefined || line > 1);
-  const layout = inferHeader(own, width);
+  const isRectangle = own.every(({ cells }) => cells.length === own[0]!.cells.length);
+  const narrow = isRectangle ? widthWithoutRemarks(own, width) : width;
+  const layout = inferHeader(narrow < width ? narrowed(own, narrow) : own, narrow);
   return layout && { separator, ...layout };
 }
 
@@ -50,8 +52,38 @@ export function inferSheetLayout(rows: readonly Row[]): TableLayout {
   const width = Math.max(
     ...start.map(({ cells }) => filled(cells)).filter((count, _, all) => isCommon(count, all)),
   );
-  const narrow = start.map(({ line, cells }) => ({ line, cells: cells.slice(0, width) }));
-  return inferHeader(narrow, width)!;
+  const narrow = widthWithoutRemarks(start, width);
+  return inferHeader(narrowed(start, narrow), narrow)!;
+}
+
+const narrowed = (rows: readonly Row[], width: number): Row[] =>
+  rows
+    .map(({ line, cells }) => ({
+      line,
+      cells: Array.from({ length: width }, (_, column) => cells[column] ?? ''),
+    }))
+    .filter(({ cells }) => filled(cells) > 0);
+
+/**
+ * The number of a table's columns, if remarks beside it make a few rows up to `width` cells wide.
+ * Otherwise `width`: the first such row has the names, and those above it are titles.
+ */
+function widthWithoutRemarks(rows: readonly Row[], width: number): number {
+  const counts = rows.map(({ cells }) => filled(cells));
+  const usual = counts.toSorted((left, right) => left - right)[counts.length >> 1] ?? 0;
+  const top = rows.findIndex(({ cells }) => Boolean(cells[usual - 1]));
+  const own = counts[top] ?? width;
+  if (own >= width) return width;
+  const below = rows.slice(top + 1);
+  const first = below.find(({ cells }) => filled(cells) > own);
+  if (first === undefined) return width;
+  // A remark stands behind an empty column, or else beside values.
+  if (below.every(({ cells }) => !cells[own])) return own;
+  const isValue = (cell: string, column: number): boolean =>
+    isNumeric(cell) ||
+    (cell !== '' && below.some((row) => row !== first && row.cells[column] === cell));
+  const hasRemark = first.cells.slice(0, own).some(isValue);
+  return hasRemark && areNames(rows[top]!.cells.slice(0, own), below) ? own : width;
 }
 
 /**
@@ -105,7 +137,7 @@ interface Candidate {
 
 function candidateFor(path: string, start: string, separator: string): Candidate {
   const rows: Row[] = [];
-  for (const row of createRowReader(path, { separator, firstLine: 1 }).read(start))
+  for (const row of rowsInStart(path, start, { separator, firstLine: 1 }))
     if (rows.push(row) === sampledRows) break;
   const counts = new Map<number, number>();
   for (const { cells } of rows) counts.set(cells.length, (counts.get(cells.length) ?? 0) + 1);
@@ -118,8 +150,7 @@ function candidateFor(path: string, start: string, separator: string): Candidate
   return { separator, rows, width, others: cells === 1 ? Infinity : rows.length - most };
 }
 
-export const isNumeric = (cell: string): boolean =>
-  /^[+-]?[\d.,]*\d[\d.,]*(e[+-]?\d+)?$/i.test(cell);
+export const isNumeric = (cell: string): boolean => /^[+-]?[.,]*\d[\d.,]*(e[+-]?\d+)?$/i.test(cell);
 
 /** Whether a cell of the row holds three numbers or more, with spaces between them. */
 function hasListOfNumbers({ cells }: Row): boolean {

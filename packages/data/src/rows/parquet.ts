@@ -1,5 +1,5 @@
 /** Reads Parquet files, with one row group in memory at a time. */
-import type { FileMetaData, RowGroup, SchemaTree } from 'hyparquet';
+import type { Compressors, FileMetaData, RowGroup, SchemaTree } from 'hyparquet';
 import { z } from 'zod';
 import { statFile } from '../common/data-file.ts';
 import { refuseData, unreadable } from '../common/refuse-data.ts';
@@ -79,7 +79,7 @@ export async function openParquet(
           // With all groups, each call would go through all of them.
           metadata: { ...metadata, row_groups: [group], num_rows: group.num_rows },
           columns: [...names],
-          compressors,
+          compressors: withEmptyPages(compressors),
           utf8: false,
           onChunk: ({ columnName, columnData }) => chunks.get(columnName)!.push(columnData),
         })
@@ -103,6 +103,17 @@ export async function openParquet(
           yield Object.fromEntries(names.map((name, column) => [name, values[column]]));
     },
   };
+}
+
+/** A column without values has a page without bytes, on which the decoder of LZ4 fails. */
+function withEmptyPages(compressors: Compressors): Compressors {
+  return Object.fromEntries(
+    Object.entries(compressors).map(([codec, decompress]) => [
+      codec,
+      (bytes: Uint8Array, length: number) =>
+        length === 0 ? new Uint8Array() : decompress(bytes, length),
+    ]),
+  );
 }
 
 /** Turns columns, each in chunks, into rows. */
@@ -140,6 +151,7 @@ function kindOf({ element, children }: SchemaTree): ParquetColumn['kind'] {
   if (/STRING|UTF8|UUID/.test(types)) return 'text';
   if (types.includes('JSON')) return 'struct';
   if (/DATE|TIMESTAMP|INT96/.test(types)) return 'date';
+  if (types.includes('INTERVAL')) return 'bytes';
   if (types.includes('BOOLEAN')) return 'boolean';
   return /DECIMAL|FLOAT|DOUBLE|INT/.test(types) ? 'number' : 'bytes';
 }

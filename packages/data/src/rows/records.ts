@@ -9,7 +9,13 @@ import type { TableFormat } from '../specs/rows.ts';
 import { openParquet, type ParquetValue } from './parquet.ts';
 import { readTable } from './read-table.ts';
 import { refuseChangedTable } from './table.ts';
-import { createRowReader, filled, namesIn } from './table-rows.ts';
+import {
+  createRemarkCheck,
+  createRowReader,
+  filled,
+  namesIn,
+  type TextBlock,
+} from './table-rows.ts';
 
 interface FileRecord {
   /**
@@ -146,20 +152,25 @@ async function* rowsOfText(
 ): AsyncGenerator<FileRecord> {
   if (layout === undefined) return;
   const reader = createRowReader(path, { ...layout, firstLine: layout.topLine });
+  async function* blocks(): AsyncGenerator<TextBlock> {
+    for await (const piece of readText(path, encoding)) yield* reader.read(piece);
+    yield* reader.end();
+  }
+  const mayHaveRemarks = createRemarkCheck();
   let names: readonly string[] | undefined;
-  for await (const piece of readText(path, encoding))
-    for (const { line, cells } of reader.read(piece)) {
+  for await (const block of blocks())
+    for (const { line, cells } of block) {
       names ??= namesIn([{ line, cells }], layout) ?? refuseChangedTable(path);
+      const isPadded = mayHaveRemarks(cells.length);
       if (line < layout.firstLine) continue;
       const location = `${path}: line ${line}`;
-      const count = filled(cells);
+      const count = filled(isPadded ? cells.slice(0, names.length) : cells);
       if (count > names.length)
         refuseData(
           `${location} has ${count} columns, but the first row has ${names.length}. If a text in it contains '${layout.separator}', put the text into quotation marks.`,
         );
-      yield { value: recordOf(names, cells), location };
+      if (count > 0) yield { value: recordOf(names, cells), location };
     }
-  reader.end();
 }
 
 /** The cells of a row by the names of their columns. */

@@ -22,8 +22,22 @@ export const normalized = (cell: string): string =>
 const gaps =
   /(?<=^[+-]?\d{1,3}(?:[\s'’\u00a0\u2009\u202f]\d{3})*)[\s'’\u00a0\u2009\u202f](?=\d{3}(?!\d))/g;
 
+/** The most characters of a number with gaps or a unit. Longer cells are not searched for them. */
+const longestNumber = 1024;
+
 /** Removes the sign of a number, and the gaps between thousands. */
-const digitsOf = (cell: string): string => cell.replace(/^[−–+-]/, '').replaceAll(gaps, '');
+function digitsOf(cell: string): string {
+  const unsigned = cell.replace(/^[−–+-]/, '');
+  return cell.length > longestNumber ? unsigned : unsigned.replaceAll(gaps, '');
+}
+
+const inParentheses = /^([$€£¥₹]?) *\( *([$€£¥₹]? ?[\d.,][^()]*)\)( *[$€£¥₹%])?$/;
+
+/** Writes a loss of accounting with a sign: `(159)`, `$ (159)`, `($159)` or `(159) €`. */
+function withSign(cell: string): string {
+  const found = cell.length <= longestNumber && cell.includes('(') && inParentheses.exec(cell);
+  return found ? `-${found[1]}${found[2]!.trim()}${found[3] ?? ''}` : cell;
+}
 
 /**
  * The decimal mark of a cell; `both` if the mark could also separate thousands; undefined if there
@@ -76,10 +90,11 @@ export function numberOf(cell: string, mark: DecimalMark): number | undefined {
   // Most numbers are written as JavaScript writes them, and words begin with a letter.
   if ((mark === '.' ? /^-?\d+(\.\d+)?$/ : /^-?\d+$/).test(cell)) return Number(cell);
   if (/^[a-df-z]/i.test(cell)) return undefined;
-  const digits = digitsOf(cell);
+  const signed = withSign(cell);
+  const digits = digitsOf(signed);
   if (!/\d/.test(digits) || !patterns[mark].test(digits)) return undefined;
   const value = Number(digits.replaceAll(mark === '.' ? ',' : '.', '').replace(',', '.'));
-  return /^[−–-]/.test(cell) ? -value : value;
+  return /^[−–-]/.test(signed) ? -value : value;
 }
 
 /** Reads a number by its own mark. `fallback` holds where the cell does not tell, as in 1.234. */
@@ -90,18 +105,36 @@ export function numberByOwnMark(cell: string, fallback: DecimalMark): number | u
   return numberOf(cell, own === '.' || own === ',' ? own : fallback);
 }
 
-const unitBefore = /^([−–+-]?)([$€£¥₹])\s?(.*\d)$/;
+const unitBefore = /^([−–+-]?)([$€£¥₹])\s*(\S.*\d|\d)$/;
 const unitBehind = /^(.*\d)\s?([$€£¥₹%‰°]\S*|(?<=\s)\p{L}\S*)$/u;
+/** Matches 0 in the accounting format of spreadsheets. */
+const noAmount = /^([$€£¥₹]) *-$|^- *([$€£¥₹])$/;
 
 /**
  * Splits '-$5', '5 %' or '70 kg' into what may be a number, and its unit. Undefined without a unit.
+ * `known`: the unit of the cell's column, which needs no space. Other letters do: 5G is a name.
  */
 export function splitUnit(
   cell: string,
+  known?: string,
 ): { readonly number: string; readonly unit: string } | undefined {
-  if (/^[a-z]/i.test(cell)) return undefined;
-  const [, sign, currency, amount] = unitBefore.exec(cell) ?? [];
+  if (cell.length > longestNumber || /^[a-z]/i.test(cell)) return undefined;
+  const text = withSign(cell);
+  const [, sign, currency, amount] = unitBefore.exec(text) ?? [];
   if (currency !== undefined) return { number: `${sign}${amount}`, unit: currency };
-  const [, number, unit] = unitBehind.exec(cell) ?? [];
-  return unit === undefined ? undefined : { number: number!, unit };
+  const [, number, unit] = unitBehind.exec(text) ?? [];
+  if (unit !== undefined) return { number: number!, unit };
+  const [, before, behind] = noAmount.exec(text) ?? [];
+  const ofZero = before ?? behind;
+  if (ofZero !== undefined) return { number: '0', unit: ofZero };
+  return known !== undefined && text.endsWith(known)
+    ? { number: text.slice(0, -known.length).trimEnd(), unit: known }
+    : undefined;
 }
+
+/**
+ * Whether a cell that was read as a number is written as in accounting, or has another gap before
+ * its unit than one space.
+ */
+export const isOddNumber = (cell: string): boolean =>
+  /^\D{0,9}\(|^\D+$|\s\s|\d(?!e[+-]?\d)\p{L}/iu.test(cell.replace(/(?<=\d)\s\p{L}.*/u, ''));

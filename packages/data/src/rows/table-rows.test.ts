@@ -19,9 +19,9 @@ describe('table rows', () => {
         const found = places
           .slice(1)
           .flatMap((end, index) => [...reader.read(text.slice(places[index], end))]);
-        reader.end();
+        found.push(...reader.end());
         assert.deepEqual(
-          found.map(({ cells }) => cells),
+          found.flatMap((block) => Array.from(block, ({ cells }) => cells)),
           rows,
         );
       }),

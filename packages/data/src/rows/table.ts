@@ -2,7 +2,7 @@
 import type { Dataset } from '../common/dataset.ts';
 import { refuseData } from '../common/refuse-data.ts';
 import type { TableFormat } from '../specs/rows.ts';
-import type { Row } from './table-rows.ts';
+import { blockCells, filled, type Row, type RowBlock, someRowsOf } from './table-rows.ts';
 
 export interface Table extends Pick<Dataset, 'computeSha256'> {
   readonly format: TableFormat;
@@ -30,6 +30,10 @@ export interface Table extends Pick<Dataset, 'computeSha256'> {
   readonly notes: readonly string[];
   /** Reads the rows of data, below titles and names, in portions: only one of them is in memory. */
   portions(): AsyncIterable<Iterable<Row>> | Iterable<Iterable<Row>>;
+  /** The rows for `blocksOf`, if the format can give columns without making each row. */
+  readonly blocks?: (() => Iterable<RowBlock>) | undefined;
+  /** The words that join the SHA-256 of the files, since their values are not read as they once were. */
+  readonly variants?: readonly string[];
   /** Says where the row with this `line` is, for messages: 'line 3'. */
   locationOf(line: number): string;
 }
@@ -47,6 +51,27 @@ export async function forEachRow(
   for await (const rows of table.portions()) for (const row of rows) visit(row);
 }
 
+/** Reads the rows of data in blocks, for those who go through them column by column. */
+export async function* blocksOf(
+  table: Pick<Table, 'portions' | 'blocks'>,
+): AsyncGenerator<RowBlock> {
+  if (table.blocks !== undefined) return yield* table.blocks();
+  for await (const portion of table.portions()) {
+    let rows: Row[] = [];
+    for (const row of portion) {
+      if (rows.push(row) * row.cells.length < blockCells) continue;
+      yield blockOf(rows);
+      rows = [];
+    }
+    if (rows.length > 0) yield blockOf(rows);
+  }
+}
+
+const blockOf = (rows: readonly Row[]): RowBlock => ({
+  lines: new Uint32Array(rows.map(({ line }) => line)),
+  cellsOf: (column) => rows.map(({ cells }) => cells[column]!),
+});
+
 /** Throws `data-invalid` if the table has no row of data. */
 export async function firstRowOf(table: Table): Promise<Row> {
   for await (const rows of table.portions()) for (const row of rows) return row;
@@ -63,14 +88,35 @@ export function mapRows(table: Table, change: (row: Row) => Row | undefined): Ta
   }
   return {
     ...table,
+    blocks: undefined,
     async *portions() {
       for await (const rows of table.portions()) yield changed(rows);
     },
   };
 }
 
-export const withoutLine = (table: Table, line: number | undefined): Table =>
-  line === undefined ? table : mapRows(table, (row) => (row.line === line ? undefined : row));
+export function withoutLine(table: Table, line: number | undefined): Table {
+  if (line === undefined) return table;
+  const { blocks } = table;
+  const without = (block: RowBlock): RowBlock =>
+    someRowsOf(block, (row) => block.lines[row] !== line);
+  return {
+    ...mapRows(table, (row) => (row.line === line ? undefined : row)),
+    blocks: blocks && (() => Array.from(blocks(), without)),
+  };
+}
+
+/** The note on the first cell beside a table of `width` columns, if these rows have one. */
+export function notesOnRemarks(
+  rows: readonly Row[],
+  width: number,
+  locationOf: (line: number) => string,
+): string[] {
+  const row = rows.find(({ cells }) => filled(cells) > width);
+  if (row === undefined) return [];
+  const remark = quoted(row.cells[filled(row.cells) - 1]!);
+  return [`Cells beside the table are left out, such as ${remark} in ${locationOf(row.line)}.`];
+}
 
 /** The most cells of a table. Each takes 4 bytes of memory. */
 export const maximumCells = 2 ** 28;

@@ -2,24 +2,15 @@
  * Tables in workbooks of Excel. Formulas are read as their stored results, and errors such as
  * #DIV/0! as empty cells.
  */
-import { text } from 'node:stream/consumers';
 import { LockstepError } from '@lockstep/shared';
 import { statFile } from '../common/data-file.ts';
 import { identityOf } from '../common/file-identity.ts';
 import { cacheLatest } from '../common/latest.ts';
 import { refuseData, shortList } from '../common/refuse-data.ts';
 import type { TableLayout } from '../specs/rows.ts';
-import { cellOf, quoted, refuseChangedTable, refuseTable, type Table } from './table.ts';
+import { cellOf, notesOnRemarks, quoted, refuseChangedTable, type Table } from './table.ts';
 import { filled, namesIn, type Row } from './table-rows.ts';
-
-/**
- * The most bytes that a workbook may unpack to: about three million cells. It is read whole, into
- * several times as much memory.
- */
-const maximumBytes = 128 * 2 ** 20;
-
-/** The most cells between A1 and the last values of a sheet. Empty ones take memory too. */
-const maximumCells = 2 ** 25;
+import { prepareWorkbook } from './xlsx-parts.ts';
 
 const latestSheets = cacheLatest<Sheet[]>();
 
@@ -54,10 +45,13 @@ export async function sheetTable(
 ): Promise<Table> {
   const chosen = sheetCalled(path, sheets, sheet);
   const { firstLine, width, hasNames } = layout;
-  const rows = chosen.rows.filter(
-    ({ line, cells }) => line >= firstLine && cells.slice(0, width).some((cell) => cell !== ''),
-  );
-  const beside = chosen.rows.find(({ cells }) => filled(cells) > width);
+  const rows = chosen.rows
+    .filter(({ line, cells }) => line >= firstLine && filled(cells.slice(0, width)) > 0)
+    .map(({ line, cells }) => ({
+      line,
+      cells: Array.from({ length: width }, (_, column) => cells[column] ?? ''),
+    }));
+  const locationOf = (line: number): string => `row ${line}`;
   return {
     ...(await identityOf([path])),
     format: { sheet: chosen.name, layout },
@@ -69,68 +63,52 @@ export async function sheetTable(
     otherSheets: sheets
       .filter((each) => each !== chosen && each.cellCount > 0)
       .map(({ name }) => name),
-    notes: beside
-      ? [
-          `Cells beside the table are left out, such as ${quoted(beside.cells[filled(beside.cells) - 1]!)} in row ${beside.line}.`,
-        ]
-      : [],
+    notes: notesOnRemarks(chosen.rows, width, locationOf),
+    variants: chosen.hasOtherDates ? ['with the dates that the sheet shows'] : [],
     portions: () => [rows],
-    locationOf: (line) => `row ${line}`,
+    locationOf,
   };
 }
 
 interface Sheet {
   readonly name: string;
-  /** The rows that are not empty, without the empty columns on the left. */
+  /** The rows that are not empty, without the empty columns on the left and empty cells at their ends. */
   readonly rows: readonly Row[];
   readonly cellCount: number;
+  /** Whether the library alone would give other dates. */
+  readonly hasOtherDates: boolean;
 }
 
 async function sheetsOf(path: string): Promise<Sheet[]> {
   // Imported here, since few data sets need it.
   const { default: readWorkbook } = await import('read-excel-file/node');
-  await checkSize(path);
+  const { archive, hasOtherDates } = await prepareWorkbook(path);
   // A sheet that is a chart has no data.
-  const sheets = (await readWorkbook(path)).filter(({ data }) => Array.isArray(data));
+  const sheets = (await readWorkbook(archive)).filter(({ data }) => Array.isArray(data));
   return sheets.map(({ sheet: name, data }) => {
     const margin = (data[0] ?? []).findIndex((_, column) =>
       data.some((row) => row[column] !== null),
     );
     const rows = data
-      .map((row, index) => ({ line: index + 1, cells: row.slice(margin).map(cellOf) }))
+      .map((row, index) => ({
+        line: index + 1,
+        cells: row.slice(margin, row.findLastIndex(hasValue) + 1).map(cellIn),
+      }))
       .filter(({ cells }) => filled(cells) > 0);
-    return { name, rows, cellCount: rows.reduce((sum, { cells }) => sum + filled(cells), 0) };
+    return {
+      name,
+      rows,
+      cellCount: rows.reduce((sum, { cells }) => sum + filled(cells), 0),
+      hasOtherDates: hasOtherDates || data.some((row) => row.some(isJustBeforeSecond)),
+    };
   });
 }
 
-/** Refuses a workbook that would fill the memory, before it is parsed. */
-async function checkSize(path: string): Promise<void> {
-  const zip = await (await import('yauzl')).openPromise(path, { lazyEntries: true });
-  let bytes = 0;
-  for await (const entry of zip.eachEntry()) {
-    bytes += entry.uncompressedSize;
-    if (bytes > maximumBytes)
-      refuseTable(
-        path,
-        'it unpacks to more than 128 MiB. Save the sheet as CSV, and give --data that file',
-      );
-    if (!entry.fileName.endsWith('.xml')) continue;
-    let rows = 0;
-    let columns = 0;
-    // Matches the cells that hold something.
-    for (const [, letters, row] of (await text(await zip.openReadStreamPromise(entry))).matchAll(
-      /<(?:\w+:)?c r="([A-Z]+)(\d+)"[^>/]*>/g,
-    )) {
-      rows = Math.max(rows, Number(row));
-      columns = Math.max(
-        columns,
-        letters!.split('').reduce((column, letter) => column * 26 + letter.charCodeAt(0) - 64, 0),
-      );
-      if (rows * columns > maximumCells)
-        refuseTable(
-          path,
-          `with the value in ${letters}${row}, a sheet spans ${rows} rows of ${columns} columns, which is too large. Delete values that lie far from the table`,
-        );
-    }
-  }
-}
+const hasValue = (value: unknown): boolean => value !== null;
+
+/** Times are stored as parts of a day, which the library rounds down: 10:00 may be 09:59:59.999. */
+const isJustBeforeSecond = (value: unknown): value is Date =>
+  value instanceof Date && value.getUTCMilliseconds() === 999;
+
+const cellIn = (value: unknown): string =>
+  cellOf(isJustBeforeSecond(value) ? new Date(value.getTime() + 1) : value);

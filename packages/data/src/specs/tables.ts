@@ -79,8 +79,12 @@ const columnTableSpec = tableFormat.extend({
   }),
   test: testFormat
     .extend({
-      /** For each column of the schema: its position in the test split or -1, and its mark there. */
-      columns: z.array(z.object({ index: z.int(), decimal: z.literal(',').optional() })),
+      /** For each column of the schema: its position in the test split or -1, its mark there, and the order of its dates if that is another. */
+      columns: z.array(
+        columnSchema.pick({ decimal: true, dateOrder: true }).extend({ index: z.int() }),
+      ),
+      /** Doubts about the order of dates, which the log shows. */
+      doubts: z.array(z.string()).optional(),
       totalsLine: z.int().optional(),
     })
     .optional(),

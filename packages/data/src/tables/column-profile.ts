@@ -2,7 +2,7 @@
  * Counts what the cells of a column hold, in bounded memory. `infer-schema.ts` decides from it how
  * the column is read.
  */
-import { type Example, forEachRow, type Table } from '../rows/table.ts';
+import { blocksOf, type Example, type Table } from '../rows/table.ts';
 import { dateOf, type DateOrder } from '../rows/table-dates.ts';
 import {
   type DecimalMark,
@@ -20,6 +20,11 @@ const maximumClasses = 10_000;
 /** The most different numbers that are told apart. */
 const maximumNumbers = 1000;
 const mostFirstCells = 100;
+/**
+ * The most different numbers of a column that are categories: of a target, or beside words such as
+ * `3+`.
+ */
+export const fewNumbers = 20;
 
 export interface Marks {
   readonly decimal: DecimalMark;
@@ -57,6 +62,13 @@ class Tally<Value> {
   get novelty(): number {
     return this.counts.size / this.#counted;
   }
+}
+
+/** What a first look at all cells of a column has shown. */
+interface Hindsight {
+  readonly unit?: string | undefined;
+  /** Whether numbers in parentheses are negative. Otherwise they are words. */
+  readonly readsLosses?: boolean;
 }
 
 export class ColumnProfile {
@@ -98,9 +110,17 @@ export class ColumnProfile {
   lastNumber: number | undefined;
   lastLine = 0;
 
-  constructor(name: string, marks: Marks) {
+  /** The number of cells such as (159). */
+  lossCount = 0;
+  readonly #readsLosses: boolean;
+  /** Words that were found to be nothing else. */
+  readonly #plainWords = new Set<string>();
+
+  constructor(name: string, marks: Marks, { unit, readsLosses = true }: Hindsight = {}) {
     this.name = name;
     this.marks = marks;
+    this.unit = unit;
+    this.#readsLosses = readsLosses;
   }
 
   /** Whether the column's words are few enough to be categories. */
@@ -118,20 +138,42 @@ export class ColumnProfile {
     if (this.firstCells.length < mostFirstCells && !missingNumber.test(cell))
       this.firstCells.push(cell.slice(0, longestWord));
     const short = shortNumberOf(cell, this.marks.decimal);
-    const text = short === undefined ? normalized(cell) : cell;
-    const plain = short ?? numberOf(text, this.marks.decimal);
-    if (plain !== undefined) {
+    if (short !== undefined) {
       this.hasPlainNumbers = true;
-      return this.#addNumber(plain, cell, line);
+      return this.#addNumber(short, cell, line);
     }
-    if (!missingWord.test(text)) this.words.add(text.slice(0, longestWord));
-    if (missingNumber.test(text)) return;
-    const withUnit = this.#withUnit(text);
-    if (withUnit !== undefined) return this.#addNumber(withUnit, cell, line);
+    if (!this.#plainWords.has(cell) || this.#mayHoldDates) return this.#addText(cell, line);
+    this.words.add(cell);
+    this.otherCount += 1;
+  }
+
+  /** Parsing dates takes time, and most columns of words show at once that they hold none. */
+  get #mayHoldDates(): boolean {
+    return this.otherCount <= 100 + 2 * Math.max(this.dateCounts.dmy, this.dateCounts.mdy);
+  }
+
+  #addText(cell: string, line: number): void {
+    const text = normalized(cell);
+    const isLoss = /^\D{0,9}\(/.test(text);
+    const mayBeNumber = this.#readsLosses || !isLoss;
+    const plain = mayBeNumber ? numberOf(text, this.marks.decimal) : undefined;
+    if (plain !== undefined) this.hasPlainNumbers = true;
+    else {
+      if (!missingWord.test(text)) this.words.add(text.slice(0, longestWord));
+      if (missingNumber.test(text)) return;
+    }
+    const number = plain ?? (mayBeNumber ? this.#withUnit(text) : undefined);
+    if (number !== undefined) {
+      if (isLoss) this.lossCount += 1;
+      return this.#addNumber(number, cell, line);
+    }
     this.otherCount += 1;
     this.firstOther ??= { line, cell };
-    // Parsing dates takes time, and most columns of words show at once that they hold none.
-    if (this.otherCount > 100 + 2 * Math.max(this.dateCounts.dmy, this.dateCounts.mdy)) return;
+    if (!this.#mayHoldDates) {
+      const isKept = text === cell && cell.length <= longestWord && !this.words.isFull;
+      if (isKept) this.#plainWords.add(cell);
+      return;
+    }
     const dayFirst = dateOf(text, 'dmy');
     const monthFirst = dateOf(text, 'mdy');
     if (dayFirst !== undefined) this.dateCounts.dmy += 1;
@@ -156,7 +198,7 @@ export class ColumnProfile {
   }
 
   #withUnit(text: string): number | undefined {
-    const { number = '', unit } = (text.length <= longestWord && splitUnit(text)) || {};
+    const { number = '', unit } = splitUnit(text, this.unit) ?? {};
     if (
       unit === undefined ||
       unit !== (this.unit ?? unit) ||
@@ -177,10 +219,31 @@ export async function profileColumns(
   table: Table,
   marks: readonly Marks[],
 ): Promise<ColumnProfile[]> {
-  const profiles = table.names.map((name, index) => new ColumnProfile(name, marks[index]!));
-  await forEachRow(table, ({ line, cells }) => {
-    for (let index = 0; index < profiles.length; index += 1)
-      profiles[index]!.add(cells[index]!, line);
-  });
-  return profiles;
+  const count = async (profiles: ReadonlyMap<number, ColumnProfile>): Promise<void> => {
+    for await (const block of blocksOf(table))
+      for (const [index, profile] of profiles) {
+        const cells = block.cellsOf(index);
+        for (let row = 0; row < cells.length; row += 1) profile.add(cells[row]!, block.lines[row]!);
+      }
+  };
+  const first = table.names.map((name, index) => new ColumnProfile(name, marks[index]!));
+  await count(new Map(first.entries()));
+  const second = new Map(
+    first.flatMap((profile, index) => {
+      const hindsight = hindsightOf(profile);
+      return hindsight ? [[index, new ColumnProfile(profile.name, profile.marks, hindsight)]] : [];
+    }),
+  );
+  if (second.size > 0) await count(second);
+  return first.map((profile, index) => second.get(index) ?? profile);
+}
+
+/** Undefined unless the column has to be counted again. */
+function hindsightOf(profile: ColumnProfile): Hindsight | undefined {
+  const { unit, lossCount, numberCount, numbers, firstOther } = profile;
+  // A few numbers that all stand in parentheses are labels: (1), (2), (3).
+  if (lossCount > 0 && lossCount === numberCount && numbers.counts.size <= fewNumbers)
+    return { readsLosses: false };
+  // Cells such as 70kg may have come before the first that told the unit.
+  return unit !== undefined && firstOther !== undefined ? { unit } : undefined;
 }

@@ -3,15 +3,9 @@ import type { TableChoices } from '../common/data-request.ts';
 import { quoted, type Table } from '../rows/table.ts';
 import { orderByMark } from '../rows/table-dates.ts';
 import type { ColumnSchema } from '../specs/table-schema.ts';
-import type { ColumnProfile } from './column-profile.ts';
+import { type ColumnProfile, fewNumbers } from './column-profile.ts';
 import { dayPatternOf } from './infer-day-pattern.ts';
 import { type ChosenType, type Evidence, wordsOf } from './infer-evidence.ts';
-
-/**
- * The most different numbers of a column that are categories: of a target, or beside words such as
- * `3+`.
- */
-export const fewNumbers = 20;
 
 /** The most categories of an input. Each is an input of the network. */
 export const maximumCategories = 1000;

@@ -2,7 +2,7 @@
  * Finds whether the dates of new rows have their day or their month first: they may have been saved
  * in another country than the training rows.
  */
-import { forEachRow, quoted, type Table } from '../rows/table.ts';
+import { blocksOf, quoted, type Table } from '../rows/table.ts';
 import { dateOf, type DateOrder, orderByMark } from '../rows/table-dates.ts';
 import { normalized } from '../rows/table-numbers.ts';
 import type { ColumnSchema } from '../specs/table-schema.ts';
@@ -16,7 +16,7 @@ interface Evidence {
 }
 
 /**
- * Adapts the columns of a schema to another table. `indexes`: where it has each. Warns of dates
+ * Adapts the columns of a schema to another table. `indexes`: where it has each, or -1. Warns of dates
  * whose order had to be guessed.
  */
 export async function withDateOrdersOf(
@@ -25,13 +25,15 @@ export async function withDateOrdersOf(
   indexes: readonly number[],
 ): Promise<{ readonly columns: ColumnSchema[]; readonly warnings: string[] }> {
   const all = columns.map(({ type }, at): Evidence | undefined =>
-    type === 'date' ? { index: indexes[at]!, only: { dmy: 0, mdy: 0 } } : undefined,
+    type === 'date' && indexes[at] !== -1
+      ? { index: indexes[at]!, only: { dmy: 0, mdy: 0 } }
+      : undefined,
   );
   const dates = all.filter((each) => each !== undefined);
   if (dates.length > 0)
-    await forEachRow(table, ({ cells }) =>
-      dates.forEach((each) => note(each, normalized(cells[each.index]!))),
-    );
+    for await (const block of blocksOf(table))
+      for (const each of dates)
+        for (const cell of block.cellsOf(each.index)) note(each, normalized(cell));
   const warnings: string[] = [];
   const adapted = columns.map((column, at): ColumnSchema => {
     const { only, either } = all[at] ?? {};

@@ -3,7 +3,7 @@
  * table decides.
  */
 import { refuseData } from '../common/refuse-data.ts';
-import { type Example, forEachRow, quoted, type Table } from '../rows/table.ts';
+import { blocksOf, type Example, quoted, type Table } from '../rows/table.ts';
 import { type DecimalMark, markIn, shortNumberOf, splitUnit } from '../rows/table-numbers.ts';
 import type { ColumnSchema } from '../specs/table-schema.ts';
 import type { Marks } from './column-profile.ts';
@@ -30,24 +30,22 @@ interface FoundMarks {
 
 async function findMarks(table: Table): Promise<FoundMarks> {
   const columns = table.names.map((): Examples => new Map());
-  /** A mark that each column is known to have. */
-  const known = table.names.map((): DecimalMark | undefined => undefined);
   const withUnits = new Set<DecimalMark | 'both' | undefined>();
-  await forEachRow(table, ({ line, cells }) =>
+  for await (const block of blocksOf(table))
     columns.forEach((first, index) => {
-      const cell = cells[index]!;
-      // Most numbers tell nothing new.
-      if (
-        (known[index] !== undefined && shortNumberOf(cell, known[index]) !== undefined) ||
-        !/[.,]/.test(cell)
-      )
-        return;
-      const mark = markIn(cell);
-      if (mark === undefined) withUnits.add(markIn(splitUnit(cell)?.number ?? ''));
-      else if (!first.has(mark)) first.set(mark, { line, cell });
-      if (mark === '.' || mark === ',') known[index] = mark;
-    }),
-  );
+      const cells = block.cellsOf(index);
+      let known = (['.', ','] as const).find((mark) => first.has(mark));
+      for (let row = 0; row < cells.length; row += 1) {
+        const cell = cells[row]!;
+        // Most numbers tell nothing new.
+        if (known !== undefined && shortNumberOf(cell, known) !== undefined) continue;
+        if (!/[.,]/.test(cell)) continue;
+        const mark = markIn(cell);
+        if (mark === undefined) withUnits.add(markIn(splitUnit(cell)?.number ?? ''));
+        else if (!first.has(mark)) first.set(mark, { line: block.lines[row]!, cell });
+        if (mark === '.' || mark === ',') known = mark;
+      }
+    });
   return { columns, withUnits };
 }
 

@@ -12,13 +12,13 @@ import type {
   TrainingRequest,
 } from '../loading/new-samples.ts';
 import { convertPixels } from '../pixels/read-pixels.ts';
-import { sniffTable } from '../rows/infer-format.ts';
+import { sniffOtherTable, sniffTable } from '../rows/infer-format.ts';
 import { cellOf, type Table } from '../rows/table.ts';
 import type { Row } from '../rows/table-rows.ts';
 import { withDateOrdersOf } from './infer-date-orders.ts';
 import { withMarksOf } from './infer-decimal-marks.ts';
 import { inferFurtherColumns, inferOtherForm, inferPixelColumns } from './infer-pixels.ts';
-import { modelColumns, positionsOf, sampleOfRow, withNames } from './new-rows.ts';
+import { type ModelColumn, modelColumns, positionsOf, readNewRows, withNames } from './new-rows.ts';
 import { unpackPixels, unpackRow } from './packed-pixels.ts';
 import { pixelsOfRow, withoutColumns } from './pixel-table.ts';
 
@@ -47,12 +47,12 @@ export function rowSource(
     },
   }));
   return {
-    async open(path, { sheet, encoding } = {}) {
+    async open(path, { sheet, encoding } = {}, batchSize = 1) {
       if (!(await isTableFile(path, encoding)))
         refuseData(
           `${path}: the model predicts from the rows of a table. Give --data a .csv, .parquet or .xlsx file.`,
         );
-      const sniffed = await sniffSheet(path, encoding, sheet, schema?.sheet);
+      const sniffed = await sniffOtherTable([path], encoding, sheet, schema?.sheet);
       const table = schema === undefined ? sniffed : withNames(sniffed, schema, stored);
       const positions = positionsOf(stored, table.names, path);
       const marked = await withMarksOf(
@@ -63,43 +63,45 @@ export function rowSource(
       );
       const { columns: schemas, warnings } = await withDateOrdersOf(table, marked, positions);
       const columns = stored.map((column, index) => ({ ...column, schema: schemas[index]! }));
-      const read = ({ line, cells }: Row): ModelSample =>
-        sampleOfRow(
-          columns,
-          positions.map((position) => cells[position]!),
-          () => `${path}: ${table.locationOf(line)}`,
-        );
+      const rows = await readNewRows(table, columns, positions);
       return {
         ...table,
-        warnings,
+        warnings: [...warnings, ...rows.warnings],
         hasDecimalComma: schemas.some(({ decimal }) => decimal === ','),
-        samples: samplesOf(table, read),
+        samples: rows.batches(batchSize),
       };
     },
-    async of(row, location) {
-      if (typeof row !== 'object' || row === null)
-        refuseData(
-          `${location} is not a row: the model needs an object with a value for each column.`,
-        );
-      const values: unknown[] = Object.values(row);
-      const cells = positionsOf(ofPrograms, Object.keys(row), location).map((position) =>
-        cellOf(values[position]),
-      );
-      return sampleOfRow(ofPrograms, cells, () => location);
+    async *of(values, batchSize) {
+      const rows = rowsOfProgram(values, ofPrograms);
+      const table = {
+        path: 'The samples',
+        names: ofPrograms.map((column) => column.schema.name),
+        maximumRows: rows.length,
+        portions: () => [rows],
+        locationOf: (index: number) => `the one at index ${index}`,
+      };
+      yield* (await readNewRows(table, ofPrograms, [...ofPrograms.keys()])).batches(batchSize);
     },
   };
 }
 
-/** Opens the sheet that is `asked` for, or else the one of the training table, or the largest. */
-async function sniffSheet(
-  path: string,
-  encoding: string | undefined,
-  asked: string | undefined,
-  trained: string | undefined,
-) {
-  const table = await sniffTable([path], encoding, asked);
-  const hasTrained = asked === undefined && table.otherSheets?.some((name) => name === trained);
-  return hasTrained ? sniffTable([path], encoding, trained) : table;
+/** Turns objects into rows with the model's columns. The `line` of each is its index. */
+function rowsOfProgram(objects: readonly unknown[], columns: readonly ModelColumn[]): Row[] {
+  let names: readonly string[] = [];
+  let positions: readonly number[] | undefined;
+  return Array.from(objects, (object, index) => {
+    if (typeof object !== 'object' || object === null)
+      refuseData(
+        `The sample at index ${index} is not a row: the model needs an object with a value for each column.`,
+      );
+    const own = Object.keys(object);
+    const isAsBefore = own.length === names.length && own.every((name, at) => name === names[at]);
+    if (positions === undefined || !isAsBefore)
+      positions = positionsOf(columns, own, `The sample at index ${index}`);
+    names = own;
+    const values: unknown[] = Object.values(object);
+    return { line: index, cells: positions.map((position) => cellOf(values[position])) };
+  });
 }
 
 async function* samplesOf(
@@ -108,11 +110,7 @@ async function* samplesOf(
 ): AsyncGenerator<NewSample> {
   for await (const rows of table.portions())
     for (const row of rows)
-      yield {
-        location: table.locationOf(row.line),
-        cells: row.cells.slice(0, table.names.length),
-        sample: read(row),
-      };
+      yield { rows: [row.cells.slice(0, table.names.length)], sample: read(row) };
 }
 
 export async function openPixels(

@@ -6,7 +6,7 @@
 import { shellWord } from '@lockstep/shared';
 import type { TableChoices } from '../common/data-request.ts';
 import { refuseData } from '../common/refuse-data.ts';
-import { forEachRow, quoted, type Table } from '../rows/table.ts';
+import { blocksOf, quoted, type Table } from '../rows/table.ts';
 import { dateOf, orderByMark } from '../rows/table-dates.ts';
 import {
   type DecimalMark,
@@ -50,7 +50,7 @@ export interface PrivateRules extends ColumnRules {
  * The share of a column's cells that must contradict the assumed decimal mark or order of dates for
  * the table to be refused.
  */
-const contradictingShare = 0.1;
+export const contradictingShare = 0.1;
 /** The share of a target's rows that its commonest whole numbers must fill to be classes. */
 const classShare = 0.99;
 
@@ -114,24 +114,25 @@ async function ballotsOf(table: Table, mark: DecimalMark): Promise<Ballot[]> {
   const mayHoldDates = table.names.map((name) => /\bdat(e|um)\b/.test(wordsOf(name)));
   const add = <Key>(counts: Map<Key, number>, key: Key): void =>
     void counts.set(key, (counts.get(key) ?? 0) + 1);
-  await forEachRow(table, ({ cells }) =>
-    ballots.forEach((ballot, index) => {
-      const text = normalized(cells[index]!);
-      if (missingNumber.test(text)) return;
-      const number = numberByOwnMark(text, mark);
-      add(
-        ballot.votes,
-        number === undefined
-          ? voteOfWord(text, mark)
-          : mayHoldDates[index]
-            ? voteOfDay(number)
-            : 'number',
-      );
-      if (Number.isInteger(number)) add(ballot.wholeNumbers, number!);
-      if (/[.,]\d{3}/.test(text) && markIn(splitUnit(text)?.number ?? text) === 'both')
-        ballot.ambiguous += 1;
-    }),
-  );
+  const vote = (cell: string, index: number): void => {
+    const ballot = ballots[index]!;
+    const text = normalized(cell);
+    if (missingNumber.test(text)) return;
+    const number = numberByOwnMark(text, mark);
+    add(
+      ballot.votes,
+      number === undefined
+        ? voteOfWord(text, mark)
+        : mayHoldDates[index]
+          ? voteOfDay(number)
+          : 'number',
+    );
+    if (Number.isInteger(number)) add(ballot.wholeNumbers, number!);
+    if (/[.,]\d{3}/.test(text) && markIn(splitUnit(text)?.number ?? text) === 'both')
+      ballot.ambiguous += 1;
+  };
+  for await (const block of blocksOf(table))
+    for (const index of ballots.keys()) for (const cell of block.cellsOf(index)) vote(cell, index);
   return ballots;
 }
 

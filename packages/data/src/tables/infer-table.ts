@@ -13,6 +13,7 @@ import type {
   TableSpec,
 } from '../specs/tables.ts';
 import type { TableSchema } from '../specs/table-schema.ts';
+import { checkTarget } from './check-columns.ts';
 import { type ColumnProfile, profileColumns } from './column-profile.ts';
 import { withTypesOf } from './earlier-table.ts';
 import { areFewWithUnit, hasRaggedZeros } from './infer-column-types.ts';
@@ -26,12 +27,13 @@ import {
   inferOtherForm,
   inferPixelColumns,
 } from './infer-pixels.ts';
-import { privateRulesFor } from './infer-private-columns.ts';
+import { contradictingShare, privateRulesFor } from './infer-private-columns.ts';
 import { inferSchema } from './infer-schema.ts';
 import { rivalOfTarget } from './infer-target.ts';
 import { inferTimeOrder } from './infer-time-order.ts';
 import { lineOfTotals } from './infer-totals.ts';
 import { withoutColumns } from './pixel-table.ts';
+import { readColumns } from './table-columns.ts';
 import { targetOf } from './table-schema.ts';
 
 export interface TableRequest extends Pick<
@@ -110,6 +112,15 @@ async function examineColumns(
     isPrivate && known === undefined ? await privateRulesFor(table, choices) : undefined;
   const typed = known ?? inferSchema(evidence, choices, votes);
   const schema = trainedTable && !known ? withTypesOf(typed, recipe?.data ?? {}, renames) : typed;
+  const index = schema.columns.findIndex(
+    ({ role, type }) => role === 'target' && type === 'number',
+  );
+  // A run that has begun cannot change its table.
+  if (trainedTable === undefined && index >= 0 && profiles[index]!.otherCount > 0) {
+    const target = await readColumns(table, [{ schema: schema.columns[index]!, index }]);
+    // In a private run, a single row may not decide whether the others are read.
+    checkTarget(table, target, isPrivate ? contradictingShare : 0);
+  }
   const groupColumn =
     holdOut === undefined
       ? undefined

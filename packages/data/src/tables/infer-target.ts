@@ -3,8 +3,8 @@ import { shellWord } from '@lockstep/shared';
 import { refuseData, shortList } from '../common/refuse-data.ts';
 import { quoted, type Table } from '../rows/table.ts';
 import type { ColumnSchema, TableSchema } from '../specs/table-schema.ts';
-import type { ColumnProfile } from './column-profile.ts';
-import { fewNumbers, maximumCategories } from './infer-column-types.ts';
+import { type ColumnProfile, fewNumbers } from './column-profile.ts';
+import { maximumCategories } from './infer-column-types.ts';
 import { columnCalled, type Evidence } from './infer-evidence.ts';
 import { fieldNames, findColumns } from './table-schema.ts';
 

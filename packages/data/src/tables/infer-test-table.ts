@@ -4,11 +4,12 @@
  */
 import { sha256OfFiles } from '../common/file-identity.ts';
 import { refuseData, shortList } from '../common/refuse-data.ts';
-import { sniffTable } from '../rows/infer-format.ts';
+import { sniffOtherTable } from '../rows/infer-format.ts';
 import { firstRowOf } from '../rows/table.ts';
 import type { TableFiles, TableSpec } from '../specs/tables.ts';
 import { profileColumns } from './column-profile.ts';
 import { refuseUnanswered } from './describe-table.ts';
+import { withDateOrdersOf } from './infer-date-orders.ts';
 import { withMarksOf } from './infer-decimal-marks.ts';
 import {
   holdsPixels,
@@ -27,7 +28,7 @@ export async function inferTestTable(
   { train, test: paths = [] }: TableFiles,
   request: Pick<TableRequest, 'table' | 'encoding'>,
 ): Promise<TableSpec> {
-  const table = await sniffTable(paths, request.encoding, request.table?.sheet);
+  const table = await sniffOtherTable(paths, request.encoding, request.table?.sheet, spec.sheet);
   await firstRowOf(table);
   const file = { ...table.format, sha256: await sha256OfFiles(paths) };
   const training = ['the training table', ...train.slice(0, 1)].join(' ');
@@ -55,7 +56,16 @@ export async function inferTestTable(
     decimal: marked[indexes.indexOf(index)]?.decimal ?? ('.' as const),
     isCertain: true,
   }));
-  const columns = marked.map(({ decimal }, at) => ({ index: indexes[at]!, decimal }));
+  const read = indexes.map((index, at) => (marked[at]!.role === 'ignored' ? -1 : index));
+  const { columns: dated, warnings } = await withDateOrdersOf(table, marked, read);
+  const columns = dated.map(({ decimal, dateOrder }, at) => ({
+    index: indexes[at]!,
+    decimal,
+    ...(dateOrder !== marked[at]!.dateOrder && { dateOrder }),
+  }));
   const totalsLine = lineOfTotals(await profileColumns(table, marks));
-  return { ...spec, test: { ...file, columns, totalsLine } };
+  return {
+    ...spec,
+    test: { ...file, columns, totalsLine, ...(warnings.length > 0 && { doubts: warnings }) },
+  };
 }

@@ -10,13 +10,19 @@ import {
   standardized,
 } from '@lockstep/shared';
 import { refuseData, shortList } from '../common/refuse-data.ts';
-import type { ModelSample } from '../loading/new-samples.ts';
-import { quoted, type Table } from '../rows/table.ts';
-import { dateFeatures, featuresOfDate } from '../rows/table-dates.ts';
-import { splitUnit } from '../rows/table-numbers.ts';
+import type { ModelSample, NewSample } from '../loading/new-samples.ts';
+import { blocksOf, quoted, type Table } from '../rows/table.ts';
+import { dateFeatures } from '../rows/table-dates.ts';
 import type { Row } from '../rows/table-rows.ts';
 import type { ColumnSchema, TableSchema } from '../specs/table-schema.ts';
-import { categoryIn, numberIn } from './table-columns.ts';
+import { checkInputsRead } from './check-columns.ts';
+import {
+  type ColumnSource,
+  findCategory,
+  isBlank,
+  readColumns,
+  type TableColumn,
+} from './table-columns.ts';
 import { fieldNames, findColumns, findSourceColumn, namesBy } from './table-schema.ts';
 
 export interface ModelColumn {
@@ -27,8 +33,8 @@ export interface ModelColumn {
    * field, and knows no unit.
    */
   readonly isAssumed: boolean;
-  /** The number of each category, by its name, and by its name in lower case. */
-  readonly categories: ReadonlyMap<string, number>;
+  /** The names of the model's categories. Empty for numbers and dates. */
+  readonly categories: readonly string[];
 }
 
 /**
@@ -56,15 +62,10 @@ export function modelColumns(
     };
     if (elementCount(spec.shape) !== (schema.type === 'date' ? dateFeatures.length : 1))
       refuse('is an array. Load the model with loadModel instead');
-    const names =
+    const categories =
       schema.type === 'category'
         ? (spec.names ?? refuse('has no category names in the recipe'))
         : [];
-    const categories = new Map(
-      [...names.map((each) => each.toLowerCase()).entries(), ...names.entries()].map(
-        ([index, each]) => [each, index],
-      ),
-    );
     return { spec, schema, isAssumed: stored === undefined, categories };
   });
 }
@@ -79,7 +80,7 @@ export function withNames(
   columns: readonly ModelColumn[],
 ): Table {
   const isCategory = (name: string): boolean =>
-    columns.some(({ categories }) => categories.has(name));
+    columns.some(({ categories }) => findCategory(categories, name) !== undefined);
   const isRow =
     table.hasNames &&
     table.names.some(isCategory) &&
@@ -91,7 +92,13 @@ export function withNames(
     if (isRow) yield [{ line: 1, cells: table.names }];
     yield* table.portions();
   }
-  return { ...table, names, notes: [...table.notes, note], portions };
+  return {
+    ...table,
+    names,
+    notes: [...table.notes, note],
+    portions,
+    blocks: isRow ? undefined : table.blocks,
+  };
 }
 
 /**
@@ -121,46 +128,90 @@ export function positionsOf(
   return positions;
 }
 
-/**
- * Reads the cells of a row, one for each of the model's columns. Throws `data-invalid` if one is
- * missing that the recipe needs.
- */
-export function sampleOfRow(
-  columns: readonly ModelColumn[],
-  cells: readonly string[],
-  location: () => string,
-): ModelSample {
-  const unread: { column: string; cell: string }[] = [];
-  const values = columns.map((column, index) => {
-    const { spec, schema } = column;
-    const cell = cells[index]!;
-    const value = valueIn(column, cell);
-    if (value === undefined) unread.push({ column: schema.name, cell });
-    const isMissing = value === undefined || Number.isNaN(value);
-    if (isMissing && spec.missing === undefined)
-      refuseData(
-        `${location()} holds ${quoted(cell)} in the column ${quoted(schema.name)}, but the model needs a valid ${schema.type} in this column.`,
-      );
-    const own = (): number[] => (schema.type === 'date' ? featuresOfDate(value!) : [value!]);
-    const numbers = Float32Array.from(
-      isMissing ? [spec.missing === 'mean' ? spec.mean! : spec.missing!].flat() : own(),
-    );
-    const all =
-      numbers.length < elementCount(spec.shape)
-        ? new Float32Array(elementCount(spec.shape)).fill(numbers[0]!)
-        : numbers;
-    return spec.standardize === true ? standardized(spec, all) : all;
-  });
-  return { values, unread };
+/** The most columns that the log names as unread. */
+const mostWarnings = 10;
+
+interface NewRows {
+  readonly warnings: readonly string[];
+  /** The rows in batches of `size`, with their samples. */
+  batches(size: number): AsyncGenerator<NewSample>;
 }
 
 /**
- * The number, date or category in a cell. NaN if it is empty, and undefined if the model does not
- * know what it holds.
+ * Reads the model's columns, which the table has at `positions`. Throws `data-invalid` if one cannot
+ * be read, or lacks a value that the recipe needs.
  */
-function valueIn({ schema, isAssumed, categories }: ModelColumn, cell: string): number | undefined {
-  if (schema.type !== 'category')
-    return numberIn(isAssumed ? { ...schema, unit: splitUnit(cell)?.unit } : schema, cell);
-  const name = categoryIn(schema, cell, true);
-  return name === undefined ? NaN : (categories.get(name) ?? categories.get(name.toLowerCase()));
+export async function readNewRows(
+  table: ColumnSource,
+  columns: readonly ModelColumn[],
+  positions: readonly number[],
+): Promise<NewRows> {
+  const wanted = columns.map(({ schema, categories, isAssumed }, at) => ({
+    // No row is left out, also if a recipe reads the table's target as an input.
+    schema: { ...schema, role: 'input' as const },
+    index: positions[at]!,
+    categories,
+    takesAnyUnit: isAssumed,
+  }));
+  const read = await readColumns(table, wanted, Infinity);
+  checkInputsRead(table, read);
+  for (const [at, { schema, field }] of read.columns.entries())
+    if (field.missing !== undefined && columns[at]!.spec.missing === undefined) {
+      const { line } = field.missing;
+      refuseData(
+        `${table.path}: ${table.locationOf(line)} holds ${quoted(await cellAt(table, line, positions[at]!))} in the column ${quoted(schema.name)}, but the model needs a valid ${schema.type} in this column.`,
+      );
+    }
+  const warnings = read.columns.flatMap(({ schema: { name }, unread }) =>
+    unread === undefined
+      ? []
+      : `The column ${quoted(name)} holds values that the model does not know in ${unread.count} of ${read.count} rows, first ${quoted(unread.cell)} in ${table.locationOf(unread.line)}. Such cells are read as missing.`,
+  );
+  const sampleOf = (first: number, rows: NewSample['rows']): ModelSample => {
+    const parts = read.columns.map(({ field: { shape }, values }) =>
+      values.subarray(first * elementCount(shape), (first + rows.length) * elementCount(shape)),
+    );
+    const unread = read.columns.flatMap(({ schema, field, unread: some }, at) =>
+      (some === undefined ? [] : rows).flatMap((cells, row) => {
+        const cell = cells[positions[at]!]!;
+        const isUnread =
+          isMissingAt(parts[at]!, row * elementCount(field.shape)) && !isBlank(schema, cell);
+        return isUnread ? { row, column: schema.name, cell } : [];
+      }),
+    );
+    return { values: parts.map((part, at) => inputOf(columns[at]!.spec, part)), unread };
+  };
+  async function* batches(size: number): AsyncGenerator<NewSample> {
+    let first = 0;
+    let rows: string[][] = [];
+    for await (const block of blocksOf(table)) {
+      const cells = table.names.map((_, column) => block.cellsOf(column));
+      for (let row = 0; row < block.lines.length; row += 1) {
+        if (rows.push(cells.map((column) => column[row]!)) < size) continue;
+        yield { rows, sample: sampleOf(first, rows) };
+        first += size;
+        rows = [];
+      }
+    }
+    if (rows.length > 0) yield { rows, sample: sampleOf(first, rows) };
+  }
+  return { warnings: warnings.slice(0, mostWarnings), batches };
+}
+
+async function cellAt(table: ColumnSource, line: number, column: number): Promise<string> {
+  for await (const block of blocksOf(table))
+    if (block.lines.includes(line)) return block.cellsOf(column)[block.lines.indexOf(line)]!;
+  throw new Error(`The table has no line ${line}`);
+}
+
+const isMissingAt = (values: TableColumn['values'], index: number): boolean =>
+  values instanceof Int32Array ? values[index] === -1 : Number.isNaN(values[index]);
+
+/** Fills in the missing values of a column and standardizes it, as the recipe says. */
+function inputOf(spec: NumberSpec, values: TableColumn['values']): Float32Array {
+  const fills = [(spec.missing === 'mean' ? spec.mean : spec.missing) ?? NaN].flat();
+  const numbers = new Float32Array(values);
+  for (let index = 0; index < numbers.length; index += 1)
+    if (isMissingAt(values, index)) numbers[index] = fills[index % fills.length]!;
+  return spec.standardize === true ? standardized(spec, numbers, numbers) : numbers;
 }

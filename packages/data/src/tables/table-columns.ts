@@ -5,8 +5,8 @@
 import type { Field } from '../common/dataset.ts';
 import { hashOfContent } from '../common/private-reading.ts';
 import {
+  blocksOf,
   type Example,
-  forEachRow,
   maximumCells,
   refuseLargeTable,
   type Table,
@@ -19,6 +19,7 @@ import {
   orderByMark,
 } from '../rows/table-dates.ts';
 import {
+  isOddNumber,
   missingNumber,
   missingWord,
   normalized,
@@ -27,6 +28,7 @@ import {
   shortNumberOf,
   splitUnit,
 } from '../rows/table-numbers.ts';
+import { type RowBlock, someRowsOf } from '../rows/table-rows.ts';
 import type { ColumnSchema } from '../specs/table-schema.ts';
 import { ZeroFilling } from './zero-filling.ts';
 
@@ -47,7 +49,7 @@ export function numberIn(schema: ColumnSchema, cell: string): number | undefined
   const days = isSerial && number === undefined ? numberOf(text, decimal ?? '.') : undefined;
   if (days !== undefined) return dateOfSerial(days);
   if (number === undefined && unit !== undefined) {
-    const parts = splitUnit(text);
+    const parts = splitUnit(text, unit);
     if (parts?.unit === unit) number = parse(parts.number, decimal ?? '.');
   }
   if (number === undefined) return missingNumber.test(text) ? NaN : undefined;
@@ -73,6 +75,26 @@ export function categoryIn(
   return isCut ? whole.slice(0, longestName) : whole;
 }
 
+const spellings = new WeakMap<readonly string[], ReadonlyMap<string, number>>();
+
+/**
+ * The number of the category `name` among those of training. Other rows may have been saved with
+ * another letter case, and the test split of UCI's Adult ends each row with a point.
+ */
+export function findCategory(known: readonly string[], name: string): number | undefined {
+  if (!spellings.has(known)) {
+    const entries = [...known.map((each) => each.toLowerCase()).entries(), ...known.entries()];
+    spellings.set(known, new Map(entries.map(([number, each]) => [each, number])));
+  }
+  const numbers = spellings.get(known)!;
+  const find = (text: string): number | undefined =>
+    numbers.get(text) ?? numbers.get(text.toLowerCase());
+  return find(name) ?? find(name.replace(/\.$/, ''));
+}
+
+/** The first of some cells, and how many there are. */
+type Counted = Example & { readonly count: number };
+
 export interface TableColumn {
   readonly schema: ColumnSchema;
   readonly field: Omit<Field, 'name'>;
@@ -85,7 +107,11 @@ export interface TableColumn {
    * The first cell that is neither of the column's type nor empty, and how many such cells there
    * are. They are read as missing.
    */
-  readonly unread?: (Example & { readonly count: number }) | undefined;
+  readonly unread?: Counted | undefined;
+  /** The number of different such cells. Those of numbers are counted up to `mostKinds`. */
+  readonly unreadKinds: number;
+  /** Whether the column has a cell of which `isOddNumber` holds. */
+  readonly hasOddNumbers?: boolean;
   /** The first whole number that float32 cannot hold. */
   readonly rounded?: Example | undefined;
 }
@@ -94,15 +120,19 @@ export interface WantedColumn {
   readonly schema: ColumnSchema;
   /** The column's position in the table's rows. */
   readonly index: number;
-  /** The categories of the training split, if the test split is read. They keep their numbers. */
+  /** The categories of the training split, if other rows are read. They keep their numbers. */
   readonly categories?: readonly string[] | undefined;
+  /** Whether numbers lose whatever unit they have, since the run stored none. */
+  readonly takesAnyUnit?: boolean;
 }
 
 export interface TableColumns {
   readonly columns: readonly TableColumn[];
   readonly count: number;
   /** The first row that is left out since it has no target, and how many such rows there are. */
-  readonly withoutTarget: TableColumn['unread'];
+  readonly withoutTarget: Counted | undefined;
+  /** Those of them whose target holds digits, but no number that can be read: `<5`, `2k`. */
+  readonly withUnreadTarget: Counted | undefined;
   /** The `hashOfContent` of each row's cells, if it was asked for. */
   readonly hashes: Float64Array;
   /** The cells of each column of `Extras.keyed`, for the rows that are read. */
@@ -115,9 +145,15 @@ interface Extras {
   readonly keyed?: readonly number[];
 }
 
+/** What `readColumns` needs of a table. */
+export type ColumnSource = Pick<
+  Table,
+  'path' | 'names' | 'maximumRows' | 'portions' | 'blocks' | 'locationOf'
+>;
+
 /** Reads columns into memory. `maximumCategories`: that of the table's schema. */
 export async function readColumns(
-  table: Table,
+  table: ColumnSource,
   wanted: readonly WantedColumn[],
   maximumCategories?: number,
   { isHashed = false, keyed = [] }: Extras = {},
@@ -126,32 +162,44 @@ export async function readColumns(
   const readers = wanted.map((column) =>
     column.schema.type === 'category'
       ? readCategories(column, rows, maximumCategories)
-      : readNumbers(column.schema, rows),
+      : readNumbers(column, rows),
   );
   const target = wanted.find(({ schema }) => schema.role === 'target');
   const lines = new Uint32Array(rows);
   const hashes = new Float64Array(isHashed ? rows : 0);
   const keys = keyed.map((): string[] => []);
   let count = 0;
-  let withoutTarget: TableColumn['unread'];
-  await forEachRow(table, ({ line, cells }) => {
-    if (target !== undefined && isMissing(target.schema, cells[target.index]!)) {
-      withoutTarget = oneMore(withoutTarget, line, cells[target.index]!);
-      return;
-    }
-    if (count === rows) refuseLargeTable(table.path);
-    for (let column = 0; column < readers.length; column += 1)
-      readers[column]!.add(count, cells[wanted[column]!.index]!, line);
-    if (isHashed)
-      hashes[count] = hashOfContent(JSON.stringify(wanted.map(({ index }) => cells[index])));
-    for (let key = 0; key < keyed.length; key += 1) keys[key]!.push(cells[keyed[key]!]!);
-    lines[count++] = line;
-  });
+  let withoutTarget: Counted | undefined;
+  let withUnreadTarget: Counted | undefined;
+  const withTargets = (block: RowBlock, { schema, index }: WantedColumn): RowBlock => {
+    const cells = block.cellsOf(index);
+    return someRowsOf(block, (row) => {
+      const cell = cells[row]!;
+      if (!isMissing(schema, cell)) return true;
+      withoutTarget = oneMore(withoutTarget, block.lines[row]!, cell);
+      // Tables that were joined repeat their names.
+      if (!isBlank(schema, cell) && /\d/.test(normalized(cell)) && cell !== schema.name)
+        withUnreadTarget = oneMore(withUnreadTarget, block.lines[row]!, cell);
+      return false;
+    });
+  };
+  for await (const whole of blocksOf(table)) {
+    const block = target === undefined ? whole : withTargets(whole, target);
+    const { length } = block.lines;
+    if (count + length > rows) refuseLargeTable(table.path);
+    const cells = wanted.map(({ index }) => block.cellsOf(index));
+    readers.forEach((reader, column) => reader.add(count, cells[column]!, block.lines));
+    if (isHashed) for (let row = 0; row < length; row += 1)
+      hashes[count + row] = hashOfContent(JSON.stringify(cells.map((column) => column[row])));
+    keyed.forEach((index, key) => keys[key]!.push(...block.cellsOf(index)));
+    lines.set(block.lines, count);
+    count += length;
+  }
   const columns = readers.map((reader) => {
     const column = reader.end(count);
     return { ...column, field: { ...column.field, ...missingIn(column, lines) } };
   });
-  return { columns, count, withoutTarget, hashes, keys };
+  return { columns, count, withoutTarget, withUnreadTarget, hashes, keys };
 }
 
 /** The key of each row's group, by the `cells` of a column. A row without a value stands alone. */
@@ -165,16 +213,14 @@ export const groupKeysOf = (
       categoryIn({ ...column, isNumeric: true }, cell, false) ?? `alone ${identify(row)}`,
   );
 
-const isMissing = (schema: ColumnSchema, cell: string): boolean =>
-  schema.type === 'category'
-    ? categoryIn(schema, cell, false) === undefined
-    : Number.isNaN(numberIn(schema, cell) ?? NaN);
+/** Whether a cell is empty, or holds a sign for a missing value. */
+export const isBlank = ({ type, isNumeric }: ColumnSchema, cell: string): boolean =>
+  (type === 'category' && !isNumeric ? missingWord : missingNumber).test(normalized(cell));
 
-const oneMore = (
-  before: TableColumn['unread'],
-  line: number,
-  cell: string,
-): TableColumn['unread'] => ({
+const isMissing = (schema: ColumnSchema, cell: string): boolean =>
+  schema.type === 'category' ? isBlank(schema, cell) : Number.isNaN(numberIn(schema, cell) ?? NaN);
+
+const oneMore = (before: Counted | undefined, line: number, cell: string): Counted => ({
   line,
   cell,
   ...before,
@@ -182,27 +228,54 @@ const oneMore = (
 });
 
 interface ColumnReader {
-  add(row: number, cell: string, line: number): void;
+  /** Reads the cells of the rows from `first` on. */
+  add(first: number, cells: readonly string[], lines: Uint32Array): void;
   end(rows: number): TableColumn;
 }
 
-function readNumbers(schema: ColumnSchema, rows: number): ColumnReader {
+/** A column of numbers has fewer different words, or few cells with them. */
+export const mostKinds = 4;
+
+function readNumbers({ schema, takesAnyUnit }: WantedColumn, rows: number): ColumnReader {
   const isDate = schema.type === 'date';
+  const mark = schema.decimal ?? '.';
   const width = isDate ? dateFeatures.length : 1;
   const values = new Float32Array(rows * width);
-  let unread: TableColumn['unread'];
+  let unread: Counted | undefined;
+  const kinds = new Set<string>();
   let rounded: Example | undefined;
-  const zeros = new ZeroFilling(schema.decimal ?? '.');
+  let hasOddNumbers = false;
+  const zeros = new ZeroFilling(mark);
+  const valueOf = (cell: string, line: number): number => {
+    const number = numberIn(
+      takesAnyUnit ? { ...schema, unit: splitUnit(cell)?.unit } : schema,
+      cell,
+    );
+    if (number !== undefined) {
+      hasOddNumbers ||= !isDate && !Number.isNaN(number) && (schema.unit !== undefined || cell.includes('(')) && isOddNumber(cell);
+      return number;
+    }
+    unread = oneMore(unread, line, cell);
+    if (kinds.size < mostKinds) kinds.add(cell);
+    return NaN;
+  };
+  const addDates: ColumnReader['add'] = (first, cells, lines) =>
+    cells.forEach((cell, row) =>
+      values.set(featuresOfDate(valueOf(cell, lines[row]!)), (first + row) * width),
+    );
+  const addNumbers: ColumnReader['add'] = (first, cells, lines) => {
+    for (let row = 0; row < cells.length; row += 1) {
+      const cell = cells[row]!;
+      const number = shortNumberOf(cell, mark) ?? valueOf(cell, lines[row]!);
+      values[first + row] = number;
+      if (Number.isNaN(number)) continue;
+      zeros.add(cell);
+      if (rounded === undefined && Number.isInteger(number) && number !== Math.fround(number))
+        rounded = { line: lines[row]!, cell };
+    }
+  };
   return {
-    add(row, cell, line) {
-      const number = numberIn(schema, cell);
-      if (number === undefined) unread = oneMore(unread, line, cell);
-      if (isDate) return values.set(featuresOfDate(number ?? NaN), row * width);
-      values[row] = number ?? NaN;
-      if (Number.isFinite(number)) zeros.add(cell);
-      if (rounded === undefined && number !== values[row] && Number.isInteger(number))
-        rounded = { line, cell };
-    },
+    add: isDate ? addDates : addNumbers,
     end: (count) => ({
       schema,
       field: {
@@ -212,9 +285,19 @@ function readNumbers(schema: ColumnSchema, rows: number): ColumnReader {
       },
       values: values.subarray(0, count * width),
       unread,
+      unreadKinds: kinds.size,
+      hasOddNumbers,
       rounded,
     }),
   };
+}
+
+interface Category {
+  readonly name: string;
+  readonly index: number;
+  /** The line of its first cell. */
+  readonly line: number;
+  count: number;
 }
 
 function readCategories(
@@ -224,40 +307,37 @@ function readCategories(
 ): ColumnReader {
   const values = new Int32Array(rows);
   /** The categories in the order in which they were met. */
-  const met = new Map<
-    string,
-    { readonly name: string; readonly index: number; readonly line: number; count: number }
-  >();
+  const met = new Map<string, Category>();
+  const categoryOf = (cell: string, line: number): Category | undefined => {
+    const name = categoryIn(schema, cell, limit !== undefined);
+    if (name === undefined) return undefined;
+    if (!met.has(name)) met.set(name, { name, index: met.size, line, count: 0 });
+    return met.get(name);
+  };
   return {
-    add(row, cell, line) {
-      const name = categoryIn(schema, cell, limit !== undefined);
-      if (name !== undefined && !met.has(name))
-        met.set(name, { name, index: met.size, line, count: 0 });
-      const category = name === undefined ? undefined : met.get(name)!;
-      if (category !== undefined) category.count += 1;
-      values[row] = category?.index ?? -1;
+    add(first, cells, lines) {
+      /** Each different cell of the block is parsed once. */
+      const parsed = new Map<string, Category | undefined>();
+      for (let row = 0; row < cells.length; row += 1) {
+        const cell = cells[row]!;
+        let category = parsed.get(cell);
+        if (category === undefined) parsed.set(cell, (category = categoryOf(cell, lines[row]!)));
+        if (category !== undefined) category.count += 1;
+        values[first + row] = category?.index ?? -1;
+      }
     },
     end(count) {
       const all = [...met.values()];
-      const commonest = all
-        .toSorted((left, right) => right.count - left.count)
-        .slice(0, schema.role === 'target' ? Infinity : limit);
-      const own = commonest
-        .map(({ name }) => name)
-        .toSorted(
-          (left, right) =>
-            (schema.isNumeric && parseFloat(left) - parseFloat(right)) || (left < right ? -1 : 1),
-        );
+      const own = commonestOf(all, schema, limit);
       // Without a target, categories that the training split lacks follow its own. With one, the
       // model has no place for them.
-      const names =
-        known !== undefined && limit !== undefined
-          ? known
-          : [...new Set([...(known ?? []), ...own])];
-      const numbers = new Map(names.map((name, number) => [name, number]));
-      // The test split of UCI's Adult ends each row with a point.
+      const isNew = (name: string): boolean =>
+        known === undefined || findCategory(known, name) === undefined;
+      const added = known !== undefined && limit !== undefined ? [] : own.filter(isNew);
+      const names = [...(known ?? []), ...added];
+      const numbers = new Map(added.map((name, at) => [name, (known?.length ?? 0) + at]));
       const renumbered = all.map(
-        ({ name }) => numbers.get(name) ?? (known && numbers.get(name.replace(/\.$/, ''))) ?? -1,
+        ({ name }) => numbers.get(name) ?? (known && findCategory(known, name)) ?? -1,
       );
       for (let row = 0; row < count; row += 1) values[row] = renumbered[values[row]!] ?? -1;
       const others = all.filter(({ index }) => renumbered[index] === -1);
@@ -271,10 +351,27 @@ function readCategories(
         field: { shape: [], dtype: 'int32', names },
         values: values.subarray(0, count),
         unread,
+        unreadKinds: others.length,
       };
     },
   };
 }
+
+/** The names of the commonest categories, in the order of their numbers. */
+function commonestOf(
+  all: readonly Category[],
+  { role, isNumeric }: ColumnSchema,
+  limit: number | undefined,
+): string[] {
+  return all
+    .toSorted((left, right) => right.count - left.count)
+    .slice(0, role === 'target' ? Infinity : limit)
+    .map(({ name }) => name)
+    .toSorted((left, right) => (isNumeric && sizeOf(left) - sizeOf(right)) || (left < right ? -1 : 1));
+}
+
+/** The number by which a numeric category is sorted. */
+const sizeOf = (name: string): number => parseFloat(name.replace(/^\(/, '-'));
 
 /** The number of rows without a value, and the line of the first one. Empty if all have a value. */
 function missingIn(
@@ -284,8 +381,11 @@ function missingIn(
   const [width = 1] = shape;
   let first = -1;
   let count = 0;
-  for (let row = values.length / width - 1; row >= 0; row -= 1)
-    if (dtype === 'int32' ? values[row] === -1 : Number.isNaN(values[row * width]))
-      [first, count] = [row, count + 1];
+  const isCategory = dtype === 'int32';
+  for (let row = values.length / width - 1; row >= 0; row -= 1) {
+    if (isCategory ? values[row] !== -1 : !Number.isNaN(values[row * width])) continue;
+    first = row;
+    count += 1;
+  }
   return count === 0 ? {} : { missing: { line: lines[first]!, count } };
 }

@@ -13,7 +13,8 @@ import { refuseData } from '../common/refuse-data.ts';
 import { readTable } from '../rows/read-table.ts';
 import { quoted, refuseChangedTable, type Table, withoutLine } from '../rows/table.ts';
 import type { ColumnTableSpec, PixelTableSpec, TableFiles, TableSpec } from '../specs/tables.ts';
-import { type TableSchema, tableSchema } from '../specs/table-schema.ts';
+import { type ColumnSchema, type TableSchema, tableSchema } from '../specs/table-schema.ts';
+import { checkInputsRead, checkTarget } from './check-columns.ts';
 import {
   decisionOnPixelNames,
   decisionOnTotals,
@@ -157,7 +158,7 @@ async function columnDataset(
       : timed === undefined
         ? groupsOf(spec, read, isIndependent)
         : latestOf(spec, timed, read.keys[0]!, holdOut);
-  return variantsOfColumns(table, spec).reduce<TrainingTable>(distinguished, {
+  return variantsOfColumns(table, spec, read).reduce<TrainingTable>(distinguished, {
     ...fieldsOf(table, schema, read, spec.margins, timed && findLastValues(timed)),
     ...heldOut,
     timed,
@@ -200,6 +201,7 @@ function variantsOfLayout({ format: { layout } }: Table): string[] {
 function variantsOfColumns(
   table: Table,
   { schema, alsoHashed, totals }: ColumnTableSpec,
+  { columns }: TableColumns,
 ): string[] {
   // Reasons are for people, and how synthetic rows are written changes no sample. Parsing puts the
   // keys into one order, however the schema was stored.
@@ -210,6 +212,8 @@ function variantsOfColumns(
     ...(alsoHashed === 'units' ? ['without units'] : []),
     ...(alsoHashed === 'schema' ? [ofSchema] : variantsOfLayout(table)),
     ...(totals?.isLeftOut ? ['without totals'] : []),
+    ...(columns.some(({ hasOddNumbers }) => hasOddNumbers) ? ['with all numbers'] : []),
+    ...(table.variants ?? []),
   ];
 }
 
@@ -223,11 +227,12 @@ async function testDataset(
   known: ReadonlyMap<string, readonly string[] | undefined>,
   earlier: TimedRows | undefined,
 ): Promise<Dataset> {
-  const { columns: found, totalsLine } = spec.test!;
-  const columns = spec.schema.columns.map((column, at) => ({
-    ...column,
-    decimal: found[at]!.decimal,
-  }));
+  const { columns: found, totalsLine, doubts = [] } = spec.test!;
+  const adapted = (column: ColumnSchema, at: number): ColumnSchema => {
+    const { decimal, dateOrder } = found[at]!;
+    return { ...column, decimal, ...(dateOrder && { dateOrder, isOrderByMark: undefined }) };
+  };
+  const columns = spec.schema.columns.map(adapted);
   const schema = { ...spec.schema, columns };
   const names = fieldNames(columns);
   const wanted = columns.flatMap((column, at) => {
@@ -245,10 +250,15 @@ async function testDataset(
   const read = await readColumns(withoutLine(table, totalsLine), wanted, schema.maximumCategories, {
     keyed,
   });
+  checkTarget(table, read);
   if (read.count === 0) refuseUnanswered(table, schema, 'has no values in the column');
-  const timed = spec.timeOrder && timedRowsOf(spec.timeOrder, read);
+  checkInputsRead(table, read);
+  const { timeOrder } = spec;
+  const timed =
+    timeOrder &&
+    timedRowsOf({ ...timeOrder, reading: adapted(timeOrder.reading, timeOrder.column) }, read);
   const dataset = fieldsOf(table, schema, read, [], timed && findLastValues(timed, earlier));
-  const notes = [...dataset.notes!];
+  const notes = [...dataset.notes!, ...doubts];
   if (totalsLine !== undefined) notes.push(decisionOnTotals(table, totalsLine, false).summary);
   if (timed !== undefined && earlier === undefined)
     notes.push(
@@ -272,10 +282,11 @@ function fieldsOf(
   const names = new Map(
     fieldNames(schema.columns).map((name, index) => [schema.columns[index]!, name]),
   );
+  const marginOf = new Map(schema.columns.map((column, index) => [column, margins[index]]));
   const lastValueField = fieldNames([...schema.columns, { name: 'last value' }]).at(-1)!;
   const columns = read.columns.flatMap(({ schema: column, field, values }) => {
     const name = names.get(column)!;
-    const margin = margins[schema.columns.indexOf(column)];
+    const margin = marginOf.get(column);
     const known = {
       name,
       path,

@@ -57,7 +57,7 @@ describe('table file formats', () => {
     );
     await assert.rejects(
       loadDataset({ path: fixture('stray.xlsx'), split: 'train' }),
-      refused(/the value in XFD1048576, a sheet spans/),
+      refused(/the value in XFD1048576, its sheets span/),
     );
     await writeFiles(directory, { 'locked.xlsx': Uint8Array.of(0xd0, 0xcf, 0x11, 0xe0) });
     await assert.rejects(

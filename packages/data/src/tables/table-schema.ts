@@ -23,16 +23,20 @@ const reserved = new Set([
  */
 export function fieldNames(columns: readonly { readonly name: string }[]): string[] {
   const taken = new Set<string>();
+  /** The number that each name was given last. */
+  const counts = new Map<string, number>();
   return columns.map(({ name }) => {
     const withoutAccents = name.normalize('NFKD').replaceAll(/\p{M}/gu, '');
     const letters = withoutAccents
       .replaceAll(/[^A-Za-z0-9_-]+/g, '_')
-      .replaceAll(/^_+|_+$/g, '')
+      .replaceAll(/^_+|(?<!_)_+$/g, '')
       .slice(0, 56);
     const base =
       /^[A-Za-z]/.test(letters) && !reserved.has(letters) ? letters : `column_${letters}`;
     let own = base;
-    for (let count = 2; taken.has(own.toLowerCase()); count += 1) own = `${base}_${count}`;
+    let count = counts.get(base.toLowerCase()) ?? 1;
+    while (taken.has(own.toLowerCase())) own = `${base}_${(count += 1)}`;
+    counts.set(base.toLowerCase(), count);
     taken.add(own.toLowerCase());
     return own;
   });

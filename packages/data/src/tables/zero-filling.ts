@@ -15,6 +15,7 @@ export class ZeroFilling {
   }
 
   add(cell: string): void {
+    if (Number.isNaN(this.#digits) && Number.isNaN(this.#decimals)) return;
     // Without the sign and the unit: 5% has one digit, and 1.50 kg two decimals.
     let start = 0;
     let end = cell.length;

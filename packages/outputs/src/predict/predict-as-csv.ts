@@ -1,10 +1,10 @@
 /** The output of `coordinator predict`: the user's table, with columns for the predictions. */
-import type { NewSample, NewSamples } from '@lockstep/data/core';
+import type { NewSamples } from '@lockstep/data/core';
 import { LockstepError, type Logger } from '@lockstep/shared';
 import { csvLine } from '../common/csv-lines.ts';
-import type { BatchPredictor, Prediction, Task } from './predictor.ts';
+import { answerOf, batchesOf, type BatchPredictor, type Task } from './predictor.ts';
 
-/** The most images or columns that the log names as unread. */
+/** The most images that the log names as unread. */
 const mostWarnings = 10;
 
 /**
@@ -25,13 +25,16 @@ export async function* predictAsCsv(
   );
   const numberOf = (value: number): string =>
     String(Number(value.toPrecision(7))).replace('.', table.hasDecimalComma ? ',' : '.');
-  const cellsOf = ({ prediction, probability }: Prediction): string[] =>
-    typeof prediction === 'number' ? [numberOf(prediction)] : [prediction, numberOf(probability!)];
+  const cellsOf = (numbers: Float32Array): string[] => {
+    const { prediction, probability } = answerOf(task.target, numbers);
+    return typeof prediction === 'number'
+      ? [numberOf(prediction)]
+      : [prediction, numberOf(probability!)];
+  };
   // Without a byte-order mark, Excel does not read the file as UTF-8.
   let header =
     (table.isFromSpreadsheet ? '\ufeff' : '') + csvLine([...table.names, ...added], separator);
 
-  const unread = new Map<string, { readonly first: string; count: number }>();
   let answered = 0;
   let failed = 0;
   for await (const batch of batchesOf(table.samples, task.batchSize)) {
@@ -40,18 +43,13 @@ export async function* predictAsCsv(
         batch.flatMap(({ sample }) => (sample instanceof LockstepError ? [] : [sample])),
       )
     ).values();
-    const lines = batch.map(({ location, cells, sample }) => {
+    const lines = batch.flatMap(({ rows, sample }) => {
       if (sample instanceof LockstepError) {
         if ((failed += 1) <= mostWarnings) log.warn(sample.message);
-        return csvLine([...cells, ...added.map(() => '')], separator);
+        return csvLine([...rows[0]!, ...added.map(() => '')], separator);
       }
-      for (const { column, cell } of sample.unread) {
-        if (!unread.has(column))
-          unread.set(column, { first: `'${cell.slice(0, 60)}' in ${location}`, count: 0 });
-        unread.get(column)!.count += 1;
-      }
-      answered += 1;
-      return csvLine([...cells, ...cellsOf(answers.next().value!)], separator);
+      answered += rows.length;
+      return rows.map((cells) => csvLine([...cells, ...cellsOf(answers.next().value!)], separator));
     });
     yield header + lines.join('');
     header = '';
@@ -60,10 +58,6 @@ export async function* predictAsCsv(
     throw new LockstepError(
       'data-invalid',
       `--data has no ${failed > 0 ? 'image that can be read' : 'rows below its header'}.`,
-    );
-  for (const [column, { first, count }] of [...unread].slice(0, mostWarnings))
-    log.warn(
-      `The column '${column}' holds values that the model does not know in ${count} of ${answered} rows, first ${first}. Such cells are read as missing.`,
     );
   if (failed > 0) log.warn(`Images that cannot be read have no prediction: ${failed}.`);
   const { recipe } = task.run;
@@ -76,17 +70,4 @@ function unusedName(name: string, taken: readonly string[]): string {
   let own = name;
   for (let count = 2; taken.includes(own); count += 1) own = `${name}_${count}`;
   return own;
-}
-
-async function* batchesOf(
-  samples: AsyncIterable<NewSample>,
-  size: number,
-): AsyncGenerator<NewSample[]> {
-  let batch: NewSample[] = [];
-  for await (const sample of samples) {
-    if (batch.push(sample) < size) continue;
-    yield batch;
-    batch = [];
-  }
-  if (batch.length > 0) yield batch;
 }

@@ -122,7 +122,7 @@ export async function predict(argv: readonly string[]): Promise<number> {
         'usage',
         `${flagOf(name)} is for models that translate images. Drop it.`,
       );
-  const table = await task.source.open(data, { sheet, encoding });
+  const table = await task.source.open(data, { sheet, encoding }, task.batchSize);
   if (to !== undefined && (await realpath(to).catch(() => undefined)) === (await realpath(data)))
     throw new LockstepError('usage', `--to ${to} would overwrite the data. Give another file.`);
   const results = openResultFiles({ flag: '--to', log });

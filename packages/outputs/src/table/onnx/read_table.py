@@ -25,11 +25,23 @@ def read_inputs(path, schema, classes, encoding=None):
             unit_of = lambda cell: column.get("unit") if "columns" in schema else split_unit(cell)[1]
             values, missing = [number_in(column, cell, mark, order, unit_of(cell)) for cell in cells], math.nan
         unread = [cell for cell, value in zip(cells, values) if value is None]
+        read = sum(value is not None and value == value and value != "" for value in values)
+        if unread and is_unreadable(unread, read, classes[name] if column["type"] == "category" else None):
+            sys.exit(f"The model cannot read the column {column['name']!r} in {len(unread)} of {len(cells)} rows, first {unread[0][:60]!r}."
+                     " Write the cells as in training, or empty them if the values are unknown.")
         if unread:
             print(f"The column {column['name']!r} holds values that the model does not know in {len(unread)} of {len(cells)} rows,"
                   f" first {unread[0][:60]!r}. Such cells are read as missing.", file=sys.stderr)
         inputs[name] = [missing if value is None else value for value in values]
     return inputs
+
+
+def is_unreadable(unread, read, categories):
+    """Whether the unread cells are more than a few new categories, or among numbers a few words."""
+    kinds = len(set(unread))
+    if categories is not None:
+        return min(kinds, len(categories)) > 1 and len(unread) > 9 * read and len(unread) >= min(10, len(categories))
+    return len(unread) > read and kinds >= 4 if read else kinds > 1 or bool(re.match(r"[^<>\d]*\d", unread[0]))
 
 
 # Files and rows
@@ -48,7 +60,9 @@ def find_table(path, schema, encoding):
             # A title may mention the only input.
             is_whole = 2 * sum(other <= width for other in widths) >= len(widths) or len(wanted) > 1
             if None not in positions and is_whole and (schema.get("hasNames", True) or wanted[0] in row):
-                return separator, positions, without_units(rows[at + 1:]) or sys.exit(f"{path} has no rows below its header.")
+                # Remarks beside the table are no rows of it.
+                below = [each for each in rows[at + 1:] if any(each[:width])]
+                return separator, positions, without_units(below) or sys.exit(f"{path} has no rows below its header.")
         # Without names, a table has the columns of training in their order, with or without the target.
         for own in (every, [column for column in every if column["role"] != "target"]):
             if own and max(widths, default=0) == len(own) and (len(own) > 1 or separator in (None, " ")):
@@ -69,7 +83,7 @@ def find_columns(wanted, names, every):
     return positions
 
 
-is_numeric = lambda cell: bool(match(r"[+-]?[\d.,]*\d[\d.,]*(e[+-]?\d+)?", cell))
+is_numeric = lambda cell: bool(match(r"[+-]?[.,]*\d[\d.,]*(e[+-]?\d+)?", cell))
 
 
 def without_units(rows):
@@ -177,7 +191,8 @@ def category_in(column, cell, mark, known):
         return ""
     whole = match(rf"(-?\d+)\{mark}0+", cell)
     name = (whole[1] if whole else cell)[:256]
-    return known.get(name, known.get(name.lower()))
+    find = lambda text: known.get(text, known.get(text.lower()))
+    return find(name) or find(name.removesuffix("."))
 
 
 def number_in(column, cell, mark, order, unit):
@@ -189,8 +204,8 @@ def number_in(column, cell, mark, order, unit):
     days = number_of(cell, mark) if number is None and column.get("isSerial") else None
     if days is not None:
         return math.floor((days - 25569) * 86400 + 0.5)
-    if number is None and unit is not None and split_unit(cell)[1] == unit:
-        number = parse(split_unit(cell)[0])
+    if number is None and unit is not None and split_unit(cell, unit)[1] == unit:
+        number = parse(split_unit(cell, unit)[0])
     if number is None:
         return math.nan if MISSING_NUMBER.fullmatch(cell) else None
     return number if abs(number) <= 3.4028235e38 else None
@@ -201,7 +216,14 @@ def digits_of(cell):
     return re.sub(r"^\d{1,3}([\s'’]\d{3}(?!\d))+", lambda found: re.sub(r"\D", "", found[0]), re.sub("^[−–+-]", "", cell))
 
 
+def with_sign(cell):
+    """Writes a loss of accounting with a sign: (159), $ (159), ($159) or (159) €."""
+    found = len(cell) <= 1024 and "(" in cell and match(r"([$€£¥₹]?) *\( *([$€£¥₹]? ?[\d.,][^()]*)\)( *[$€£¥₹%])?", cell)
+    return f"-{found[1]}{found[2].strip()}{found[3] or ''}" if found else cell
+
+
 def number_of(cell, mark):
+    cell = with_sign(cell)
     digits, other = digits_of(cell), "," if mark == "." else "."
     found = match(rf"(\d+|\d{{1,3}}(\{other}\d{{3}})+)?(\{mark}\d*)?(e[+-]?\d+)?", digits)
     if not found or not (found[1] or len(found[3] or "") > 1):
@@ -218,11 +240,18 @@ def mark_in(cell):
     return "," if match(r"\d{1,3}(\.\d{3})+(,\d*)?", digits) else "." if match(r"\d{1,3}(,\d{3})+(\.\d*)?", digits) else None
 
 
-def split_unit(cell):
-    if found := re.fullmatch(r"([−–+-]?)([$€£¥₹])\s?(.*\d)", cell):
+def split_unit(cell, known=None):
+    """What may be a number, and its unit. The column's known unit needs no space."""
+    if len(cell) > 1024 or re.match("[a-zA-Z]", cell):
+        return "", None
+    cell = with_sign(cell)
+    if found := re.fullmatch(r"([−–+-]?)([$€£¥₹])\s*(\S.*\d|\d)", cell):
         return found[1] + found[3], found[2]
-    found = not match("[a-z].*", cell) and re.fullmatch(r"(.*\d)\s?([$€£¥₹%‰°]\S*|(?<=\s)[^\W\d_]\S*)", cell)
-    return found.groups() if found else ("", None)
+    if found := re.fullmatch(r"(.*\d)\s?([$€£¥₹%‰°]\S*|(?<=\s)[^\W\d_]\S*)", cell):
+        return found.groups()
+    if found := re.fullmatch(r"([$€£¥₹]) *-|- *([$€£¥₹])", cell):
+        return "0", found[1] or found[2]
+    return (cell.removesuffix(known).rstrip(), known) if known and cell.endswith(known) else ("", None)
 
 
 def decimal_marks(rows, separator, schema):
