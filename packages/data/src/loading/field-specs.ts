@@ -141,19 +141,22 @@ function* valuesOf(field: Field, dataset: ReadableDataset): Generator<Numbers> {
 function momentsOf(field: Field, dataset: ReadableDataset): Pick<NumberSpec, 'mean' | 'deviation'> {
   const elements = elementCount(field.shape);
   if (!dataset.isResident || elements > maximumStandardized) return {};
-  const meansOf = (stat: (value: number, element: number) => number): Float64Array => {
+  /** The mean of each element, or with `centres` that of its squared distance from its centre. */
+  const meansOf = (centres?: Float64Array): Float64Array => {
     const sums = new Float64Array(elements);
     const counts = new Float64Array(elements);
     for (const values of valuesOf(field, dataset))
-      values.forEach((value, index) => {
-        if (Number.isNaN(value)) return;
-        sums[index % elements]! += stat(value, index % elements);
-        counts[index % elements]! += 1;
-      });
+      for (let element = 0; element < elements; element += 1)
+        for (let index = element; index < values.length; index += elements) {
+          const value = values[index]!;
+          if (Number.isNaN(value)) continue;
+          sums[element]! += centres === undefined ? value : (value - centres[element]!) ** 2;
+          counts[element]! += 1;
+        }
     return sums.map((sum, element) => sum / Math.max(1, counts[element]!));
   };
-  const means = meansOf((value) => value);
-  const variances = meansOf((value, element) => (value - means[element]!) ** 2);
+  const means = meansOf();
+  const variances = meansOf(means);
   // A column of equal numbers gets 1, since it is divided by the deviation.
   const deviations = variances.map((variance) => Math.sqrt(variance) || 1);
   if (![...means, ...deviations].every(Number.isFinite)) return {};

@@ -158,7 +158,8 @@ const rowsOf = (count: number): string => `${count} ${count === 1 ? 'row' : 'row
 function contentOf({ schema, field: { names }, values }: TableColumn): string {
   if (names !== undefined) {
     const counts = names.map(() => 0);
-    for (const value of values) if (value >= 0) counts[value]! += 1;
+    for (let row = 0; row < values.length; row += 1)
+      if (values[row]! >= 0) counts[values[row]!]! += 1;
     const classes = names
       .map((name, index) => ({ name, count: counts[index]! }))
       .toSorted((left, right) => right.count - left.count);
@@ -171,7 +172,8 @@ function contentOf({ schema, field: { names }, values }: TableColumn): string {
   const isDate = schema.type === 'date';
   let least = Infinity;
   let greatest = -Infinity;
-  for (let index = 0; index < values.length; index += isDate ? dateFeatures.length : 1) {
+  const width = isDate ? dateFeatures.length : 1;
+  for (let index = 0; index < values.length; index += width) {
     // NaN is neither.
     if (values[index]! < least) least = values[index]!;
     if (values[index]! > greatest) greatest = values[index]!;

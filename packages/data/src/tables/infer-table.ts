@@ -33,6 +33,7 @@ import { rivalOfTarget } from './infer-target.ts';
 import { inferTimeOrder } from './infer-time-order.ts';
 import { lineOfTotals } from './infer-totals.ts';
 import { withoutColumns } from './pixel-table.ts';
+import { cachedAnswer } from './table-cache.ts';
 import { readColumns } from './table-columns.ts';
 import { targetOf } from './table-schema.ts';
 
@@ -46,6 +47,15 @@ export interface TableRequest extends Pick<
 
 /** Of the test split, only the names are looked at: `inferTestTable` adds it. Throws `data-invalid`. */
 export async function inferTable(files: TableFiles, request: TableRequest): Promise<TableSpec> {
+  const { table, encoding, fields, isPrivate, holdOut, groupBy, wanted, trainedTable } = request;
+  // This happens once in a run's life, and depends on its recipe.
+  if (trainedTable !== undefined) return examineTable(files, request);
+  const paths = [files.train, files.test ?? [], files.exampleAnswers ?? []].flat();
+  const options = [files, table, encoding, fields, holdOut !== undefined, groupBy, wanted];
+  return cachedAnswer({ paths, options, isPrivate }, () => examineTable(files, request));
+}
+
+async function examineTable(files: TableFiles, request: TableRequest): Promise<TableSpec> {
   const table = await sniffTable(
     files.train,
     request.encoding,

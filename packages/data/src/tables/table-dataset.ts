@@ -12,6 +12,7 @@ import { cacheLatest } from '../common/latest.ts';
 import { refuseData } from '../common/refuse-data.ts';
 import { readTable } from '../rows/read-table.ts';
 import { quoted, refuseChangedTable, type Table, withoutLine } from '../rows/table.ts';
+import { tableFormat } from '../specs/rows.ts';
 import type { ColumnTableSpec, PixelTableSpec, TableFiles, TableSpec } from '../specs/tables.ts';
 import { type ColumnSchema, type TableSchema, tableSchema } from '../specs/table-schema.ts';
 import { checkInputsRead, checkTarget } from './check-columns.ts';
@@ -27,6 +28,7 @@ import {
 import { decisionOnPackedPixels, unpackPixels } from './packed-pixels.ts';
 import { type AllowedLabels, isColourSquare, locateColumns, readPixels } from './pixel-table.ts';
 import { findCategories, findPixelLabels } from './recipe-categories.ts';
+import { cachedAnswer } from './table-cache.ts';
 import { groupKeysOf, readColumns, type TableColumns } from './table-columns.ts';
 import { fieldNames } from './table-schema.ts';
 import {
@@ -102,7 +104,7 @@ async function openTraining(
     // With named classes, one row of a private run could change the numbers of all others.
     const dataset = await (spec.kind === 'pixel-table'
       ? pixelDataset(table, spec, options.isPrivate ? 'bytes' : 'any', 'train')
-      : columnDataset(table, spec, options));
+      : columnDataset(table, paths, spec, options));
     return { ...dataset, decisions: [...decisionsOnLayout(table), ...dataset.decisions!] };
   });
 }
@@ -138,6 +140,7 @@ async function pixelDataset(
 
 async function columnDataset(
   whole: Table,
+  paths: readonly string[],
   spec: ColumnTableSpec,
   { holdOut, isPrivate: isIndependent = false }: TableOptions,
 ): Promise<TrainingTable> {
@@ -147,10 +150,15 @@ async function columnDataset(
   const wanted = schema.columns.flatMap((column, index) =>
     column.role === 'ignored' ? [] : [{ schema: column, index }],
   );
-  const read = await readColumns(table, wanted, schema.maximumCategories, {
-    isHashed: isIndependent,
-    keyed: groupColumn === undefined ? timeColumnsOf(spec) : [groupColumn],
-  });
+  const keyed = groupColumn === undefined ? timeColumnsOf(spec) : [groupColumn];
+  // Parsing puts the keys into one order, however the spec was stored.
+  const options = [tableFormat.parse(spec), tableSchema.parse(schema), totals, keyed];
+  const answer = await cachedAnswer({ paths, options, isPrivate: isIndependent }, () =>
+    readColumns(table, wanted, schema.maximumCategories, { isHashed: isIndependent, keyed }),
+  );
+  // Columns are known by their schemas, of which the cache has only copies.
+  const columns = answer.columns.map((column, at) => ({ ...column, schema: wanted[at]!.schema }));
+  const read = { ...answer, columns };
   const timed = timeOrder && timedRowsOf(timeOrder, read);
   const heldOut =
     holdOut === undefined
