@@ -86,28 +86,32 @@ export function csvTable(text: DecodedText, layout: TableLayout): Table {
   };
 }
 
-  /**
+/**
  * Makes the function that says whether a row is in the table, or only beside it. `topLength`: the
  * number of cells in its first row.
  */
-  function createRowCheck(path: string, { separator = ',', width }: TableLayout, topLength: number): (block: TextBlock, row: number) => boolean {
-    const mayHaveRemarks = createRemarkCheck();
-    mayHaveRemarks(topLength);
-    return (block, row) => {
-      const isPadded = mayHaveRemarks(block.widthOf(row));
-      if (block.widthOf(row) === width) return true;
-      const { line, cells } = block.rowAt(row);
-      if (isPadded) return filled(cells.slice(0, width)) > 0;
-      // Separators at the end of a row are no columns.
-      const count = Math.max(filled(cells), Math.min(cells.length, width));
-      if (count !== width)
-        refuseTable(
-          path,
-          `line ${line} has ${count} columns, but the first row has ${width}: ${quoted(cells.join(separator))}`,
-        );
-      return true;
-    };
-  }
+function createRowCheck(
+  path: string,
+  { separator = ',', width }: TableLayout,
+  topLength: number,
+): (block: TextBlock, row: number) => boolean {
+  const mayHaveRemarks = createRemarkCheck();
+  mayHaveRemarks(topLength);
+  return (block, row) => {
+    const isPadded = mayHaveRemarks(block.widthOf(row));
+    if (block.widthOf(row) === width) return true;
+    const { line, cells } = block.rowAt(row);
+    if (isPadded) return filled(cells.slice(0, width)) > 0;
+    // Separators at the end of a row are no columns.
+    const count = Math.max(filled(cells), Math.min(cells.length, width));
+    if (count !== width)
+      refuseTable(
+        path,
+        `line ${line} has ${count} columns, but the first row has ${width}: ${quoted(cells.join(separator))}`,
+      );
+    return true;
+  };
+}
 
 interface DecodedText extends Pick<Table, 'isFromSpreadsheet'> {
   readonly file: DataFile;

@@ -55,7 +55,13 @@ async function readers(trained: (row: number) => string, cells: readonly string[
         Number.isNaN(value) ? -1 : value,
       ),
     async () => collect((await source.open(join(path, 'test.csv'))).samples),
-    () => collect(source.of(cells.map((x) => ({ x })), 2)),
+    () =>
+      collect(
+        source.of(
+          cells.map((x) => ({ x })),
+          2,
+        ),
+      ),
   ];
 }
 
@@ -67,7 +73,10 @@ describe('cells of ordinary tables', () => {
     ['#%', ['(159%)', '(1,234.5)%']],
   ] as const)
     test(`reads ${losses.join(' and ')} as losses`, async () => {
-      const cells = [...losses, ...Array.from({ length: 30 }, (_, row) => gain.replace('#', `${row}.5`))];
+      const cells = [
+        ...losses,
+        ...Array.from({ length: 30 }, (_, row) => gain.replace('#', `${row}.5`)),
+      ];
       const dataset = await open(`x;profit\n${lines(32, (row) => `${row % 5};${cells[row]}`)}`);
       assert.deepEqual(valuesOf(dataset, 'profit').slice(0, 3), [-159, -1234.5, 0.5]);
       assert.ok(dataset.undistinguished!.variants.includes('with all numbers'));
@@ -87,14 +96,18 @@ describe('cells of ordinary tables', () => {
   });
 
   test('refuses a target with digits that are no number, and leaves out one without', async () => {
-    const withCell = (cell: string): string => `x,y\n${lines(40, (row) => `${row % 5},${row}.5`)}1,${cell}\n`;
+    const withCell = (cell: string): string =>
+      `x,y\n${lines(40, (row) => `${row % 5},${row}.5`)}1,${cell}\n`;
     for (const cell of ['>100', '159-', '2k'])
       await assert.rejects(open(withCell(cell)), refused(/the target 'y' holds '.*' in line 42/));
-    for (const cell of ['', 'unknown', '#DIV/0!']) assert.equal((await open(withCell(cell))).count, 40);
+    for (const cell of ['', 'unknown', '#DIV/0!'])
+      assert.equal((await open(withCell(cell))).count, 40);
   });
 
   test('reads a unit with and without a space in one column', async () => {
-    const dataset = await open(`x,y\n${lines(40, (row) => `${row}${row < 30 ? '' : ' '}kg,${row % 7}.5`)}`);
+    const dataset = await open(
+      `x,y\n${lines(40, (row) => `${row}${row < 30 ? '' : ' '}kg,${row % 7}.5`)}`,
+    );
     assert.deepEqual(valuesOf(dataset, 'x').slice(28, 32), [28, 29, 30, 31]);
   });
 
@@ -135,7 +148,9 @@ describe('remarks beside a table', () => {
       test(`leaves out one in row ${at} behind '${padding}'`, async () => {
         const line = (row: number): string =>
           `${row % 23}.5,${'ab'[row % 2]},${row % 17}.25${padding}${row === at ? 'checked' : ''}`;
-        const dataset = await open(`Homes,,${padding}\nsize,kind,price${padding}\n${lines(200, line)},,${padding}end\n`);
+        const dataset = await open(
+          `Homes,,${padding}\nsize,kind,price${padding}\n${lines(200, line)},,${padding}end\n`,
+        );
         assert.deepEqual(
           [dataset.count, dataset.fields.map(({ name }) => name)],
           [200, ['size', 'kind', 'price']],
@@ -144,9 +159,13 @@ describe('remarks beside a table', () => {
       });
 
   test('keeps a named column that is mostly empty, below a title', async () => {
-    const line = (row: number): string => `${row % 23}.5,${row % 17}.25,${row % 9 === 8 ? 'ab'[row % 2] : ''}`;
+    const line = (row: number): string =>
+      `${row % 23}.5,${row % 17}.25,${row % 9 === 8 ? 'ab'[row % 2] : ''}`;
     const { fields } = await open(`Homes,sold,\nsize,price,note\n${lines(60, line)}`);
-    assert.deepEqual(fields.map(({ name }) => name), ['size', 'price', 'note']);
+    assert.deepEqual(
+      fields.map(({ name }) => name),
+      ['size', 'price', 'note'],
+    );
   });
 
   test('still refuses a stray separator', async () => {
@@ -164,12 +183,18 @@ function workbook(sheets: readonly string[], properties = ''): Uint8Array {
   const parts = {
     'xl/workbook.xml': `<workbook xmlns:r="${links}"><workbookPr ${properties}/><sheets>${each((at) => `<sheet name="S${at}" sheetId="${at}" r:id="r${at}"/>`)}</sheets></workbook>`,
     'xl/_rels/workbook.xml.rels': `<Relationships>${each((at) => `<Relationship Id="r${at}" Type="${links}/worksheet" Target="worksheets/${at}.xml"/>`)}</Relationships>`,
-    'xl/styles.xml': '<styleSheet><cellXfs><xf numFmtId="0"/><xf numFmtId="22"/></cellXfs></styleSheet>',
+    'xl/styles.xml':
+      '<styleSheet><cellXfs><xf numFmtId="0"/><xf numFmtId="22"/></cellXfs></styleSheet>',
     ...Object.fromEntries(
-      sheets.map((rows, at) => [`xl/worksheets/${at}.xml`, `<worksheet><sheetData>${rows}</sheetData></worksheet>`]),
+      sheets.map((rows, at) => [
+        `xl/worksheets/${at}.xml`,
+        `<worksheet><sheetData>${rows}</sheetData></worksheet>`,
+      ]),
     ),
   };
-  return zipSync(Object.fromEntries(Object.entries(parts).map(([name, xml]) => [name, strToU8(xml)])));
+  return zipSync(
+    Object.fromEntries(Object.entries(parts).map(([name, xml]) => [name, strToU8(xml)])),
+  );
 }
 
 async function cellsIn(path: string): Promise<string[]> {
@@ -207,7 +232,9 @@ describe('workbooks and Parquet', () => {
   });
 
   test('reads LZ4 with a column that is empty in a row group', async () => {
-    const path = fileURLToPath(new URL('../../../../test/fixtures/tables/lz4.parquet', import.meta.url));
+    const path = fileURLToPath(
+      new URL('../../../../test/fixtures/tables/lz4.parquet', import.meta.url),
+    );
     assert.deepEqual(await cellsIn(path), ['1', '', '2', '', '3', 'a', '4', 'b']);
   });
 

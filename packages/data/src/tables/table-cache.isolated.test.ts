@@ -17,7 +17,8 @@ const path = join(directory, 'large.csv');
 const note = 'x'.repeat(2000);
 const rows = Array.from(
   { length: 1100 },
-  (_, row) => `${row % 50},${row % 9 ? row % 13 : 'unknown'}.5,${'abc'[row % 3]},${note},${row % 7}.5\n`,
+  (_, row) =>
+    `${row % 50},${row % 9 ? row % 13 : 'unknown'}.5,${'abc'[row % 3]},${note},${row % 7}.5\n`,
 );
 const text = `patient_id,size,kind,note,price\n${rows.join('')}`;
 

@@ -189,8 +189,9 @@ export async function readColumns(
     if (count + length > rows) refuseLargeTable(table.path);
     const cells = wanted.map(({ index }) => block.cellsOf(index));
     readers.forEach((reader, column) => reader.add(count, cells[column]!, block.lines));
-    if (isHashed) for (let row = 0; row < length; row += 1)
-      hashes[count + row] = hashOfContent(JSON.stringify(cells.map((column) => column[row])));
+    if (isHashed)
+      for (let row = 0; row < length; row += 1)
+        hashes[count + row] = hashOfContent(JSON.stringify(cells.map((column) => column[row])));
     keyed.forEach((index, key) => keys[key]!.push(...block.cellsOf(index)));
     lines.set(block.lines, count);
     count += length;
@@ -252,7 +253,11 @@ function readNumbers({ schema, takesAnyUnit }: WantedColumn, rows: number): Colu
       cell,
     );
     if (number !== undefined) {
-      hasOddNumbers ||= !isDate && !Number.isNaN(number) && (schema.unit !== undefined || cell.includes('(')) && isOddNumber(cell);
+      hasOddNumbers ||=
+        !isDate &&
+        !Number.isNaN(number) &&
+        (schema.unit !== undefined || cell.includes('(')) &&
+        isOddNumber(cell);
       return number;
     }
     unread = oneMore(unread, line, cell);
@@ -367,7 +372,9 @@ function commonestOf(
     .toSorted((left, right) => right.count - left.count)
     .slice(0, role === 'target' ? Infinity : limit)
     .map(({ name }) => name)
-    .toSorted((left, right) => (isNumeric && sizeOf(left) - sizeOf(right)) || (left < right ? -1 : 1));
+    .toSorted(
+      (left, right) => (isNumeric && sizeOf(left) - sizeOf(right)) || (left < right ? -1 : 1),
+    );
 }
 
 /** The number by which a numeric category is sorted. */
