@@ -91,9 +91,12 @@ function fromFormatted(data: unknown): Stored | undefined {
 
 const kindOf = ({ reader }: Values): string => String((reader as Values | undefined)?.['kind']);
 
-/** The edition after the first with specs turns PNG files upright, and reads other data as before. */
+/**
+ * The edition after the first with specs turns PNG files upright, and corrects the cells and layouts
+ * of tables. It reads other data as before.
+ */
 const readingWithSpec = (spec: Values): number =>
-  ['images', 'pairs'].includes(kindOf(spec)) ? firstWithSpecs : firstWithSpecs + 1;
+  ['images', 'pairs', 'table'].includes(kindOf(spec)) ? firstWithSpecs : firstWithSpecs + 1;
 
 /**
  * Up to 0.18.0, a table that was not UTF-8 was read as Windows-1252, and a file with a NUL in its

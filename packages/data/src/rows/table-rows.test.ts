@@ -5,6 +5,21 @@ import fc from 'fast-check';
 import { createRowReader } from './table-rows.ts';
 
 describe('table rows', () => {
+  test('gives the same cells by columns as by rows', () => {
+    const cell = fc.constantFrom('', '1.5', ' a ', '"b,""c"" d"', ' "d\ne" f', 'é\u00a0');
+    fc.assert(
+      fc.property(fc.array(fc.tuple(cell, cell, cell)), (rows) => {
+        const text = rows.map((cells) => `${cells.join()}\n`).join('');
+        for (const block of createRowReader('a.csv', { firstLine: 1 }).read(text))
+          for (const column of [0, 1, 2])
+            assert.deepEqual(
+              block.cellsOf(column),
+              Array.from(block, ({ cells }) => cells[column]),
+            );
+      }),
+    );
+  });
+
   test('parses whole rows regardless of chunk boundaries', () => {
     const text = 'id,text\n1,"One, ""two""\nthree" and four\n2,"five\n"\n3,six\n';
     const rows = [

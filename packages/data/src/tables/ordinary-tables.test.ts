@@ -5,9 +5,10 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, describe, test } from 'node:test';
 import { fileURLToPath } from 'node:url';
-import type { DataInput } from '@lockstep/shared';
+import { type DataInput, LockstepError } from '@lockstep/shared';
 import { strToU8, zipSync } from 'fflate';
 import { parquetWriteBuffer } from 'hyparquet-writer';
+import { checkMutations } from '../../../../test/support/mutations.ts';
 import type { Dataset } from '../common/dataset.ts';
 import { sampleSourceFor } from '../inputs/sample-source.ts';
 import { knownTableOf } from '../loading/stored-data.ts';
@@ -249,6 +250,46 @@ describe('workbooks and Parquet', () => {
         loadDataset({ path: folder, split: 'train' }),
         refused(/sales is a table in partitions.*partitioning="hive"/),
       );
+  });
+});
+
+describe('mutated tables', () => {
+  /** All that a run gets of a file. Each has a new path, so that nothing is remembered. */
+  async function outcomeOf(name: string, file: Uint8Array): Promise<unknown> {
+    const folder = await folderWith({ [name]: file });
+    try {
+      const dataset = await loadDataset({ path: join(folder, name), split: 'train', table });
+      return dataset.fields.map((field) => [
+        field.name,
+        field.names,
+        valuesOf(dataset, field.name),
+      ]);
+    } catch (error) {
+      if (!(error instanceof LockstepError)) throw error;
+      throw new LockstepError(error.code, error.message.replaceAll(folder, ''));
+    }
+  }
+
+  test('a file of text is refused, or always read alike', () =>
+    checkMutations(
+      [
+        `Title,,,\nx,"a ""b"" c",y,\n${lines(8, (row) => `(${row}.5),"k\n${row % 2}",$${row},`)}`,
+        `day;weight;y\n${lines(8, (row) => `1${row}.03.2021;${row},5 kg;${row % 2}`)}`,
+        lines(8, (row) => ` ${row % 3}.5  ${row % 5}\t${row}.25 `),
+      ].map((text) => strToU8(text)),
+      (file) => outcomeOf('a.csv', file),
+      { runs: 400 },
+    ));
+
+  test('so is a workbook, with damage in its sheet or in its archive', async () => {
+    const rows = lines(6, (row) => {
+      const line = row + 1;
+      return `<row r="${line}"><c r="A${line}" s="1"><v>${44_197 + row}</v></c><c r="B${line}"><v>${row % 4}.5</v></c></row>`;
+    });
+    const inSheet = (xml: Buffer): Promise<unknown> =>
+      outcomeOf('a.xlsx', workbook([xml.toString()]));
+    await checkMutations([strToU8(rows)], inSheet, { runs: 100 });
+    await checkMutations([workbook([rows])], (file) => outcomeOf('a.xlsx', file), { runs: 100 });
   });
 });
 
