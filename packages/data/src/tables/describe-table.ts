@@ -170,14 +170,7 @@ function contentOf({ schema, field: { names }, values }: TableColumn): string {
     return `${names.length} ${schema.role === 'target' ? 'classes' : 'categories'}: ${shortList(shares)}`;
   }
   const isDate = schema.type === 'date';
-  let least = Infinity;
-  let greatest = -Infinity;
-  const width = isDate ? dateFeatures.length : 1;
-  for (let index = 0; index < values.length; index += width) {
-    // NaN is neither.
-    if (values[index]! < least) least = values[index]!;
-    if (values[index]! > greatest) greatest = values[index]!;
-  }
+  const [least, greatest] = rangeOf(values, isDate ? dateFeatures.length : 1);
   if (least > greatest) return 'no values';
   const shown = (value: number): string =>
     isDate
@@ -187,6 +180,19 @@ function contentOf({ schema, field: { names }, values }: TableColumn): string {
   return isDate
     ? `dates ${range}, as ${dateFeatures.join(', ')}`
     : `numbers ${range}${schema.unit === undefined ? '' : ` ${schema.unit}`}`;
+}
+
+/** The least and the greatest of every `step`-th value. */
+function rangeOf(values: TableColumn['values'], step: number): [number, number] {
+  let least = Infinity;
+  let greatest = -Infinity;
+  for (let index = 0; index < values.length; index += step) {
+    const value = values[index]!;
+    // NaN is neither.
+    if (value < least) least = value;
+    if (value > greatest) greatest = value;
+  }
+  return [least, greatest];
 }
 
 /** Remarks on a table, of either split. */

@@ -211,7 +211,9 @@ const isMissingAt = (values: TableColumn['values'], index: number): boolean =>
 function inputOf(spec: NumberSpec, values: TableColumn['values']): Float32Array {
   const fills = [(spec.missing === 'mean' ? spec.mean : spec.missing) ?? NaN].flat();
   const numbers = new Float32Array(values);
+  const isCategory = values instanceof Int32Array;
   for (let index = 0; index < numbers.length; index += 1)
-    if (isMissingAt(values, index)) numbers[index] = fills[index % fills.length]!;
+    if (isCategory ? numbers[index] === -1 : Number.isNaN(numbers[index]))
+      numbers[index] = fills[index % fills.length]!;
   return spec.standardize === true ? standardized(spec, numbers, numbers) : numbers;
 }
