@@ -276,11 +276,13 @@ export function checkValues(
         reader.read([ids], new Uint8Array(ids.length * input.rowBytes)),
       );
       if (classes === undefined) continue;
-      for (const value of numbers) highest = Math.max(highest, value);
-      const bad = numbers.findIndex(
-        (value) => (value < 0 || value >= classes) && value !== missing,
-      );
-      if (bad < 0) continue;
+      let bad = 0;
+      for (; bad < numbers.length; bad += 1) {
+        const value = numbers[bad]!;
+        if ((value < 0 || value >= classes) && value !== missing) break;
+        if (value > highest) highest = value;
+      }
+      if (bad === numbers.length) continue;
       const sample = ids[Math.floor((bad * ids.length) / numbers.length)];
       refuseForRecipe(
         `${dataset.source}, field '${field.name}': sample ${sample} has the value ${numbers[bad]}, and the recipe '${recipe}' has ${classes} classes, 0 to ${classes - 1}. Change data.${input.name}.classes in the recipe, or the data.`,

@@ -109,7 +109,7 @@ function targetOf(field: Field, dataset: ReadableDataset): NonNullable<RecipeArg
   }
   const classCounts = names.map(() => 0);
   for (const values of valuesOf(field, dataset))
-    for (const value of values) classCounts[value]! += 1;
+    for (let index = 0; index < values.length; index += 1) classCounts[values[index]!]! += 1;
   return { ...target, classCounts, ...ofSeries };
 }
 
@@ -141,11 +141,13 @@ function* valuesOf(field: Field, dataset: ReadableDataset): Generator<Numbers> {
 function momentsOf(field: Field, dataset: ReadableDataset): Pick<NumberSpec, 'mean' | 'deviation'> {
   const elements = elementCount(field.shape);
   if (!dataset.isResident || elements > maximumStandardized) return {};
+  // Single numbers take little memory, so they are read only once.
+  const kept = elements === 1 ? [...valuesOf(field, dataset)] : undefined;
   /** The mean of each element, or with `centres` that of its squared distance from its centre. */
   const meansOf = (centres?: Float64Array): Float64Array => {
     const sums = new Float64Array(elements);
     const counts = new Float64Array(elements);
-    for (const values of valuesOf(field, dataset))
+    for (const values of kept ?? valuesOf(field, dataset))
       for (let element = 0; element < elements; element += 1)
         for (let index = element; index < values.length; index += elements) {
           const value = values[index]!;

@@ -166,6 +166,8 @@ function scanRow(text: string, cursor: Cursor, separator: number, bounds: number
   const { length } = text;
   let lines = 1;
   let hasQuotes = false;
+  // The native search is much faster than the loop below, if a long row is not whole.
+  if (!text.includes('\n', cursor.at)) return false;
   for (let at = cursor.at; ; at += 1) {
     const start = at;
     while (at < length && text.charCodeAt(at) === space) at += 1;
@@ -221,7 +223,10 @@ function unquoted(text: string, start: number, end: number): string {
   while (open < end && text.charCodeAt(open) === space) open += 1;
   if (text.charCodeAt(open) !== quote) return text.slice(open, end).trim();
   const close = closingQuote(text, open);
-  return text.slice(open + 1, close).replaceAll('""', '"') + text.slice(close + 1, end).trim();
+  const inside = text.slice(open + 1, close);
+  // For a long cell, `replaceAll` takes several times the memory and the time.
+  const cell = inside.includes('"') ? inside.split('""').join('"') : inside;
+  return cell + text.slice(close + 1, end).trim();
 }
 
 /** The rows of a block for which `keeps` holds, by their positions in it. */
