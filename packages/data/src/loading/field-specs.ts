@@ -148,13 +148,19 @@ function momentsOf(field: Field, dataset: ReadableDataset): Pick<NumberSpec, 'me
     const sums = new Float64Array(elements);
     const counts = new Float64Array(elements);
     for (const values of kept ?? valuesOf(field, dataset))
-      for (let element = 0; element < elements; element += 1)
+      for (let element = 0; element < elements; element += 1) {
+        const centre = centres?.[element];
+        let sum = sums[element]!;
+        let count = 0;
         for (let index = element; index < values.length; index += elements) {
           const value = values[index]!;
           if (Number.isNaN(value)) continue;
-          sums[element]! += centres === undefined ? value : (value - centres[element]!) ** 2;
-          counts[element]! += 1;
+          sum += centre === undefined ? value : (value - centre) ** 2;
+          count += 1;
         }
+        sums[element] = sum;
+        counts[element]! += count;
+      }
     return sums.map((sum, element) => sum / Math.max(1, counts[element]!));
   };
   const means = meansOf();

@@ -5,6 +5,15 @@ import fc from 'fast-check';
 import { createRowReader } from './table-rows.ts';
 
 describe('table rows', () => {
+  test('reads the quotation marks of a long cell like those of a short one', () => {
+    for (const part of ['"', 'a "b"\n', '\ufeff""é€😀', '"\ud83d'])
+      for (const cell of [part, part.repeat(5000)]) {
+        const text = `1,"${cell.replaceAll('"', '""')}"\n`;
+        const [block] = createRowReader('a.csv', { separator: ',', firstLine: 1 }).read(text);
+        assert.deepEqual(block!.cellsOf(1), [cell]);
+      }
+  });
+
   test('gives the same cells by columns as by rows', () => {
     const cell = fc.constantFrom('', '1.5', ' a ', '"b,""c"" d"', ' "d\ne" f', 'é\u00a0');
     fc.assert(

@@ -224,9 +224,22 @@ function unquoted(text: string, start: number, end: number): string {
   if (text.charCodeAt(open) !== quote) return text.slice(open, end).trim();
   const close = closingQuote(text, open);
   const inside = text.slice(open + 1, close);
-  // For a long cell, `replaceAll` takes several times the memory and the time.
-  const cell = inside.includes('"') ? inside.split('""').join('"') : inside;
+  const cell = inside.includes('"') ? unescaped(inside) : inside;
   return cell + text.slice(close + 1, end).trim();
+}
+
+/** Makes one quotation mark of each two. The text has them only in pairs. */
+function unescaped(text: string): string {
+  // UTF-8 cannot hold half of a surrogate pair.
+  if (text.length < 2 ** 12 || /\p{Surrogate}/u.test(text)) return text.split('""').join('"');
+  // A string for each of a million parts, as also `replaceAll` makes, takes many times as long.
+  const bytes = Buffer.from(text);
+  let length = 0;
+  for (let at = 0; at < bytes.length; at += bytes[at] === quote ? 2 : 1) {
+    bytes[length] = bytes[at]!;
+    length += 1;
+  }
+  return bytes.toString('utf8', 0, length);
 }
 
 /** The rows of a block for which `keeps` holds, by their positions in it. */

@@ -55,3 +55,14 @@ test('an entry serves only for the same content and options, and while it is who
   await writeFile(path, `${text}1,1,a,x,1\n`);
   assert.equal(await ask('a'), 4);
 });
+
+test('nothing is cached of a file that changes while it is read', async () => {
+  const question = { paths: [path], options: 'changing', isPrivate: false };
+  await writeFile(path, text);
+  await cachedAnswer(question, async () => {
+    await writeFile(path, `${text}1,1,a,x,1\n`);
+    return 'changed';
+  });
+  await writeFile(path, text);
+  assert.equal(await cachedAnswer(question, async () => 'original'), 'original');
+});

@@ -5,6 +5,7 @@
 import { hash } from 'node:crypto';
 import { stat } from 'node:fs/promises';
 import { join } from 'node:path';
+import { isDeepStrictEqual } from 'node:util';
 import { deserialize, serialize } from 'node:v8';
 import { sha256, version } from '@lockstep/shared';
 import { cacheFolder, roomInCache } from '../common/cache.ts';
@@ -42,7 +43,9 @@ export async function cachedAnswer<T>(
   if (stored !== undefined) return deserialize(stored) as T;
   const answer = await compute();
   const room = Math.min(maximumResidentBytes, await roomInCache(folder));
-  if (bytesOfArrays(answer) < room) {
+  // An answer from files that have changed meanwhile may not be that of the hashed content.
+  const isUnchanged = isDeepStrictEqual(await contentsOfLarge(paths), contents);
+  if (isUnchanged && bytesOfArrays(answer) < room) {
     const bytes = serialize(answer);
     tidyCacheFolder(folder);
     writeCached(path, [hash('sha256', bytes, 'buffer'), bytes]);

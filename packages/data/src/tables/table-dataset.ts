@@ -10,10 +10,16 @@ import { identityOf } from '../common/file-identity.ts';
 import { decisionOnGroups, noGroups } from '../common/groups.ts';
 import { cacheLatest } from '../common/latest.ts';
 import { refuseData } from '../common/refuse-data.ts';
+import type { Decision } from '../common/understanding.ts';
 import { readTable } from '../rows/read-table.ts';
 import { quoted, refuseChangedTable, type Table, withoutLine } from '../rows/table.ts';
-import { tableFormat } from '../specs/rows.ts';
-import type { ColumnTableSpec, PixelTableSpec, TableFiles, TableSpec } from '../specs/tables.ts';
+import {
+  type ColumnTableSpec,
+  type PixelTableSpec,
+  type TableFiles,
+  type TableSpec,
+  tableSpecSchema,
+} from '../specs/tables.ts';
 import { type ColumnSchema, type TableSchema, tableSchema } from '../specs/table-schema.ts';
 import { checkInputsRead, checkTarget } from './check-columns.ts';
 import {
@@ -29,7 +35,7 @@ import { decisionOnPackedPixels, unpackPixels } from './packed-pixels.ts';
 import { type AllowedLabels, isColourSquare, locateColumns, readPixels } from './pixel-table.ts';
 import { findCategories, findPixelLabels } from './recipe-categories.ts';
 import { cachedAnswer } from './table-cache.ts';
-import { groupKeysOf, readColumns, type TableColumns } from './table-columns.ts';
+import { groupKeysOf, readColumns, type TableColumns, type WantedColumn } from './table-columns.ts';
 import { fieldNames } from './table-schema.ts';
 import {
   findLastValues,
@@ -43,6 +49,8 @@ type TableOptions = Pick<ReadOptions, 'split' | 'holdOut' | 'isPrivate' | 'recip
 
 /** `timed`: the rows of a time series, which a later table continues. */
 type TrainingTable = Dataset & { readonly timed?: TimedRows | undefined };
+
+type Origin = Pick<Table, 'path' | 'stamp' | 'computeSha256'>;
 
 const latestTraining = cacheLatest<TrainingTable>();
 
@@ -100,11 +108,10 @@ async function openTraining(
   const { stamp } = await identityOf(paths);
   const key = [stamp, { ...spec, test: undefined }, options.holdOut, options.isPrivate];
   return latestTraining(key, async () => {
+    if (spec.kind === 'table') return columnDataset(paths, stamp, spec, options);
     const table = await readTable(paths, spec);
     // With named classes, one row of a private run could change the numbers of all others.
-    const dataset = await (spec.kind === 'pixel-table'
-      ? pixelDataset(table, spec, options.isPrivate ? 'bytes' : 'any', 'train')
-      : columnDataset(table, paths, spec, options));
+    const dataset = await pixelDataset(table, spec, options.isPrivate ? 'bytes' : 'any', 'train');
     return { ...dataset, decisions: [...decisionsOnLayout(table), ...dataset.decisions!] };
   });
 }
@@ -138,27 +145,59 @@ async function pixelDataset(
   return variants.reduce<Dataset>(distinguished, dataset);
 }
 
-async function columnDataset(
-  whole: Table,
+/** The columns that a run reads of a table. */
+const wantedIn = ({ columns }: TableSchema): WantedColumn[] =>
+  columns.flatMap((schema, index) => (schema.role === 'ignored' ? [] : [{ schema, index }]));
+
+/** All that training needs of a table's files, as plain data: with it, they need not be parsed. */
+interface TableContent {
+  readonly read: TableColumns;
+  readonly sha256: string;
+  readonly variants: readonly string[];
+  readonly decisions: readonly Decision[];
+  readonly notes: readonly string[];
+}
+
+async function readContent(
   paths: readonly string[],
+  spec: ColumnTableSpec,
+  isHashed: boolean,
+): Promise<TableContent> {
+  const { schema, totals, groupColumn } = spec;
+  const whole = await readTable(paths, spec);
+  if (schema.columns.length !== whole.names.length) refuseChangedTable(whole.path);
+  const table = withoutLine(whole, totals?.isLeftOut ? totals.line : undefined);
+  const keyed = groupColumn === undefined ? timeColumnsOf(spec) : [groupColumn];
+  const extras = { isHashed, keyed };
+  const read = await readColumns(table, wantedIn(schema), schema.maximumCategories, extras);
+  return {
+    read,
+    sha256: table.computeSha256(),
+    variants: variantsOfColumns(table, spec, read),
+    decisions: [...decisionsOnLayout(table), ...decisionsOnColumns(table, spec, read)],
+    notes: remarksOn(table, schema, read),
+  };
+}
+
+async function columnDataset(
+  paths: readonly string[],
+  stamp: string,
   spec: ColumnTableSpec,
   { holdOut, isPrivate: isIndependent = false }: TableOptions,
 ): Promise<TrainingTable> {
-  const { schema, totals, groupColumn, timeOrder } = spec;
-  if (schema.columns.length !== whole.names.length) refuseChangedTable(whole.path);
-  const table = withoutLine(whole, totals?.isLeftOut ? totals.line : undefined);
-  const wanted = schema.columns.flatMap((column, index) =>
-    column.role === 'ignored' ? [] : [{ schema: column, index }],
-  );
-  const keyed = groupColumn === undefined ? timeColumnsOf(spec) : [groupColumn];
+  const { schema, timeOrder } = spec;
   // Parsing puts the keys into one order, however the spec was stored.
-  const options = [tableFormat.parse(spec), tableSchema.parse(schema), totals, keyed];
-  const answer = await cachedAnswer({ paths, options, isPrivate: isIndependent }, () =>
-    readColumns(table, wanted, schema.maximumCategories, { isHashed: isIndependent, keyed }),
+  const options = tableSpecSchema.parse({ ...spec, test: undefined });
+  const content = await cachedAnswer({ paths, options, isPrivate: isIndependent }, () =>
+    readContent(paths, spec, isIndependent),
   );
   // Columns are known by their schemas, of which the cache has only copies.
-  const columns = answer.columns.map((column, at) => ({ ...column, schema: wanted[at]!.schema }));
-  const read = { ...answer, columns };
+  const columns = wantedIn(schema).map((wanted, at) => ({
+    ...content.read.columns[at]!,
+    schema: wanted.schema,
+  }));
+  const read = { ...content.read, columns };
+  const origin = { path: paths[0]!, stamp, computeSha256: () => content.sha256 };
   const timed = timeOrder && timedRowsOf(timeOrder, read);
   const heldOut =
     holdOut === undefined
@@ -166,11 +205,12 @@ async function columnDataset(
       : timed === undefined
         ? groupsOf(spec, read, isIndependent)
         : latestOf(spec, timed, read.keys[0]!, holdOut);
-  return variantsOfColumns(table, spec, read).reduce<TrainingTable>(distinguished, {
-    ...fieldsOf(table, schema, read, spec.margins, timed && findLastValues(timed)),
+  return content.variants.reduce<TrainingTable>(distinguished, {
+    ...fieldsOf(origin, schema, read, spec.margins, timed && findLastValues(timed)),
+    notes: content.notes,
     ...heldOut,
     timed,
-    decisions: [...decisionsOnColumns(table, spec, read), ...(heldOut?.decisions ?? [])],
+    decisions: [...content.decisions, ...(heldOut?.decisions ?? [])],
     ...(isIndependent && {
       expectedCount: read.count + (read.withoutTarget?.count ?? 0),
       hashOf: (id: number) => read.hashes[id]!,
@@ -266,7 +306,7 @@ async function testDataset(
     timeOrder &&
     timedRowsOf({ ...timeOrder, reading: adapted(timeOrder.reading, timeOrder.column) }, read);
   const dataset = fieldsOf(table, schema, read, [], timed && findLastValues(timed, earlier));
-  const notes = [...dataset.notes!, ...doubts];
+  const notes = [...remarksOn(table, schema, read), ...doubts];
   if (totalsLine !== undefined) notes.push(decisionOnTotals(table, totalsLine, false).summary);
   if (timed !== undefined && earlier === undefined)
     notes.push(
@@ -280,7 +320,7 @@ async function testDataset(
  * was left out. `lastValues`: those of a time series' target, which become one more field.
  */
 function fieldsOf(
-  table: Table,
+  table: Origin,
   schema: TableSchema,
   read: TableColumns,
   margins: readonly (number | undefined)[] = [],
@@ -321,10 +361,10 @@ function fieldsOf(
       reason: `${path}: the column ${quoted(column.name)} ${column.why}.`,
     }));
   if (columns.length === 0) refuseData(unusable[0]!.reason);
-  return { ...datasetOf(table, columns), unusable, notes: remarksOn(table, schema, read) };
+  return { ...datasetOf(table, columns), unusable };
 }
 
-function datasetOf({ path, stamp, computeSha256 }: Table, columns: readonly Column[]): Dataset {
+function datasetOf({ path, stamp, computeSha256 }: Origin, columns: readonly Column[]): Dataset {
   const count = columns[0]!.file.size / fieldBytes(columns[0]!.field);
   return {
     ...fileDataset({ source: `the table ${path}`, count, columns }),

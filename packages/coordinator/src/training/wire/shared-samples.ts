@@ -20,7 +20,9 @@ export function* shareSamples(
     const length = Math.ceil((count * rowBytes) / 4);
     const slot = yield* publish(`all samples of ${name}`, length, function* (flat) {
       for (let first = 0; first < count; first += partRows) {
-        const ids = new Uint32Array(Math.min(partRows, count - first)).map((_, at) => first + at);
+        const ids = new Uint32Array(Math.min(partRows, count - first));
+        // `map` of a typed array is many times slower.
+        for (let at = 0; at < ids.length; at += 1) ids[at] = first + at;
         const start = flat.byteOffset + first * rowBytes;
         read(input, ids, new Uint8Array(flat.buffer, start, ids.length * rowBytes));
         yield;
