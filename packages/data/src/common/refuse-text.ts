@@ -12,6 +12,7 @@ import {
   unixAdvice,
 } from '@lockstep/shared';
 import { refuseData } from './refuse-data.ts';
+import { createUtf8Check } from './utf8-check.ts';
 
 type Pieces = AsyncIterable<Uint8Array> | Iterable<Uint8Array>;
 
@@ -32,6 +33,7 @@ export async function refuseText(
   const marked = markedEncodingOf(start);
   const encoding = marked ?? named;
   if (encoding === undefined) checkNotUtf16(path, start);
+  if (named !== undefined) await checkNotUtf8(path, named, read());
   const lineOfNul = await lineWith('\0', read(), encoding);
   if (lineOfNul !== undefined) {
     const command = `tr -d '\\000' < ${shellWord(path)} > ${shellWord(`cleaned${extname(path)}`)}`;
@@ -49,6 +51,16 @@ export async function refuseText(
     msg`${path}: byte ${byte}, in line ${line}, is not UTF-8. In Windows-1252, which Excel writes in Western Europe and the Americas, the line reads ${shown}. If that is wrong, name another encoding, such as windows-1250, windows-1251, cp932 or gbk. If only some of the files are not UTF-8, save those as UTF-8. Otherwise add ${option({ encoding: 'windows-1252' })}.`,
     'windows-1252',
   );
+}
+
+async function checkNotUtf8(path: string, named: string, pieces: Pieces): Promise<void> {
+  const isUtf8Text = createUtf8Check(named);
+  for await (const bytes of pieces) isUtf8Text(bytes);
+  if (isUtf8Text())
+    throw new EncodingError(
+      msg`${path} is valid UTF-8, which ${named} would garble. If the data has files in ${named}, save those as UTF-8. Then give ${option({ encoding: 'utf-8' })}.`,
+      'utf-8',
+    );
 }
 
 /** Refuses a file whose NULs are the upper halves of characters in UTF-16. */

@@ -7,6 +7,7 @@ import { unpackingLimit } from './data-file.ts';
 import { isGzipText } from './file-kinds.ts';
 import { refuseData, unreadable } from './refuse-data.ts';
 import { refuseText } from './refuse-text.ts';
+import { checkedText, createUtf8Check } from './utf8-check.ts';
 
 /** Whether a text begins with an object on each line. Many such files are called .json. */
 export const areLinesOfJson = (start: string): boolean => /^\s*\{.*\}\s*\n\s*\{/.test(start);
@@ -72,7 +73,9 @@ export function createLineDecoder(
 ): (bytes?: Uint8Array) => string | undefined {
   const decode = createDecoder(encoding, true);
   const withUnixLines = createLineEnds();
+  const isUtf8 = createUtf8Check(encoding);
   return (bytes) => {
+    if (isUtf8(bytes) && bytes === undefined) return undefined;
     const text = checkedText(() => decode(bytes));
     return text === undefined ? undefined : withUnixLines(text, bytes === undefined);
   };
@@ -81,18 +84,9 @@ export function createLineDecoder(
 /** Decodes a whole file of data, and keeps its line ends. Undefined if it is not text in this encoding. */
 export function decodeWhole(bytes: Uint8Array, encoding: string | undefined): string | undefined {
   const decode = createDecoder(encoding, true);
+  const isUtf8 = createUtf8Check(encoding);
+  if (bytes.length > 0 && isUtf8(bytes) && isUtf8()) return undefined;
   return checkedText(() => decode(bytes) + decode());
-}
-
-/** What a strict decoder gives. Undefined for wrong bytes, and for NULs, which no text has. */
-function checkedText(decode: () => string): string | undefined {
-  try {
-    const text = decode();
-    return text.includes('\0') ? undefined : text;
-  } catch (error) {
-    if (error instanceof TypeError) return undefined;
-    throw error;
-  }
 }
 
 /**

@@ -12,7 +12,7 @@ import { createListings } from '../common/listings.ts';
 import { asRefusal, checkPath, refuseData } from '../common/refuse-data.ts';
 import { readHeaders } from '../images/headers.ts';
 import { scalingFor } from '../images/image-size.ts';
-import { refuseNarrowLevels } from '../images/narrow-levels.ts';
+import { refuseUnstretched } from '../images/narrow-levels.ts';
 import { readPicture } from '../images/read-image.ts';
 import type {
   ModelSample,
@@ -61,7 +61,7 @@ function imageSource(spec: RealSpec, { pictureSize, known }: TrainingRequest): S
       if (await isTableFile(path, choices.encoding)) return openPixels(path, choices, spec, known);
       const files = await listImages(path);
       if (files.length >= fewestWithRange)
-        await refuseNarrowLevels(readHeaders({ files }, new Map()));
+        await refuseUnstretched(readHeaders({ files }, new Map()));
       return {
         names: ['file'],
         isFromSpreadsheet: false,

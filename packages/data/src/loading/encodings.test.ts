@@ -68,6 +68,25 @@ describe('encodings of data', () => {
     );
   });
 
+  test('a file in UTF-8 among others is refused, unless it reads the same or has a mark', async () => {
+    const utf8 = 'size,city\n1.5,Łódź\n';
+    const planWith = async (test: string, encoding = 'cp1250', train = latin(cities)) => {
+      const path = await place({ 'train.csv': train, 'test.csv': test });
+      return planData({ path, split: 'train', table, encoding });
+    };
+    const isGarbled = advises('utf-8', /is valid UTF-8, which .* would garble/);
+    const ascii = 'size,city\n1.5,Ulm\n';
+    await assert.rejects(planWith(utf8), isGarbled);
+    await assert.rejects(planWith(ascii, 'utf-16le', Buffer.from(cities, 'utf16le')), isGarbled);
+    await planWith(ascii);
+    await planWith(`\ufeff${utf8}`);
+    const texts = await place({ 'a.txt': latin('Grüße'), 'b.txt': 'Köln' });
+    await assert.rejects(readText(texts, { encoding: 'latin-1' }), isGarbled);
+    const images = { 'a.pgm': 'P2 1 1 255 0\n', 'b.pgm': 'P2 1 1 255 9\n' };
+    const path = await place({ ...images, 'labels.csv': 'file,label\na.pgm,süß\nb.pgm,sauer\n' });
+    await assert.rejects(planData({ path, split: 'train', pictureSize: '8', encoding: 'latin-1' }), isGarbled);
+  });
+
   test("other data does not get the run's encoding", async () => {
     const utf8 = 'size,city\n1.5,Łódź\n';
     const folder = await place({ 'a.csv': latin(cities), 'new.csv': utf8 });

@@ -27,7 +27,9 @@ export async function encodingsOfRun(
 ): Promise<Encodings> {
   if (!lacksEncoding) {
     const encoding = (spec && encodingOf(spec)) ?? request.encoding;
-    return { train: encoding, test: encoding };
+    // A run that did not store its encodings at first may have two.
+    const test = spec?.reader.kind === 'table' ? spec.reader.test : undefined;
+    return { train: encoding, test: test === undefined ? encoding : test.encoding };
   }
   const found =
     (spec && (await findFiles(spec, request, listings))) ??

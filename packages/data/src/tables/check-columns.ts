@@ -48,7 +48,7 @@ const fewestUnknown = 10;
 
 /**
  * Whether the unread cells are more than training rows have too: a few new or rare categories, or
- * among numbers a few words such as `unknown` and `<5`.
+ * among numbers a few words such as `unknown`, `<5` and `90+`.
  */
 function isUnreadable({ field, unread, unreadKinds }: TableColumn, rows: number): boolean {
   if (unread === undefined) return false;
@@ -58,9 +58,34 @@ function isUnreadable({ field, unread, unreadKinds }: TableColumn, rows: number)
     return (
       Math.min(unreadKinds, names.length) > 1 &&
       unread.count > 9 * read &&
-      unread.count >= Math.min(fewestUnknown, names.length)
+      unread.count >= Math.min(fewestUnknown, names.length) &&
+      !areFurtherOnes(unread.cell, unreadKinds, names)
     );
   return read === 0
-    ? unreadKinds > 1 || /^[^<>\d]*\d/.test(unread.cell)
+    ? unreadKinds > 1 || /^[^<>≤≥\d]*\d(?!.*\+$)/.test(unread.cell)
     : unread.count > read && unreadKinds >= mostKinds;
+}
+
+/** Up to so many words are a closed set, such as yes and no, or the seasons. */
+const mostClosed = 5;
+
+/**
+ * Whether `count` unknown categories, such as `first`, continue the learned ones, as later months
+ * and other shops do. Otherwise they are taken for other spellings of them: `1` and `0`, `M` and `F`.
+ */
+function areFurtherOnes(first: string, count: number, learned: readonly string[]): boolean {
+  const own = charactersOf(first);
+  return (
+    learned.some((name) => charactersOf(name) === own) &&
+    (own.includes('0') || learned.length > Math.max(mostClosed, count))
+  );
+}
+
+/** The kinds of characters in a name: A for capitals, a for other letters, 0 for digits, and signs. */
+function charactersOf(name: string): string {
+  const kinds = name
+    .replaceAll(/[^\P{L}\p{Lu}]/gu, 'a')
+    .replaceAll(/\p{Lu}/gu, 'A')
+    .replaceAll(/\p{Nd}/gu, '0');
+  return [...new Set(kinds)].toSorted().join('');
 }

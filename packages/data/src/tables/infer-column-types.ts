@@ -112,7 +112,9 @@ function typeOf(
   }
   if (!hasTarget && areFewWords(profile)) return 'category';
   if (areDates) return 'date';
-  if (numbers.counts.size <= fewNumbers) return hasFewWords ? 'category' : 'text';
+  // Decimals of which none repeats are measurements, however few the rows are.
+  const areMeasured = !profile.areWhole && numbers.novelty === 1 && numberCount >= 4 * otherCount;
+  if (numbers.counts.size <= fewNumbers && !areMeasured) return hasFewWords ? 'category' : 'text';
   // Among many numbers, a word such as 'unknown' or '<5' stands for one that is missing.
   if (otherCount * 10 <= numberCount || (words.counts.size <= 3 && profile.unit === undefined))
     return 'number';

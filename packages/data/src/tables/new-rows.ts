@@ -96,6 +96,7 @@ export function withNames(
     ...table,
     names,
     notes: [...table.notes, note],
+    maximumRows: table.maximumRows + (isRow ? 1 : 0),
     portions,
     blocks: isRow ? undefined : table.blocks,
   };

@@ -105,6 +105,14 @@ describe('cells of ordinary tables', () => {
       assert.equal((await open(withCell(cell))).count, 40);
   });
 
+  test('reads a few decimals beside a word as numbers, unless they repeat', async () => {
+    const valuesIn = async (...cells: string[]): Promise<number[]> =>
+      valuesOf(await open(`x,y\n${lines(6, (row) => `${cells[row]},${row}.5`)}`), 'x');
+    for (const word of ['inf', 'about 1.5'])
+      assert.deepEqual(await valuesIn('1.5', '4', word, '0.25', '7.5', '3'), [1.5, 4, NaN, 0.25, 7.5, 3]);
+    assert.deepEqual(await valuesIn('1.5', '1.5', '3+', '2', '2', '1'), [1, 1, 3, 2, 2, 0]);
+  });
+
   test('reads a unit with and without a space in one column', async () => {
     const dataset = await open(
       `x,y\n${lines(40, (row) => `${row}${row < 30 ? '' : ' '}kg,${row % 7}.5`)}`,
@@ -114,10 +122,16 @@ describe('cells of ordinary tables', () => {
 
   const kilograms = (row: number): string => `${row}.5 kg`;
   const truth = (row: number): string => ['False', 'True'][row % 2]!;
+  const month = (row: number): string => 'Jan Feb Mar Apr May Jun Jul'.split(' ')[row % 7]!;
+  const shop = (row: number): string => `S${row % 3}`;
+  const repeated = <Item>(...items: Item[]): Item[] => [...items, ...items, ...items];
   for (const [trained, cells, values] of [
     [kilograms, ['116kg', '7  kg', '(3 kg)', '4', 'heavy'], [116, 7, -3, 4, -1]],
     [truth, ['TRUE', 'false', 'True.', 'maybe'], [1, 0, 1, -1]],
     [truth, ['maybe', 'maybe'], [-1, -1]],
+    [kilograms, ['90+'], [-1]],
+    [month, repeated('Oct', 'Nov', 'Dec'), repeated(-1, -1, -1)],
+    [shop, repeated('S7', 'S8', 'S10'), repeated(-1, -1, -1)],
   ] as const)
     test(`evaluate, predict and programs read ${cells.join(', ')} alike`, async () => {
       for (const read of await readers(trained, cells)) assert.deepEqual(await read(), values);
@@ -127,6 +141,9 @@ describe('cells of ordinary tables', () => {
     [kilograms, ['116 lb']],
     [kilograms, ['1 kg', '1 lb', '2 lb', '3 lb', '4 lb']],
     [truth, ['1', '0', '1']],
+    [truth, ['Yes', 'No']],
+    [month, repeated('1', '2', '3')],
+    [shop, ['S 0', 'S 1', 'S 2']],
   ] as const)
     test(`all of them refuse ${cells.join(', ')} after ${trained(1)}`, async () => {
       for (const read of await readers(trained, cells))

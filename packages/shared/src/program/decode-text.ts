@@ -81,8 +81,8 @@ export function decodeSettings(bytes: Uint8Array, path: string, code: ErrorCode)
 }
 
 /**
- * The refusal of data that is not UTF-8, and for which no encoding was named. Its message ends with
- * the advice to add `encoding`, and a program prints its whole command with that.
+ * The refusal of data that seems to be in `encoding`, which was not named. Its message ends with the
+ * advice to name it, and a program prints its whole command with that.
  */
 export class EncodingError extends LockstepError {
   readonly encoding: string;

@@ -38,7 +38,10 @@ function setInterruptBudget(bytes: number): void {
 /** What only the program can add to the message of an error. */
 function adviceAfter(name: string, error: LockstepError): string {
   if (error instanceof EncodingError) {
-    const words = [...process.argv.slice(2), '--encoding', error.encoding].map(shellWord);
+    const others = process.argv
+      .slice(2)
+      .filter((word, at, all) => !/^--encoding(=|$)/.test(word) && all[at - 1] !== '--encoding');
+    const words = [...others, '--encoding', error.encoding].map(shellWord);
     return ` The command is then: ${commandFor(name === 'worker' ? name : 'coordinator')} ${words.join(' ')}`;
   }
   return examined.includes(error.code) ? ` ${doctor()} says what this machine can train with.` : '';

@@ -2,9 +2,11 @@
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import { crc32, deflateSync } from 'node:zlib';
+import type { DataInput } from '@lockstep/shared';
 import { PNG } from 'pngjs';
 import { checkMutations } from '../../../../../test/support/mutations.ts';
 import { withVariant } from '../../common/dataset.ts';
+import { sampleSourceFor } from '../../inputs/sample-source.ts';
 import { createFolders, type Files } from '../../loading/testing.ts';
 import { loadDataset } from '../../plan-data.ts';
 import { refused, valuesOf } from '../../testing.ts';
@@ -110,6 +112,17 @@ describe('PNG', () => {
       valuesOf(await open({ 'a.png': sixteenBits(0, 32_896, 65_535) })),
       [0, 128, 255],
     );
+  });
+
+  test('new images may use a narrow part of the range, unless they are nearly black', async () => {
+    const spec = { shape: [1, 2, 1], range: [0, 1] };
+    const source = sampleSourceFor([{ name: 'image', spec } as unknown as DataInput], { known: {} });
+    const openEight = async (file: Buffer) =>
+      source.open(
+        await folderOf(Object.fromEntries(Array.from({ length: 8 }, (_, at) => [`${at}.png`, file]))),
+      );
+    assert.deepEqual((await openEight(sixteenBits(42_000, 47_000))).names, ['file']);
+    await assert.rejects(openEight(sixteenBits(660, 740)), refused(/with the same command/));
   });
 
   test('mutated headers, rows and EXIF data with right checksums give one result', async () => {

@@ -37,11 +37,14 @@ def read_inputs(path, schema, classes, encoding=None):
 
 
 def is_unreadable(unread, read, categories):
-    """Whether the unread cells are more than a few new categories, or among numbers a few words."""
+    """Whether the unread cells are neither new categories, nor among numbers a few words."""
     kinds = len(set(unread))
     if categories is not None:
-        return min(kinds, len(categories)) > 1 and len(unread) > 9 * read and len(unread) >= min(10, len(categories))
-    return len(unread) > read and kinds >= 4 if read else kinds > 1 or bool(re.match(r"[^<>\d]*\d", unread[0]))
+        characters = lambda name: set(re.sub(r"\d", "0", "".join("A" if each.isupper() else "a" if each.isalpha() else each for each in name)))
+        own = characters(unread[0])
+        are_new = any(characters(name) == own for name in categories) and ("0" in own or len(categories) > max(5, kinds))
+        return min(kinds, len(categories)) > 1 and len(unread) > 9 * read and len(unread) >= min(10, len(categories)) and not are_new
+    return len(unread) > read and kinds >= 4 if read else kinds > 1 or bool(re.match(r"[^<>≤≥\d]*\d(?!.*\+$)", unread[0]))
 
 
 # Files and rows
@@ -120,6 +123,9 @@ def text_of(path, encoding):
     marked = next((name for mark, name in MARKS if data.startswith(mark)), None)
     try:
         name = codecs.lookup(marked or encoding or "utf-8").name
+        would_differ = name.startswith(("utf-16", "utf-32")) or not (name.startswith("utf-8") or data.isascii())
+        if would_differ and not marked and b"\0" not in data and data.decode("utf-8", "ignore").encode() == data:
+            sys.exit(f"{path} is valid UTF-8, which {encoding} would garble. Leave out --encoding.")
         text = data.decode(WINDOWS_FORMS.get(name, name))
     except LookupError:
         sys.exit(f"--encoding takes the name of an encoding, such as windows-1252 or cp932, not {encoding!r}.")
