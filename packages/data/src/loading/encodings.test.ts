@@ -84,7 +84,10 @@ describe('encodings of data', () => {
     await assert.rejects(readText(texts, { encoding: 'latin-1' }), isGarbled);
     const images = { 'a.pgm': 'P2 1 1 255 0\n', 'b.pgm': 'P2 1 1 255 9\n' };
     const path = await place({ ...images, 'labels.csv': 'file,label\na.pgm,süß\nb.pgm,sauer\n' });
-    await assert.rejects(planData({ path, split: 'train', pictureSize: '8', encoding: 'latin-1' }), isGarbled);
+    await assert.rejects(
+      planData({ path, split: 'train', pictureSize: '8', encoding: 'latin-1' }),
+      isGarbled,
+    );
   });
 
   test("other data does not get the run's encoding", async () => {

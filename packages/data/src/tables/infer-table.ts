@@ -4,6 +4,7 @@ import type { DataRequest, TableChoices } from '../common/data-request.ts';
 import { isParquet } from '../common/file-kinds.ts';
 import { asRefusal } from '../common/refuse-data.ts';
 import { sniffTable } from '../rows/infer-format.ts';
+import { readTable } from '../rows/read-table.ts';
 import { maximumCells, refuseLargeTable, type Table, withoutLine } from '../rows/table.ts';
 import type {
   ColumnTableSpec,
@@ -61,7 +62,12 @@ async function examineTable(files: TableFiles, request: TableRequest): Promise<T
     request.encoding,
     request.trainedTable?.schema?.sheet ?? request.table?.sheet,
   );
-  if (request.trainedTable?.schema !== undefined) return inferColumns(table, files, request);
+  if (request.trainedTable?.schema !== undefined)
+    return inferColumns(
+      await withTrainedColumns(table, files, request.trainedTable),
+      files,
+      request,
+    );
   // Whoever asks for numbers, or names a target, has a use for further columns.
   const usesAll = request.wanted === 'numbers' || request.table?.target !== undefined;
   const form = usesAll ? undefined : await inferOtherForm(table);
@@ -81,6 +87,18 @@ async function inferPixels(
   const isLabelLast = await endsWithLabel(table);
   const pixelColumns = inferPixelColumns(withoutColumns(table, furtherColumns), isLabelLast);
   return { kind: 'pixel-table', ...table.format, furtherColumns, isLabelLast, pixelColumns };
+}
+
+/** A model that has taken the remarks beside its table for a column needs that layout. */
+async function withTrainedColumns(
+  table: Table,
+  files: TableFiles,
+  { layout }: KnownTable,
+): Promise<Table> {
+  const isWider = layout !== undefined && layout.width > table.names.length;
+  return isWider && layout.separator === table.separator
+    ? readTable(files.train, { ...table.format, layout })
+    : table;
 }
 
 /** The columns that were inferred last: a run asks before it has a recipe, and after. */

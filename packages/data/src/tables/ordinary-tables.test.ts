@@ -109,7 +109,14 @@ describe('cells of ordinary tables', () => {
     const valuesIn = async (...cells: string[]): Promise<number[]> =>
       valuesOf(await open(`x,y\n${lines(6, (row) => `${cells[row]},${row}.5`)}`), 'x');
     for (const word of ['inf', 'about 1.5'])
-      assert.deepEqual(await valuesIn('1.5', '4', word, '0.25', '7.5', '3'), [1.5, 4, NaN, 0.25, 7.5, 3]);
+      assert.deepEqual(await valuesIn('1.5', '4', word, '0.25', '7.5', '3'), [
+        1.5,
+        4,
+        NaN,
+        0.25,
+        7.5,
+        3,
+      ]);
     assert.deepEqual(await valuesIn('1.5', '1.5', '3+', '2', '2', '1'), [1, 1, 3, 2, 2, 0]);
   });
 
@@ -184,6 +191,27 @@ describe('remarks beside a table', () => {
       fields.map(({ name }) => name),
       ['size', 'price', 'note'],
     );
+  });
+
+  test('a run that has taken them for a column keeps its columns', async () => {
+    const row = (at: number): string => `${at % 23}.5,${at % 17}.25,${at === 8 ? 'checked' : ''}`;
+    const request = { split: 'train', table: { ...table, target: 'column2' } } as const;
+    // For that run, the names and the rows above the remark were a title.
+    const asRead = await folderWith({ 'a.csv': `\n${lines(40, (at) => (at < 8 ? '' : row(at)))}` });
+    const { count, fields, stored } = await loadAsRun({ ...request, path: asRead });
+    const earlier = {
+      classes: {},
+      lacksLabels: false,
+      wasSplitByPosition: false,
+      unverifiable: [],
+    };
+    const resumed = await loadDataset({
+      ...request,
+      path: await folderWith({ 'a.csv': `size,price,\n${lines(40, row)}` }),
+      stored: { ...stored, earlier },
+    });
+    assert.deepEqual([resumed.count, resumed.fields.length], [count, fields.length]);
+    assert.deepEqual(valuesOf(resumed, 'column2').slice(0, 2), [8.25, 9.25]);
   });
 
   test('still refuses a stray separator', async () => {

@@ -116,10 +116,14 @@ describe('PNG', () => {
 
   test('new images may use a narrow part of the range, unless they are nearly black', async () => {
     const spec = { shape: [1, 2, 1], range: [0, 1] };
-    const source = sampleSourceFor([{ name: 'image', spec } as unknown as DataInput], { known: {} });
+    const source = sampleSourceFor([{ name: 'image', spec } as unknown as DataInput], {
+      known: {},
+    });
     const openEight = async (file: Buffer) =>
       source.open(
-        await folderOf(Object.fromEntries(Array.from({ length: 8 }, (_, at) => [`${at}.png`, file]))),
+        await folderOf(
+          Object.fromEntries(Array.from({ length: 8 }, (_, at) => [`${at}.png`, file])),
+        ),
       );
     assert.deepEqual((await openEight(sixteenBits(42_000, 47_000))).names, ['file']);
     await assert.rejects(openEight(sixteenBits(660, 740)), refused(/with the same command/));
