@@ -30,17 +30,50 @@ export function replicate(
   count: number,
   inputsFor: (input: NodeOf<'input'>) => readonly Node[] | undefined,
 ): Replicated {
-  const tail = findTail(graph);
+  const stackedInput = (node: NodeOf<'input'>): Node | undefined => {
+    const inputs = inputsFor(node);
+    return inputs && stack(inputs);
+  };
+  const { ofSet, program } = stackNodes(graph, count, stackedInput, findTail(graph));
+  return {
+    outputs: range(count).map((set) => graph.outputs.map((node) => ofSet(node, set))),
+    program,
+  };
+}
+
+/**
+ * As `replicate`, but the sets lie along a new first axis of the outputs, and of those inputs for which
+ * `isBatched` holds.
+ */
+export function batch(
+  graph: Graph,
+  count: number,
+  isBatched: (input: NodeOf<'input'>) => boolean,
+): { readonly outputs: readonly Node[]; readonly program: readonly Node[] } {
+  const stackedInput = (node: NodeOf<'input'>): Node | undefined =>
+    isBatched(node) ? { ...node, shape: [count, ...node.shape] } : undefined;
+  const { ofAll, program } = stackNodes(graph, count, stackedInput, new Set());
+  return { outputs: graph.outputs.map(ofAll), program };
+}
+
+const stack = (parts: readonly Node[]): Node =>
+  concat(
+    parts.map((part) => reshape(part, [1, ...part.shape])),
+    0,
+  );
+
+/** Gives a first axis to all that depends on a stacked input. The nodes of `tail` stay apart. */
+function stackNodes(
+  graph: Graph,
+  count: number,
+  stackedInput: (input: NodeOf<'input'>) => Node | undefined,
+  tail: ReadonlySet<Node>,
+) {
   const stacked = new Map<Node, Node>();
   const apart = new Map<Node, readonly Node[]>();
   const program: Node[] = [];
   const varies = (node: Node): boolean => stacked.has(node) || apart.has(node);
 
-  const stack = (parts: readonly Node[]): Node =>
-    concat(
-      parts.map((part) => reshape(part, [1, ...part.shape])),
-      0,
-    );
   function ofAll(node: Node): Node {
     if (stacked.has(node)) return stacked.get(node)!;
     if (node.kind === 'view')
@@ -59,8 +92,8 @@ export function replicate(
     }));
 
   for (const node of graph.nodes) {
-    const inputs = node.kind === 'input' ? inputsFor(node) : undefined;
-    if (inputs !== undefined) stacked.set(node, stack(inputs));
+    const input = node.kind === 'input' ? stackedInput(node) : undefined;
+    if (input !== undefined) stacked.set(node, input);
     else if (node.operands.some(varies)) {
       if (tail.has(node)) apart.set(node, inEachSet(node));
       else if (node.kind === 'external') stacked.set(node, stack(inEachSet(node)));
@@ -68,10 +101,7 @@ export function replicate(
     }
     program.push(...(apart.get(node) ?? [stacked.get(node) ?? node]));
   }
-  return {
-    outputs: range(count).map((set) => graph.outputs.map((node) => ofSet(node, set))),
-    program,
-  };
+  return { ofAll, ofSet, program };
 }
 
 /** As `replicate`, but the sets follow one another. They share what depends on none of them. */

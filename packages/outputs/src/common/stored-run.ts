@@ -10,6 +10,8 @@ import type { TrainedModel } from './trained-model.ts';
 export interface StoredRun extends Omit<TrainedModel, 'generate' | 'scoreQuality'> {
   /** The absolute path of the recipe's file. Undefined for a built-in recipe. */
   readonly recipeFile: string | undefined;
+  /** The backend that computed the checkpoint, such as `jit`. */
+  readonly backend: string;
   readonly tokenizer: StoredTokenizer | undefined;
   /** The flags with which training read its samples. New samples must be read alike. */
   readonly dataFlags: Pick<DataRequest, 'fields' | 'pictureSize'>;

@@ -12,13 +12,12 @@ import {
 } from '@lockstep/models/core';
 import {
   type BackendChoice,
-  type Base,
   LockstepError,
   type Logger,
   type Tensor4D,
   type Tf,
 } from '@lockstep/shared';
-import { loadTensorFlow } from '@lockstep/tensorflow';
+import { compileInference, type Inference, loadForInference } from '@lockstep/tensorflow';
 import type { ImageShape } from '../common/grid.ts';
 import type { Score } from '../common/report.ts';
 import { type Rows, asRows } from '../scores/distances.ts';
@@ -49,7 +48,7 @@ export const fewestFeatureImages = 4;
  * can be compared.
  */
 const side = 128;
-const batchSize = 20;
+const batchSize = 16;
 
 /**
  * Finds or downloads a ResNet that is none of the model's `bases`: that of `--features`, or a default.
@@ -91,10 +90,19 @@ export async function resnetScores(
   log.info(
     `Features of ${samples.count} images and ${training.count} of training, by ${facts.source}.`,
   );
-  const tf = await loadTensorFlow({ backend });
+  const { tf } = await loadForInference(backend);
   const resnet = plainBase(tf, weights);
-  const generated = await computeFeatures(tf, resnet, samples, compared.shape);
-  const real = await computeFeatures(tf, resnet, training, compared.shape);
+  const network = compileInference(
+    tf,
+    ({ images }) => {
+      const resized = tf.image.resizeBilinear(images as Tensor4D, [side, side], false, true);
+      return [tf.mean(resnetFeatures(tf, resnet, resized, { range: [0, 255] }).at(-1)!, [1, 2])];
+    },
+    () => Object.keys(resnet.shapes).map(resnet.weight),
+  );
+  const generated = await computeFeatures(tf, network, samples, compared.shape);
+  const real = await computeFeatures(tf, network, training, compared.shape);
+  network.dispose();
   resnet.dispose();
   const half = (first: number): Rows =>
     rowsAt(real, Math.floor(real.count / 2), (index) => 2 * index + first);
@@ -140,7 +148,7 @@ export async function resnetScores(
 /** Averages the last stage's feature maps. Pixels are rounded to bytes first, as in a file. */
 async function computeFeatures(
   tf: Tf,
-  resnet: Base,
+  network: Inference,
   { values, count, width }: Rows,
   [rows, columns]: ImageShape,
 ): Promise<Rows> {
@@ -157,9 +165,8 @@ async function computeFeatures(
         rows,
         columns,
         width / (rows * columns),
-      ]) as Tensor4D;
-      const resized = tf.image.resizeBilinear(images, [side, side], false, true);
-      return tf.mean(resnetFeatures(tf, resnet, resized, { range: [0, 255] }).at(-1)!, [1, 2]);
+      ]);
+      return network.run({ images })[0]!;
     });
     parts.push(Float32Array.from(await features.data()));
     features.dispose();

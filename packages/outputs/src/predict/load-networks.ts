@@ -9,8 +9,10 @@ import {
   type BaseSpec,
   type LayersModel,
   LockstepError,
+  type Tensor,
   type Tf,
 } from '@lockstep/shared';
+import { compileInference, type Inference } from '@lockstep/tensorflow';
 import { modelFrom } from './load-model.ts';
 import type { StoredRun } from '../common/stored-run.ts';
 
@@ -22,6 +24,13 @@ export interface LoadedNetworks {
    * `init-invalid`.
    */
   readonly withNetworks: <Result>(use: (networks: Networks) => Result) => Promise<Result>;
+  /**
+   * As `compileInference`, for a function of the networks. Call the result within `withNetworks`.
+   * `dispose` frees its code.
+   */
+  readonly compile: (
+    compute: (networks: Networks, inputs: Parameters<Inference['run']>[0]) => readonly Tensor[],
+  ) => Inference['run'];
   /** The networks that have been loaded so far, without the bases. */
   readonly models: ReadonlyMap<string, LayersModel>;
   readonly dispose: () => void;
@@ -44,10 +53,24 @@ export function openNetworks(tf: Tf, run: StoredRun): LoadedNetworks {
     models.set(name, await buildNetwork(tf, run, name));
     return applyOf(tf, models.get(name)!);
   }
+  const onDemand = loadOnDemand([...Object.keys(recipe.networks), ...baseNames], load);
+  let networks: Networks;
+  const compiled: Inference[] = [];
+  const listWeights = (): Tensor[] => [
+    ...[...models.values()].flatMap(({ weights }) => weights.map((weight) => weight.read())),
+    ...[...bases.values()].flatMap(({ shapes, weight }) => Object.keys(shapes).map(weight)),
+  ];
   return {
-    withNetworks: loadOnDemand([...Object.keys(recipe.networks), ...baseNames], load),
+    withNetworks: (use) => onDemand((all) => use((networks = all))),
+    compile(compute) {
+      const inference = compileInference(tf, (inputs) => compute(networks, inputs), listWeights);
+      compiled.push(inference);
+      return inference.run;
+    },
     models,
-    dispose: () => [...models.values(), ...bases.values()].forEach((each) => each.dispose()),
+    dispose() {
+      for (const each of [...compiled, ...models.values(), ...bases.values()]) each.dispose();
+    },
   };
 }
 

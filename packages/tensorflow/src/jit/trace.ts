@@ -8,6 +8,7 @@ import { elementCount, type Tensor, type Tf } from '@lockstep/shared';
 import type { KernelConfig, TensorInfo } from '@tensorflow/tfjs';
 import type { Recorder } from '../recording/compile.ts';
 import type { Ran, TensorDescription } from '../recording/recording.ts';
+import { findKernel } from '../repairs/replace-kernel.ts';
 import type { Heap } from './heap.ts';
 import {
   asReturned,
@@ -26,7 +27,12 @@ export interface TracedCall extends KernelCall {
   readonly isBackward: boolean;
 }
 
-export type Tracer = Required<Pick<Recorder<TracedCall>, 'watch' | 'withPlaceholders'>> & {
+export type Tracer = Pick<Recorder<TracedCall>, 'watch'> & {
+  /** As in `Recorder`. The tensors of `hidden` count as placeholders meanwhile, and keep their values. */
+  readonly withPlaceholders: (
+    recordWith: (replace: (input: Tensor) => Tensor) => void,
+    hidden?: readonly Tensor[],
+  ) => void;
   readonly isTracing: () => boolean;
 };
 
@@ -88,8 +94,9 @@ export function createTracer(tf: Tf, heap: Heap, translate: TranslateKernel): Tr
 
   return {
     isTracing: () => isTracing,
-    withPlaceholders(recordWith) {
+    withPlaceholders(recordWith, hidden = []) {
       let keptCount = 0;
+      for (const { dataId } of hidden) placeholders.add(dataId);
       try {
         tf.tidy(() =>
           recordWith((tensor: Tensor) =>
@@ -97,6 +104,7 @@ export function createTracer(tf: Tf, heap: Heap, translate: TranslateKernel): Tr
           ),
         );
       } finally {
+        for (const { dataId } of hidden) placeholders.delete(dataId);
         keptCount = fillKept(tf, heap, placeholders);
         placeholders.clear();
         uniforms.loadKept();
@@ -105,8 +113,9 @@ export function createTracer(tf: Tf, heap: Heap, translate: TranslateKernel): Tr
       if (keptCount > 0) throw new Error('it keeps a tensor for later calls');
     },
     watch(ran) {
-      const attention = tf.getKernel(hiddenKernel, 'wasm');
-      tf.unregisterKernel(hiddenKernel, 'wasm');
+      // A program that has loaded `wasm` itself lacks it.
+      const attention = findKernel(tf, hiddenKernel, 'wasm');
+      if (attention !== undefined) tf.unregisterKernel(hiddenKernel, 'wasm');
       const { restore, isRunning } = interceptKernels(tf, 'wasm', (kernel, given) =>
         trace(kernel, ran, given),
       );
@@ -116,7 +125,7 @@ export function createTracer(tf: Tf, heap: Heap, translate: TranslateKernel): Tr
         isTracing = false;
         endUniforms();
         restore();
-        tf.registerKernel(attention);
+        if (attention !== undefined) tf.registerKernel(attention);
       }
       return { stop, isRunning };
     },

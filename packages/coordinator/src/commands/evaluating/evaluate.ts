@@ -182,9 +182,9 @@ async function prepareProcess(
   { backend, data, fields, splits, memoryMb }: EvaluateOptions,
   log: Logger,
 ): Promise<InProcess> {
-  const { loadTensorFlow } = await import('@lockstep/tensorflow');
+  const { loadForInference } = await import('@lockstep/tensorflow');
   return {
-    tf: await loadTensorFlow({ backend }),
+    tf: (await loadForInference(backend, run.backend)).tf,
     run,
     memoryBytes: memoryMb && 1e6 * memoryMb,
     dataFlags: { data, fields, splits },

@@ -29,7 +29,7 @@ import {
   truth,
   type ValuesOf,
 } from '@lockstep/shared';
-import { loadTensorFlow } from '@lockstep/tensorflow';
+import { loadForInference } from '@lockstep/tensorflow';
 import { createShareLog } from '../trained/progress-log.ts';
 import { samplingTable, tileTable } from '../trained/with-trained.ts';
 import { trainedRunTable } from '../trained/trained-run.ts';
@@ -129,7 +129,8 @@ export async function predict(argv: readonly string[]): Promise<number> {
   if (to !== undefined) await results.check([to]);
   for (const note of table.notes) log.info(note);
   for (const warning of table.warnings ?? []) log.warn(warning);
-  const model = await loadBatchPredictor(await loadTensorFlow({ backend }), task);
+  const { tf } = await loadForInference(backend, run.backend);
+  const model = await loadBatchPredictor(tf, task);
   const text = predictAsCsv(task, model, table, log);
   if (to === undefined) await print(text);
   else {
@@ -154,7 +155,7 @@ async function translate(
       `The recipe '${run.recipe.name}' predicts images, which are written to files: add --to FOLDER.`,
     );
   const jobs = await planImageFiles(data!, to, format, log);
-  const tf = await loadTensorFlow({ backend });
+  const { tf, backend: used } = await loadForInference(backend, run.backend);
   const translator = await loadTranslator(tf, run, translation, {
     size,
     memoryBytes: memoryMb && 1e6 * memoryMb,
@@ -163,7 +164,7 @@ async function translate(
   const onProgress = createShareLog('the images', log);
   const count = await translateFiles(run, translator, jobs, log, onProgress, {
     half,
-    backend: tf.getBackend(),
+    backend: used,
   });
   log.info(
     `Translated ${counted(count, 'image')} to ${jobs.length === 1 ? jobs[0]!.to : to}, with ${run.recipe.name} after step ${run.step}.`,

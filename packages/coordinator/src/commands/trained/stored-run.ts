@@ -17,6 +17,7 @@ export function toStoredRun({ path, options, prepared, checkpoint }: TrainedRun)
     isFineTuned: options.initFrom !== undefined,
     dataFlags: { fields: options.fields, pictureSize: options.pictureSize },
     recipeFile: plan.recipeFile,
+    backend: checkpoint.backend,
     tokenizer,
     networks,
     layersModels: new Map(

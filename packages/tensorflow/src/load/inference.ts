@@ -1,0 +1,115 @@
+/** Runs trained networks in a program's own process: compiled where that is possible, and else eagerly. */
+import { type Tensor, type Tf, usableCores } from '@lockstep/shared';
+import { refuseIfCompilingIsRequired } from '../jit/debug.ts';
+import { type BatchFunction, openSampleTracer, type TracedSample } from '../jit/per-sample.ts';
+import { whyNoJit } from '../jit/runtime/processor.ts';
+import { useRepairs } from './use-repairs.ts';
+
+export interface Inference {
+  /** Returns new tensors. Throws what the function throws. */
+  readonly run: BatchFunction;
+  /** Frees the machine code and its memory. The weights are the caller's. */
+  readonly dispose: () => void;
+}
+
+/** The most shapes of a sample whose code is kept, such as sizes of images. */
+const mostShapes = 8;
+
+const keptEager = new WeakSet<Tf>();
+
+/** For a command, whose `--backend` tells `wasm` from `jit`. */
+export function allowCompiling(tf: Tf, isAllowed: boolean): void {
+  if (isAllowed) keptEager.delete(tf);
+  else keptEager.add(tf);
+}
+
+/**
+ * Compiles a function of trained networks, for all cores. Its inputs and results have the samples
+ * along their first axis, and each sample gets the bits that it gets alone. The tensors of
+ * `listWeights` are read where they lie, at each call. Any other tensor that it reads is copied.
+ *
+ * The function runs eagerly, on the whole batch, if it cannot be traced, or if `tf` computes with
+ * another backend than `wasm`. It always has Lockstep's repairs, and leaves `tf` as it was.
+ */
+export function compileInference(
+  tf: Tf,
+  compute: BatchFunction,
+  listWeights: () => readonly Tensor[],
+): Inference {
+  /** By the shapes of a sample, from the least recently used on. A text says why it has no trace. */
+  const traces = new Map<string, TracedSample | string>();
+  let trace: ReturnType<typeof openSampleTracer> | undefined;
+  let hasJit: boolean | undefined;
+
+  const eager: BatchFunction = (inputs) => {
+    const restore = useRepairs(tf);
+    try {
+      // Clones, since a result may be an input or a weight.
+      return tf.tidy(() => compute(inputs).map((result) => tf.clone(result)));
+    } finally {
+      restore();
+    }
+  };
+
+  function traceOrExplain(inputs: Parameters<BatchFunction>[0]): TracedSample | string {
+    trace ??= openSampleTracer(tf, usableCores());
+    try {
+      return trace(eager, inputs, listWeights());
+    } catch (error) {
+      // If the function itself is wrong, its eager run throws the same error.
+      return error instanceof Error ? error.message : String(error);
+    }
+  }
+
+  function forget(key: string): void {
+    const traced = traces.get(key);
+    if (typeof traced === 'object') traced.close();
+    traces.delete(key);
+  }
+
+  function remember(key: string, traced: TracedSample | string): void {
+    traces.delete(key);
+    traces.set(key, traced);
+    if (traces.size > mostShapes) forget(traces.keys().next().value!);
+  }
+
+  return {
+    run(inputs) {
+      const isCompiled =
+        tf.getBackend() === 'wasm' &&
+        !keptEager.has(tf) &&
+        (hasJit ??= whyNoJit() === undefined) &&
+        isBatch(Object.values(inputs));
+      if (!isCompiled) return eager(inputs);
+      const key = Object.entries(inputs)
+        .map(([name, { dtype, shape }]) => `${name} ${dtype} ${shape.slice(1).join()}`)
+        .join(';');
+      const traced = traces.get(key) ?? traceOrExplain(inputs);
+      if (typeof traced === 'object') {
+        remember(key, traced);
+        return traced.run(inputs);
+      }
+      const results = eager(inputs);
+      // A function that fails eagerly too is traced again: it may have lacked a network.
+      remember(key, traced);
+      refuseIfCompilingIsRequired(traced);
+      return results;
+    },
+    dispose() {
+      for (const key of traces.keys()) forget(key);
+      trace = undefined;
+    },
+  };
+}
+
+/** Whether tensors hold numbers for the same samples, of which there is at least one. */
+const isBatch = (tensors: readonly Tensor[]): boolean =>
+  tensors.length > 0 &&
+  tensors.every(
+    ({ dtype, shape, size }) =>
+      dtype !== 'string' &&
+      dtype !== 'complex64' &&
+      size > 0 &&
+      shape.length > 0 &&
+      shape[0] === tensors[0]!.shape[0],
+  );

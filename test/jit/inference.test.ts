@@ -1,0 +1,74 @@
+/**
+ * What each built-in recipe computes with its trained networks: compiled, it is the uncompiled result
+ * within rounding, and a sample has the same bits alone as in a batch.
+ */
+import assert from 'node:assert/strict';
+import { describe, test, type TestContext } from 'node:test';
+import { recipeNames } from '@lockstep/models';
+import { initialFlat, type Tensor } from '@lockstep/shared';
+import { loadTensorFlow } from '@lockstep/tensorflow';
+import { toStoredRun } from '../../packages/coordinator/src/commands/trained/stored-run.ts';
+import { tensorsOf } from '../../packages/outputs/src/common/onnx/inputs.ts';
+import type { StoredRun } from '../../packages/outputs/src/common/stored-run.ts';
+import { functionsOf } from '../../packages/outputs/src/export/onnx/functions.ts';
+import { openNetworks } from '../../packages/outputs/src/predict/load-networks.ts';
+import { createCompute } from '../../packages/worker/src/compute/compute.ts';
+import { planBuiltIn } from '../support/built-in-step.ts';
+import { busyWeights, relativeDistance, wasm } from '../support/numerics.ts';
+import { gpt2s } from '../support/recipe-files.ts';
+
+const tf = await loadTensorFlow({ backend: 'wasm' });
+/** Three samples are padded to four. */
+const sizes = { batch: 3, length: 5, length2: 4, length3: 4, length4: 4, height: 2, width: 3 };
+
+/** A run with made-up weights. */
+async function storedRunOf(t: TestContext, name: string): Promise<StoredRun> {
+  const prepared = await planBuiltIn(t, name);
+  const { recipe, plan } = prepared;
+  const compute = await createCompute({ backend: await wasm(), recipe, run: plan.run });
+  compute.dispose();
+  const networks = Object.entries(compute.manifests).map(([network, manifest], index) => ({
+    name: network,
+    manifest,
+    weights: busyWeights(manifest, index),
+    state: manifest.state && initialFlat(manifest.state, plan.run.seed, index),
+    optimizer: { slots: {} },
+  }));
+  const checkpoint = { runId: name, backend: 'jit', cursor: { step: 0 }, networks };
+  return toStoredRun({ path: '', options: {}, prepared, checkpoint } as never);
+}
+
+const floatsOf = (tensor: Tensor): Float32Array => Float32Array.from(tensor.dataSync());
+
+describe('compiled inference', () => {
+  for (const name of recipeNames.filter((each) => !gpt2s.includes(each)))
+    test(`${name} computes as it does uncompiled, in any batch`, async (t) => {
+      const run = await storedRunOf(t, name);
+      const { withNetworks, compile, models, dispose } = openNetworks(tf, run);
+      t.after(dispose);
+      const functions = await withNetworks((networks) =>
+        functionsOf(tf, run, networks, models, (each) => each),
+      );
+      assert.ok(functions.length > 0);
+      for (const { inputs, run: compute } of functions) {
+        const eager = (given: Record<string, Tensor>): Tensor[] => Object.values(compute(given));
+        const compiled = compile((_, given) => eager(given));
+        await withNetworks(() =>
+          tf.tidy(() => {
+            const given = tensorsOf(tf, inputs, sizes);
+            const last = Object.fromEntries(
+              Object.entries(given).map(([key, each]) => [key, tf.slice(each, 2, 1)]),
+            );
+            const wanted = eager(given);
+            const alone = compiled(last);
+            compiled(given).forEach((found, index) => {
+              assert.deepEqual(found.shape, wanted[index]!.shape);
+              const distance = relativeDistance(floatsOf(found), floatsOf(wanted[index]!));
+              assert.ok(distance < 1e-4, `the result ${index} is off by ${distance}`);
+              assert.deepEqual(floatsOf(tf.slice(found, 2, 1)), floatsOf(alone[index]!));
+            });
+          }),
+        );
+      }
+    });
+});
