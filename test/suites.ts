@@ -75,6 +75,7 @@ export const sideFeatures: readonly string[] = [
   'packages/shared/src/protocol/transport/curve.test.ts',
   'packages/tensorflow/src/repairs/gradients.isolated.test.ts',
   'packages/tensorflow/src/wasm/kernel-calls.wasm.test.ts',
+  'packages/tensorflow/src/load/inference.isolated.test.ts',
   'packages/tensorflow/src/load/load-tensorflow.test.ts',
   'packages/tensorflow/src/wasm/wasm.wasm.test.ts',
   'packages/tensorflow/src/native/binding/',

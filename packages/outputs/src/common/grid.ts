@@ -38,6 +38,8 @@ const encoding = {
  * milliseconds.
  */
 const smallBytes = 2 ** 19;
+/** zlib's level for a larger grid. The highest takes several times as long, to save a little. */
+const largeLevel = 2;
 
 /**
  * Returns the shape in which samples are drawn. If the recipe's is flat, such as [784], it is that
@@ -78,18 +80,16 @@ export async function encodeGrid(images: Float32Array, options: GridOptions): Pr
   const rows = Math.ceil(count / columns);
   const colorType = colorTypes[channels];
   const settings = { ...encoding, colorType, inputColorType: colorType };
-  const image = new PNG({
-    ...settings,
+  const image = {
     width: columns * (width * scale + gutter) + gutter,
     height: rows * (height * scale + gutter) + gutter,
-  });
-  // pngjs allocates four bytes per pixel; this input has one per channel.
-  image.data = Buffer.alloc(image.width * image.height * channels, groundLevel);
+  };
+  const data = Buffer.alloc(image.width * image.height * channels, groundLevel);
   let drawnBytes = 0;
   for (let index = 0; index < count; index += 1) {
     const top = gutter + Math.floor(index / columns) * (height * scale + gutter);
     const left = gutter + (index % columns) * (width * scale + gutter);
-    const target = image.data.subarray((top * image.width + left) * channels);
+    const target = data.subarray((top * image.width + left) * channels);
     draw(
       images.subarray(index * values, (index + 1) * values),
       { ...options, scale },
@@ -101,10 +101,12 @@ export async function encodeGrid(images: Float32Array, options: GridOptions): Pr
     drawnBytes = 0;
     await setImmediate();
   }
-  if (image.data.length <= smallBytes) return PNG.sync.write(image, settings);
+  if (data.length <= smallBytes) return PNG.sync.write({ ...image, data } as PNG, settings);
+  // Given a size, pngjs would allocate four bytes per pixel; this input has one per channel.
+  const stream = Object.assign(new PNG({ ...settings, deflateLevel: largeLevel }), image, { data });
   const parts: Buffer[] = [];
-  image.on('data', (part: Buffer) => parts.push(part));
-  await once(image.pack(), 'end');
+  stream.on('data', (part: Buffer) => parts.push(part));
+  await once(stream.pack(), 'end');
   return Buffer.concat(parts);
 }
 
@@ -120,16 +122,17 @@ function draw(
 ): void {
   const [height, width, channels = 1] = shape;
   const [black, white] = range;
-  for (let y = 0; y < height * scale; y += 1) {
-    for (let x = 0; x < width * scale; x += 1) {
+  const rowBytes = width * scale * channels;
+  for (let y = 0, from = 0; y < height; y += 1) {
+    const start = y * scale * stride * channels;
+    for (let x = 0; x < width; x += 1)
       for (let channel = 0; channel < channels; channel += 1) {
-        const value =
-          image[(Math.floor(y / scale) * width + Math.floor(x / scale)) * channels + channel]!;
-        target[(y * stride + x) * channels + channel] = toPixelByte(
-          (value - black) / (white - black),
-        );
+        const level = toPixelByte((image[from++]! - black) / (white - black));
+        for (let copy = 0; copy < scale; copy += 1)
+          target[start + (x * scale + copy) * channels + channel] = level;
       }
-    }
+    for (let copy = 1; copy < scale; copy += 1)
+      target.copyWithin(start + copy * stride * channels, start, start + rowBytes);
   }
 }
 

@@ -35,7 +35,7 @@ export interface ResNet {
 
 /**
  * The most images of the model, and of the data, whose features are computed. Each takes a core
- * some 20 ms.
+ * some 10 ms.
  */
 export const mostFeatureImages = 1000;
 /**
@@ -48,7 +48,7 @@ export const fewestFeatureImages = 4;
  * can be compared.
  */
 const side = 128;
-const batchSize = 16;
+const batchSize = 32;
 
 /**
  * Finds or downloads a ResNet that is none of the model's `bases`: that of `--features`, or a default.

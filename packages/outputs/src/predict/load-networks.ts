@@ -12,7 +12,7 @@ import {
   type Tensor,
   type Tf,
 } from '@lockstep/shared';
-import { compileInference, type Inference } from '@lockstep/tensorflow';
+import { compileInference, type Inference, prepareInference } from '@lockstep/tensorflow';
 import { modelFrom } from './load-model.ts';
 import type { StoredRun } from '../common/stored-run.ts';
 
@@ -46,6 +46,7 @@ export function openNetworks(tf: Tf, run: StoredRun): LoadedNetworks {
   const models = new Map<string, LayersModel>();
   const bases = new Map<string, ReturnType<typeof plainBase>>();
   async function load(name: string): Promise<Apply | Base> {
+    await prepareInference(tf);
     if (baseNames.includes(name)) {
       const weights = await readBaseWeights(name, settings.bases![name]!, specs[name]);
       return bases.set(name, plainBase(tf, weights)).get(name)!;

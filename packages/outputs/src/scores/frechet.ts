@@ -6,6 +6,7 @@
  */
 import { EigenvalueDecomposition, Matrix } from 'ml-matrix';
 import type { Rows } from './distances.ts';
+import { squaredNorm, sumOfSingularValues } from './singular-values.ts';
 
 /** The means of a table's columns, and its rows without them. */
 interface CentredTable {
@@ -26,25 +27,20 @@ export function frechetDistance(a: Rows, b: Rows): number {
 }
 
 /**
- * Computes the Frechet distance with other last digits, and much faster where a set has fewer rows
- * than columns. With the centred rows X and Y, the trace of the root is the sum of the singular
- * values of X Y^T, which is then smaller than the covariances.
+ * Computes the Frechet distance with other last digits, and much faster for hundreds of columns. With
+ * the centred rows X and Y, each divided by the root of their number less one, a covariance is X^T X,
+ * and the trace of the root is the sum of the singular values of X Y^T.
  */
 export function wideFrechetDistance(a: Rows, b: Rows): number {
-  if (Math.min(a.count, b.count) >= a.width) return frechetDistance(a, b);
-  const [fewer, more] = (a.count <= b.count ? [a, b] : [b, a]).map(centre) as [
-    CentredTable,
-    CentredTable,
-  ];
-  const x = fewer.centred;
-  const y = more.centred;
-  const products = y.mmul(x.transpose()).div(Math.sqrt((x.rows - 1) * (y.rows - 1)));
-  const variance = (centred: Matrix): number => centred.norm('frobenius') ** 2 / (centred.rows - 1);
+  const [first, second] = [centre(a), centre(b)];
+  const [x, y] = [first, second].map(({ centred }) =>
+    centred
+      .div(Math.sqrt(centred.rows - 1))
+      .to2DArray()
+      .map((row) => Float64Array.from(row)),
+  ) as [Float64Array[], Float64Array[]];
   return (
-    betweenMeans(fewer, more) +
-    variance(x) +
-    variance(y) -
-    2 * sumOfRoots(products.transposeMultiply(products))
+    betweenMeans(first, second) + squaredNorm(x) + squaredNorm(y) - 2 * sumOfSingularValues(x, y)
   );
 }
 

@@ -87,6 +87,27 @@ describe('sample scores', () => {
       assert.ok(Math.abs(found - reference.wideFrechet) < 1e-6);
   });
 
+  test('the Frechet distance for many features equals the plain one', () => {
+    /** With a constant column, and one that repeats another. */
+    const degenerate = ({ values, width }: Rows): Rows =>
+      asRows(
+        values.map((value, at) => [0.5, value, values[at - 1]!][at % width] ?? value),
+        width,
+      );
+    const constant = map(numbers(1, 30, 12), () => 2);
+    for (const [a, b] of [
+      [numbers(4, 60, 21), numbers(5, 45, 21)],
+      [numbers(4, 7, 21), numbers(5, 45, 21)],
+      [numbers(4, 2, 1), numbers(5, 3, 1)],
+      [degenerate(numbers(4, 40, 12)), numbers(5, 50, 12)],
+      [degenerate(numbers(4, 40, 12)), degenerate(numbers(4, 40, 12))],
+      [constant, numbers(5, 50, 12)],
+    ] as const)
+      assert.ok(Math.abs(wideFrechetDistance(a, b) - frechetDistance(a, b)) < 1e-6);
+    const broken = map(numbers(1, 30, 12), () => NaN);
+    assert.ok(Number.isNaN(wideFrechetDistance(broken, constant)));
+  });
+
   test('kernel distance is the unbiased estimate with the kernel of scikit-learn', async () => {
     const others = map(numbers(5, 130, 6), (value) => value * 0.7 + 0.2);
     assert.ok(

@@ -2,11 +2,13 @@
  * Files and directories that are either whole or absent, and disk errors as sentences. The names of
  * unfinished ones begin with `.tmp-`.
  */
+import { writeFileSync } from 'node:fs';
 import { type FileHandle, mkdir, open, readdir, rm, stat } from 'node:fs/promises';
 import { basename, dirname, join, resolve } from 'node:path';
+import { setImmediate } from 'node:timers/promises';
 import { type Clock, systemClock } from '../program/clock.ts';
 import { LockstepError } from '../program/errors.ts';
-import { isHeldRename, renamePatiently } from '../program/rename.ts';
+import { isHeldRename, renamePatiently, renamePatientlySync } from '../program/rename.ts';
 import { system, unixAdvice } from '../program/system.ts';
 
 export const temporaryPrefix = '.tmp-';
@@ -168,6 +170,22 @@ export async function writeFileAtomically(
     await sync(temporary);
     await renamePatiently(temporary, path);
     await syncDirectory(dirname(path));
+  });
+}
+
+/**
+ * As `writeFileAtomically`, but a power loss may damage the file. For thousands of small files that
+ * can be made again: flushing each, or handing it to another thread, takes longer than making it.
+ */
+export async function writeFileUnflushed(
+  path: string,
+  content: Uint8Array | string,
+): Promise<void> {
+  await throughTemporary(path, async (temporary) => {
+    writeFileSync(temporary, content);
+    renamePatientlySync(temporary, path);
+    // Lets the event loop handle signals.
+    await setImmediate();
   });
 }
 

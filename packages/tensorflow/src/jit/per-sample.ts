@@ -1,6 +1,6 @@
 /**
  * Traces a function for one sample, and compiles that trace for batches, as `jax.vmap` does. Every
- * choice that rounds, such as a convolution's algorithm, is thus made for one sample. So a sample has
+ * choice that rounds, such as a convolution's algorithm, is thus made only once. So a sample has
  * the same bits in any batch, and a batch can be cut and padded to the few sizes that are compiled.
  */
 import { batch, createGraph, createKernelCache, type Graph, reshape } from '@lockstep/compiler';
@@ -26,13 +26,19 @@ export interface TracedSample {
   readonly close: () => void;
 }
 
+/**
+ * Convolutions get the algorithm that is fastest for so many samples. With more, one sample would wait
+ * long for Winograd's transform of large filters.
+ */
+const assumedSamples = 4;
+
 /** Returns the function that traces. That throws if it cannot. `tf` must compute with `wasm`. */
 export function openSampleTracer(tf: Tf, threads: number) {
   const { calls, target } = findProcessor();
   const heap = openHeap(tf, calls);
   const cache = createKernelCache();
   const engine = { tf, heap, target, threads, cache, ...readDebugging(), isProfiled: false };
-  const translateKernel = createKernelTranslator(tf);
+  const translateKernel = createKernelTranslator(tf, assumedSamples);
   const { watch, withPlaceholders } = createTracer(tf, heap, translateKernel);
   const backend = heap.backend as unknown as Recorder<TracedCall>['backend'];
 
@@ -64,14 +70,20 @@ export function openSampleTracer(tf: Tf, threads: number) {
   };
 }
 
-/** The most samples of a plan, and the most elements of one of its tensors, which should stay in the caches. */
 const mostSamples = 256;
-const mostElements = 2 ** 21;
+/**
+ * The elements of a plan's largest tensor. Few stay in the caches, but large weights are read once for
+ * each batch. So it is about as large as the weights, within these bounds.
+ */
+const [leastElements, mostElements] = [2 ** 20, 2 ** 23];
 /** A kernel that the compiler does not cover is a call of its own for each sample. */
 const mostSamplesWithCalls = 16;
 
+const powerOfTwoFrom = (count: number): number => 1 << (32 - Math.clz32(count - 1));
+
 /** The largest power of two of samples that is computed at once. */
-function largestBatchOf({ nodes }: Graph, inputCount: number): number {
+function largestBatchOf({ nodes }: Graph, inputCount: number, weightCount: number): number {
+  const elements = Math.min(mostElements, Math.max(leastElements, weightCount));
   const ofSample = new Set<object>();
   let most = mostSamples;
   for (const node of nodes) {
@@ -80,9 +92,10 @@ function largestBatchOf({ nodes }: Graph, inputCount: number): number {
     ofSample.add(node);
     if (node.kind === 'external') most = Math.min(most, mostSamplesWithCalls);
     // A view takes no memory.
-    if (node.kind !== 'view') most = Math.min(most, mostElements / elementCount(node.shape));
+    if (node.kind !== 'view') most = Math.min(most, elements / elementCount(node.shape));
   }
-  return 2 ** Math.max(0, Math.floor(Math.log2(most)));
+  // The nearest one.
+  return powerOfTwoFrom(Math.ceil(most / Math.SQRT2));
 }
 
 /** The first `inputCount` inputs of the translation are a sample's, and the others are the weights. */
@@ -97,7 +110,8 @@ function openBatches(
     translation.outputs.map(({ node }) => node),
     translation.program,
   );
-  const largest = largestBatchOf(graph, inputCount);
+  const weightCount = weights.reduce((sum, { size }) => sum + size, 0);
+  const largest = largestBatchOf(graph, inputCount, weightCount);
   /** By their numbers of samples, which are powers of two. */
   const plans = new Map<number, ReturnType<typeof openFunction>>();
   const wanted = new Set<number>();
@@ -116,38 +130,49 @@ function openBatches(
 
   /** A size that is wanted only once, as for the last rows of a file, is not worth compiling. */
   function sizeFor(count: number): number {
-    const size = Math.min(largest, 2 ** Math.ceil(Math.log2(count)));
+    const size = powerOfTwoFrom(count);
     if (wanted.has(size)) return size;
     wanted.add(size);
     const larger = [...plans.keys()].filter((each) => each > size);
     return larger.length === 0 ? size : Math.min(...larger);
   }
 
-  function run(inputs: readonly Tensor[]): Tensor[] {
-    const count = inputs[0]!.shape[0]!;
-    const size = sizeFor(count);
-    const plan = planFor(size);
-    if (size === count) return plan.run([...inputs, ...weights]);
-    const allocate = (shape: readonly number[], dtype: string): Tensor =>
-      tf.engine().makeTensorFromTensorInfo(heap.allocate(shape, dtype));
+  const allocate = (shape: readonly number[], dtype: string): Tensor =>
+    tf.engine().makeTensorFromTensorInfo(heap.allocate(shape, dtype));
+
+  /** Computes `rows` samples from `start` on. The results may have further rows. */
+  function runPortion(inputs: readonly Tensor[], start: number, rows: number): Tensor[] {
+    const size = sizeFor(rows);
+    if (size === rows && rows === inputs[0]!.shape[0])
+      return planFor(size).run([...inputs, ...weights]);
     return tf.tidy(() => {
-      const portion = inputs.map(({ shape, dtype }) => allocate(shape.with(0, size), dtype));
-      const results = translation.outputs.map(({ node, dtype }) =>
-        allocate(node.shape.with(0, count), dtype),
-      );
-      for (let start = 0; start < count; start += size) {
-        const rows = Math.min(size, count - start);
-        inputs.forEach((input, index) => {
-          copyRows(heap, input, start, portion[index]!, 0, rows);
-          // The padding repeats a sample: zeros might lead to an index that is out of range.
-          for (let row = rows; row < size; row += 1)
-            copyRows(heap, input, start, portion[index]!, row, 1);
-        });
-        const found = plan.run([...portion, ...weights]);
-        found.forEach((each, index) => copyRows(heap, each, 0, results[index]!, start, rows));
+      const padded = inputs.map((input) => {
+        const portion = allocate(input.shape.with(0, size), input.dtype);
+        copyRows(heap, input, start, portion, 0, rows);
+        // The padding repeats a sample: zeros might lead to an index that is out of range.
+        for (let row = rows; row < size; row += 1) copyRows(heap, input, start, portion, row, 1);
+        return portion;
+      });
+      return planFor(size).run([...padded, ...weights]);
+    });
+  }
+
+  function run(inputs: readonly Tensor[]): Tensor[] {
+    // A tensor that comes from another backend may move the heap, which a bound plan would miss.
+    inputs.forEach(heap.load);
+    weights.forEach(heap.load);
+    const count = inputs[0]!.shape[0];
+    return tf.tidy(() => {
+      let results: Tensor[] | undefined;
+      for (let start = 0; start < count; start += largest) {
+        const rows = Math.min(largest, count - start);
+        const found = runPortion(inputs, start, rows);
+        if (rows === count && found[0]!.shape[0] === count) return found;
+        results ??= found.map(({ shape, dtype }) => allocate(shape.with(0, count), dtype));
+        found.forEach((each, index) => copyRows(heap, each, 0, results![index]!, start, rows));
         tf.dispose(found);
       }
-      return results;
+      return results!;
     });
   }
 

@@ -113,9 +113,7 @@ export function createTracer(tf: Tf, heap: Heap, translate: TranslateKernel): Tr
       if (keptCount > 0) throw new Error('it keeps a tensor for later calls');
     },
     watch(ran) {
-      // A program that has loaded `wasm` itself lacks it.
-      const attention = findKernel(tf, hiddenKernel, 'wasm');
-      if (attention !== undefined) tf.unregisterKernel(hiddenKernel, 'wasm');
+      const showAttention = hideAttention(tf);
       const { restore, isRunning } = interceptKernels(tf, 'wasm', (kernel, given) =>
         trace(kernel, ran, given),
       );
@@ -125,11 +123,19 @@ export function createTracer(tf: Tf, heap: Heap, translate: TranslateKernel): Tr
         isTracing = false;
         endUniforms();
         restore();
-        if (attention !== undefined) tf.registerKernel(attention);
+        showAttention();
       }
       return { stop, isRunning };
     },
   };
+}
+
+/** Returns the function that undoes it. A program that has loaded `wasm` itself lacks the kernel. */
+function hideAttention(tf: Tf): () => void {
+  const attention = findKernel(tf, hiddenKernel, 'wasm');
+  if (attention === undefined) return () => {};
+  tf.unregisterKernel(hiddenKernel, 'wasm');
+  return () => tf.registerKernel(attention);
 }
 
 const isInBackwardPass = (tf: Tf): boolean =>

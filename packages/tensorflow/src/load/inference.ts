@@ -3,6 +3,7 @@ import { type Tensor, type Tf, usableCores } from '@lockstep/shared';
 import { refuseIfCompilingIsRequired } from '../jit/debug.ts';
 import { type BatchFunction, openSampleTracer, type TracedSample } from '../jit/per-sample.ts';
 import { whyNoJit } from '../jit/runtime/processor.ts';
+import { hasWasm, onWasm, startWasmBeside } from '../wasm/beside.ts';
 import { useRepairs } from './use-repairs.ts';
 
 export interface Inference {
@@ -15,12 +16,33 @@ export interface Inference {
 /** The most shapes of a sample whose code is kept, such as sizes of images. */
 const mostShapes = 8;
 
+/** The most weights that are moved from another backend to `wasm`, which has 4 GiB in all. */
+const mostMovedWeights = 2 ** 28;
+
 const keptEager = new WeakSet<Tf>();
 
-/** For a command, whose `--backend` tells `wasm` from `jit`. */
+/** For a command, whose `--backend` may ask for uncompiled operations. */
 export function allowCompiling(tf: Tf, isAllowed: boolean): void {
   if (isAllowed) keptEager.delete(tf);
   else keptEager.add(tf);
+}
+
+let hasJit: boolean | undefined;
+
+/** Whether `tf` computes on a CPU that runs generated code. */
+export function mayCompile(tf: Tf): boolean {
+  const name = tf.getBackend();
+  const isOnCpu =
+    name === 'tensorflow'
+      ? (tf.backend() as { isUsingGpuDevice?: boolean }).isUsingGpuDevice !== true
+      : name === 'wasm' || name === 'cpu';
+  return isOnCpu && !keptEager.has(tf) && (hasJit ??= whyNoJit() === undefined);
+}
+
+/** Lets `compileInference` compile for a `tf` whose backend is TensorFlow on the CPU, or plain JavaScript. */
+export async function prepareInference(tf: Tf): Promise<void> {
+  await tf.ready();
+  if (mayCompile(tf)) await startWasmBeside(tf);
 }
 
 /**
@@ -28,8 +50,9 @@ export function allowCompiling(tf: Tf, isAllowed: boolean): void {
  * along their first axis, and each sample gets the bits that it gets alone. The tensors of
  * `listWeights` are read where they lie, at each call. Any other tensor that it reads is copied.
  *
- * The function runs eagerly, on the whole batch, if it cannot be traced, or if `tf` computes with
- * another backend than `wasm`. It always has Lockstep's repairs, and leaves `tf` as it was.
+ * The function runs eagerly, on the whole batch, if it cannot be traced, or if `tf` computes on a
+ * GPU. It always has Lockstep's repairs, and leaves `tf` as it was. Await `prepareInference` first,
+ * unless the backend is `wasm`.
  */
 export function compileInference(
   tf: Tf,
@@ -39,7 +62,6 @@ export function compileInference(
   /** By the shapes of a sample, from the least recently used on. A text says why it has no trace. */
   const traces = new Map<string, TracedSample | string>();
   let trace: ReturnType<typeof openSampleTracer> | undefined;
-  let hasJit: boolean | undefined;
 
   const eager: BatchFunction = (inputs) => {
     const restore = useRepairs(tf);
@@ -52,9 +74,14 @@ export function compileInference(
   };
 
   function traceOrExplain(inputs: Parameters<BatchFunction>[0]): TracedSample | string {
-    trace ??= openSampleTracer(tf, usableCores());
+    const weights = listWeights();
+    const weightCount = weights.reduce((sum, { size }) => sum + size, 0);
+    if (tf.getBackend() !== 'wasm' && weightCount > mostMovedWeights)
+      return 'its weights are too large for the memory of wasm';
     try {
-      return trace(eager, inputs, listWeights());
+      return onWasm(tf, () =>
+        (trace ??= openSampleTracer(tf, usableCores()))(eager, inputs, weights),
+      );
     } catch (error) {
       // If the function itself is wrong, its eager run throws the same error.
       return error instanceof Error ? error.message : String(error);
@@ -75,19 +102,14 @@ export function compileInference(
 
   return {
     run(inputs) {
-      const isCompiled =
-        tf.getBackend() === 'wasm' &&
-        !keptEager.has(tf) &&
-        (hasJit ??= whyNoJit() === undefined) &&
-        isBatch(Object.values(inputs));
-      if (!isCompiled) return eager(inputs);
+      if (!mayCompile(tf) || !hasWasm(tf) || !isBatch(Object.values(inputs))) return eager(inputs);
       const key = Object.entries(inputs)
         .map(([name, { dtype, shape }]) => `${name} ${dtype} ${shape.slice(1).join()}`)
         .join(';');
       const traced = traces.get(key) ?? traceOrExplain(inputs);
       if (typeof traced === 'object') {
         remember(key, traced);
-        return traced.run(inputs);
+        return onWasm(tf, () => traced.run(inputs));
       }
       const results = eager(inputs);
       // A function that fails eagerly too is traced again: it may have lacked a network.

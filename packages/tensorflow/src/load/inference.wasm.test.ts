@@ -26,7 +26,7 @@ function compile(t: TestContext, tf: Tf, compute: BatchFunction, weights: Tensor
 describe('compileInference', () => {
   test('a sample has the same bits in batches of any size, at any place', async (t) => {
     const tf = await start(t);
-    // Training takes Winograd's algorithm for many such images, and not for one.
+    // Training takes Winograd's algorithm for many such images, and not for few.
     const filter = draw(tf, [3, 3, 64, 64], 2) as Tensor4D;
     const convolve: BatchFunction = ({ x }) => [tf.conv2d(x as Tensor4D, filter, 1, 'same')];
     const run = compile(t, tf, convolve, [filter]);
@@ -115,13 +115,5 @@ describe('compileInference', () => {
     assert.deepEqual([isTraced(20), isTraced(1)], [false, true]);
     dispose();
     assert.deepEqual([tf.memory().numTensors, tf.backend().numDataIds()], before);
-  });
-
-  test('keeps the backend of the program', async (t) => {
-    const tf = await start(t);
-    await tf.setBackend('cpu');
-    t.after(() => tf.setBackend('wasm'));
-    assert.deepEqual(compile(t, tf, ({ x }) => [tf.neg(x!)])(tf.tensor([1, 2])), [-1, -2]);
-    assert.equal(tf.getBackend(), 'cpu');
   });
 });

@@ -33,13 +33,17 @@ export async function loadWasm(): Promise<Backend> {
   };
 }
 
+/** Makes the backend known to TF.js, without starting it. */
+export function registerWasm(): void {
+  const wasm = require(packageName) as typeof TensorFlowWasm;
+  // By default TF.js looks beside the calling script, which may be a bundle or in another package.
+  wasm.setWasmPaths(`${path.dirname(require.resolve(packageName))}${path.sep}`);
+}
+
 async function startWasm(): Promise<Tf> {
   try {
     const tf = require('@tensorflow/tfjs') as Tf;
-    const wasm = require(packageName) as typeof TensorFlowWasm;
-    // By default TF.js looks beside the calling script, which may be a bundle or in another
-    // package.
-    wasm.setWasmPaths(`${path.dirname(require.resolve(packageName))}${path.sep}`);
+    registerWasm();
     if ((await tf.env().getAsync('WASM_HAS_SIMD_SUPPORT')) !== true)
       throw new Error('this JavaScript engine does not support WebAssembly SIMD');
     if (!(await withoutListeners(() => tf.setBackend('wasm'))))
@@ -70,7 +74,7 @@ function whyNoMemory(): LockstepError | undefined {
  * Removes the process listeners that `start` adds: Emscripten's would print 60 kB, a file of one
  * line, before any uncaught error.
  */
-async function withoutListeners<T>(start: () => Promise<T>): Promise<T> {
+export async function withoutListeners<T>(start: () => Promise<T>): Promise<T> {
   const events = ['uncaughtException', 'unhandledRejection'] as const;
   const before = events.flatMap((event) => process.rawListeners(event));
   try {

@@ -69,14 +69,19 @@ export type Decide = (cheapest: Algorithm) => Algorithm;
 
 const indirect = { 'shift-add': convolveByShifting, winograd: convolveByWinograd };
 
+/** `batchFactor`: the choice is made for so many times the batch, so that batches of several sizes round alike. */
 export function chooseConvolutions(
   decide: Decide = (cheapest) => cheapest,
   direct = directConvolutions(skipPadding),
+  batchFactor = 1,
 ): Convolutions {
+  const enlarged = (sizes: Sizes): Sizes => ({ ...sizes, batch: batchFactor * sizes.batch });
   // For the gradient of an image whose padding is as long as the window, any algorithm but the direct
   // one would shift the result.
   const choose = (given: Sizes, sizes = given): Algorithm =>
-    sizes.slides.some(({ before }) => before < 0) ? 'direct' : decide(findCheapest(given, sizes));
+    sizes.slides.some(({ before }) => before < 0)
+      ? 'direct'
+      : decide(findCheapest(enlarged(given), enlarged(sizes)));
   return {
     convolve(x, filter, slides) {
       const algorithm = choose(sizesOf(x, filter.shape.at(-1)!, slides));

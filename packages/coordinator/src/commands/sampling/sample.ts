@@ -8,7 +8,7 @@ import {
   type OptionTable,
   systemErrorCode,
   whole,
-  writeFileAtomically,
+  writeFileUnflushed,
 } from '@lockstep/shared';
 import { readCommandFlags, samplingTable, withTrained } from '../trained/with-trained.ts';
 
@@ -73,7 +73,7 @@ export async function sample(argv: readonly string[]): Promise<number> {
     });
     // The default folder is Lockstep's own, and needs no record of what it wrote there.
     const write =
-      options.to === undefined ? writeFileAtomically : openResultFiles({ flag: '--to', log }).write;
+      options.to === undefined ? writeFileUnflushed : openResultFiles({ flag: '--to', log }).write;
     const { values, backend } = await model.generate({ sampleSeed: seed, ...request });
     for await (const [name, content] of files(values)) await write(join(directory, name), content);
     log.info(

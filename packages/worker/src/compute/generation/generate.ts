@@ -27,6 +27,7 @@ import {
   vocabularyOf,
   writeTexts,
 } from '@lockstep/models/core';
+import { compileInference } from '@lockstep/tensorflow';
 import { inferencePass } from '../../networks/pass.ts';
 import type { Compute } from '../compute-interface.ts';
 import type { ComputeContext } from '../compute-context.ts';
@@ -38,7 +39,13 @@ import { blendNoise } from './noise-path.ts';
  * Creates the function that generates images. The recipe's `generate` gets whole grids, one at a
  * time: no more memory than in training.
  */
-export function createGenerate({ recipe, runner, held, run }: ComputeContext): Compute['generate'] {
+export function createGenerate({
+  backend,
+  recipe,
+  runner,
+  held,
+  run,
+}: ComputeContext): Compute['generate'] {
   const names = Object.keys(recipe.inputs);
   const portion = gridPictures(recipe);
   return ({
@@ -70,9 +77,11 @@ export function createGenerate({ recipe, runner, held, run }: ComputeContext): C
               recipe.inputs[name]!.distribution,
             );
         const inputs = { ...rows, ...conditionRows(recipe, start, count, pictureClass) };
+        // An image of the last, smaller portion gets the bits that it has in a whole one.
+        const batchFactor = backend.compilingChangesBits === true ? portion / count : 1;
         const drawn = await (input?.call === 'edit'
-          ? runner.edit(count, weights, inputs, input.samples, input.strength)
-          : runner.generate(count, weights, inputs));
+          ? runner.edit(count, weights, inputs, input.samples, input.strength, batchFactor)
+          : runner.generate(count, weights, inputs, batchFactor));
         all.set(drawn, start * length);
         free(drawn);
         await onProgress?.((start + count) / total);
@@ -120,9 +129,10 @@ export function createWrite(context: ComputeContext): Compute['generate'] {
         const growing = createGrowingTexts(tf, recipe, () =>
           applyAll(networks, weights, inferencePass),
         );
+        const full = openFullTexts(context, weights);
         const next =
           accelerator === undefined || recipe.bases !== undefined
-            ? growing.next
+            ? full.besides(growing.next)
             : logitsInGraph(context, weights);
         let written = 0;
         try {
@@ -138,10 +148,47 @@ export function createWrite(context: ComputeContext): Compute['generate'] {
           }
         } finally {
           growing.dispose();
+          full.dispose();
         }
       }
       return all;
     });
+}
+
+/**
+ * Once a text fills the context, each token moves all others, and no KV cache helps. On `jit`, such
+ * texts are compiled. Previews are not: they are short, and share the cores with other workers.
+ */
+function openFullTexts(
+  { backend, recipe, networks, run }: ComputeContext,
+  weights: WeightsByNetwork,
+) {
+  const { tf } = backend;
+  const { context, stride = 1 } = textGenerator(recipe)!;
+  const isCompiled =
+    run.generatesOnly === true &&
+    backend.compilingChangesBits === true &&
+    recipe.bases === undefined &&
+    stride === 1;
+  const compiled = compileInference(
+    tf,
+    ({ tokens }) => {
+      const logits = logitsOf(tf, recipe, applyAll(networks, weights, inferencePass), tokens!);
+      return [tf.slice(logits, [0, context - 1], [-1, 1])];
+    },
+    () => Object.values(weights).flat(),
+  );
+  return {
+    /** `growing` computes the texts that are not full. */
+    besides:
+      (growing: NextLogits): NextLogits =>
+      (tokens, count, position) => {
+        if (!isCompiled || position < context - 1) return growing(tokens, count, position);
+        const given = (): Tensor => tf.tensor2d(tokens, [count, context], 'int32');
+        return readAndDispose(tf.tidy(() => compiled.run({ tokens: given() })[0]!));
+      },
+    dispose: compiled.dispose,
+  };
 }
 
 /**

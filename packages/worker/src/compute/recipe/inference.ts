@@ -5,7 +5,7 @@
  */
 import { hasStashed } from '@lockstep/models/core';
 import type { Apply, Tensor } from '@lockstep/shared';
-import type { Accelerator, Backend, PhaseInputs, Replayed } from '@lockstep/tensorflow';
+import type { Backend, PhaseInputs, Replayed } from '@lockstep/tensorflow';
 import type { Network, Weights } from '../../networks/networks.ts';
 import { inferencePass } from '../../networks/pass.ts';
 import type { Networks, WeightsByNetwork } from './recipe-functions.ts';
@@ -23,22 +23,25 @@ export function createInference(backend: Backend, networks: Networks) {
   const all = Object.entries(networks).map(
     ([name, network]) => [name, inferenceOf(backend, network)] as const,
   );
-  const withWeights = (weights: WeightsByNetwork): Record<string, Apply> =>
-    Object.fromEntries(all.map(([name, { withWeights }]) => [name, withWeights(weights[name]!)]));
+  const withWeights = (weights: WeightsByNetwork, batchFactor: number): Record<string, Apply> =>
+    Object.fromEntries(
+      all.map(([name, { withWeights }]) => [name, withWeights(weights[name]!, batchFactor)]),
+    );
   const graphs = new Map<string, Replayed & { names: string[] }>();
   const inGraph = (
-    compile: Accelerator['compile'],
+    compile: NonNullable<Backend['replay']>,
     key: string,
     call: Call,
     given: PhaseInputs,
+    batchFactor: number,
   ): Tensors => {
     const graph = graphs.get(key) ?? {
       names: [],
       ...compile(({ weights, inputs }) => {
-        const results = call(withWeights(weights), inputs);
+        const results = call(withWeights(weights, batchFactor), inputs);
         graphs.get(key)!.names = Object.keys(results);
         return Object.values(results);
-      }),
+      }, batchFactor),
     };
     graphs.set(key, graph);
     return Object.fromEntries(
@@ -49,6 +52,7 @@ export function createInference(backend: Backend, networks: Networks) {
     /**
      * Calls a function with the networks, and reads its results. Calls with the same `key` must
      * compute the same from their tensors. `isRepeated`: whether many such calls follow.
+     * `batchFactor`: as in `Backend.replay`.
      */
     async run(
       key: string,
@@ -56,6 +60,7 @@ export function createInference(backend: Backend, networks: Networks) {
       inputsOf: () => Tensors,
       call: Call,
       isRepeated = false,
+      batchFactor = 1,
     ): Promise<Record<string, Float32Array>> {
       const compile =
         accelerator?.compile ?? (compiles(isRepeated) ? backend.compileEvaluation : undefined);
@@ -63,8 +68,8 @@ export function createInference(backend: Backend, networks: Networks) {
         const inputs = inputsOf();
         const found =
           compile === undefined
-            ? call(withWeights(weights), inputs)
-            : inGraph(compile, key, call, { weights, inputs });
+            ? call(withWeights(weights, batchFactor), inputs)
+            : inGraph(compile, key, call, { weights, inputs }, batchFactor);
         // Clones, since one of them may be a parameter, which is still needed.
         return Object.fromEntries(
           Object.entries(found).map(([name, each]) => [name, each.clone()]),
@@ -84,27 +89,30 @@ function inferenceOf({ tf, replay, compilingChangesBits }: Backend, network: Net
   // Recording a network that is called once would cost more than it saves.
   let staysEager = compilingChangesBits !== true;
   let hasSeveralOutputs = false;
-  const replayed = replay?.(({ weights, inputs }) => {
+  const eager: Replayed['run'] = ({ weights, inputs }) => {
     const outputs = network.withWeights(
       weights['network']!,
       inferencePass,
     )(...Object.values(inputs)) as Tensor | Tensor[];
     hasSeveralOutputs = Array.isArray(outputs);
     return [outputs].flat();
-  });
+  };
+  /** By their `batchFactor`. */
+  const replays = new Map<number, Replayed>();
   // A replayed network has no gradients, which a recipe may compute here too.
   const isDifferentiated = (): boolean =>
     (tf.engine() as unknown as { isTapeOn(): boolean }).isTapeOn();
   return {
-    withWeights(weights: Weights): Apply {
+    withWeights(weights: Weights, batchFactor: number): Apply {
       const apply = network.withWeights(weights, inferencePass);
-      if (replayed === undefined || network.frozen !== undefined) return apply;
+      if (replay === undefined || network.frozen !== undefined) return apply;
       const call = (...inputs: Tensor[]): unknown => {
         network.checkInputs(inputs);
         const isEager = staysEager || isDifferentiated() || network.layers?.some(hasStashed);
         staysEager = false;
         if (isEager) return apply(...inputs);
-        const outputs = replayed.run({
+        if (!replays.has(batchFactor)) replays.set(batchFactor, replay(eager, batchFactor));
+        const outputs = replays.get(batchFactor)!.run({
           weights: { network: weights },
           inputs: Object.fromEntries(inputs.entries()),
         });
@@ -115,6 +123,6 @@ function inferenceOf({ tf, replay, compilingChangesBits }: Backend, network: Net
         Object.getOwnPropertyDescriptors(apply),
       ) as unknown as Apply;
     },
-    dispose: () => replayed?.close(),
+    dispose: () => replays.forEach(({ close }) => close()),
   };
 }

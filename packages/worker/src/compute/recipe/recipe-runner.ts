@@ -130,14 +130,21 @@ function createSampling(
   return {
     /**
      * Generates images [count, ...shape of `sampleInput`], with values in the range of that
-     * input. Only for a recipe that draws.
+     * input. Only for a recipe that draws. `batchFactor`: as in `Backend.replay`.
      */
-    async generate(count: number, weights: WeightsByNetwork, rows: Rows): Promise<Float32Array> {
+    async generate(
+      count: number,
+      weights: WeightsByNetwork,
+      rows: Rows,
+      batchFactor = 1,
+    ): Promise<Float32Array> {
       const { samples } = await inference.run(
-        `generate ${count} from ${Object.keys(rows).toSorted().join()}`,
+        `generate ${count} x ${batchFactor} from ${Object.keys(rows).toSorted().join()}`,
         weights,
         () => tensors(rows, count),
         (networks, inputs) => ({ samples: runGenerate(model, networks, inputs, count) }),
+        false,
+        batchFactor,
       );
       return samples!;
     },
@@ -151,6 +158,7 @@ function createSampling(
       rows: Rows,
       bytes: Uint8Array,
       strength: number,
+      batchFactor: number,
     ): Promise<Float32Array> {
       const { spec, rowBytes } = imageInput(recipe)!;
       const [height, width] = spec.shape as [number, number];
@@ -168,7 +176,14 @@ function createSampling(
         samples: runGenerate(model, networks, inputs, count, { image: image!, mask, strength }),
       });
       const inputs = () => ({ ...tensors(rows, count), ...source() });
-      const { samples } = await inference.run(`edit ${count} ${strength}`, weights, inputs, call);
+      const { samples } = await inference.run(
+        `edit ${count} ${strength}`,
+        weights,
+        inputs,
+        call,
+        false,
+        batchFactor,
+      );
       return samples!;
     },
   };
