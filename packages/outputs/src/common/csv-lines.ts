@@ -23,10 +23,17 @@ export function csvLine(cells: readonly string[], separator: string): string {
 
 /** Python's `print_row`, which writes a row to standard output as `coordinator predict` does. */
 export const printRowInPython = String.raw`sys.stdout.reconfigure(encoding="utf-8", errors="surrogateescape")
+is_terminal = sys.stdout.isatty()
+formula = re.compile(r"${formula.source}")
+harmless = re.compile(r"${harmless.source}", re.I | re.A)
+needs_quotes = re.compile(r'^$|${needsQuotes.source}')
+
+def csv_cell(text):
+    # Text that a spreadsheet would compute gets an apostrophe.
+    text = "'" + text if formula.match(text) and not harmless.fullmatch(text) else text
+    return '"' + text.replace('"', '""') + '"' if needs_quotes.search(text) else text
 
 def print_row(cells):
-    # Text that a spreadsheet would compute gets an apostrophe, and a terminal gets no control characters.
-    is_formula = lambda text: re.match(r"${formula.source}", text) and not re.fullmatch(r"${harmless.source}", text, re.I | re.A)
-    texts = ("'" + text if is_formula(text) else text for text in map(str, cells))
-    line = ",".join('"' + text.replace('"', '""') + '"' if re.search(r'^$|${needsQuotes.source}', text) else text for text in texts)
-    print(re.sub(r"[\x00-\x08\x0b-\x1f\x7f-\x9f\u202a-\u202e\u2066-\u2069]", "\ufffd", line) if sys.stdout.isatty() else line)`;
+    line = ",".join(map(csv_cell, map(str, cells))) + "\n"
+    # A terminal gets no control characters.
+    sys.stdout.write(re.sub(r"[\x00-\x08\x0b-\x1f\x7f-\x9f\u202a-\u202e\u2066-\u2069]", "\ufffd", line) if is_terminal else line)`;

@@ -70,8 +70,8 @@ ${javascript("'model.onnx'", 'show')}
 </html>
 `;
 
-/** Prints a row of CSV for the outputs of one sample. */
-const answer = `answer = lambda outputs, row: [outputs[0][row], *(each[row].max() for each in outputs[1:])]
+/** Turns a model's outputs into a row of cells for each sample. */
+const answers = `answers = lambda outputs: zip(outputs[0], *(each.max(axis=1) for each in outputs[1:]))
 names = [f"predicted_{session.get_outputs()[0].name}", "probability"][: len(session.get_outputs())]`;
 
 /** Reads an image's file as training does, for the model's input `given`. */
@@ -162,7 +162,7 @@ import numpy, onnxruntime
 from PIL import Image, ImageOps
 
 session = onnxruntime.InferenceSession(pathlib.Path(__file__).parent / "model.onnx")
-${answer}
+${answers}
 (given,) = session.get_inputs()
 
 ${readPixels}
@@ -171,7 +171,7 @@ ${printRowInPython}
 
 print_row(["file", *names])
 for path in sys.argv[1:]:
-    print_row([path, *answer(session.run(None, {given.name: pixels(path)[None]}), 0)])
+    print_row([path, *next(answers(session.run(None, {given.name: pixels(path)[None]})))])
 `;
 
 /** The programs for a model, by the names of their files. */
@@ -181,7 +181,7 @@ export function programsFor(reads: ExportedFunction['reads']): Record<string, st
     'run.mjs': node,
     'index.html': browser,
     ...(reads === 'table'
-      ? tablePrograms(answer)
+      ? tablePrograms(answers)
       : reads && { 'predict.py': { images, translation }[reads] }),
   };
 }

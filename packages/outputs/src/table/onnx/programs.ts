@@ -11,12 +11,12 @@ export function readTableProgram(): string {
   return readFileSync(packageFile('src/table/onnx/read_table.py'), 'utf8');
 }
 
-/** The programs beside a model that reads a table. `answer` prints the outputs of one row. */
-export const tablePrograms = (answer: string): Record<string, string> => ({
+/** The programs beside a model that reads a table. `answers` turns its outputs into rows. */
+export const tablePrograms = (answers: string): Record<string, string> => ({
   'read_table.py': readTableProgram(),
   'predict.py': `# Predicts for the rows of a table, as 'coordinator predict' does. read_table.py beside it reads the cells.
 #   pip install onnxruntime && python predict.py new.csv
-import argparse, json, pathlib, re, sys
+import argparse, gc, json, pathlib, re, sys
 import numpy, onnxruntime
 from read_table import read_inputs
 
@@ -24,9 +24,11 @@ parser = argparse.ArgumentParser()
 parser.add_argument("table")
 parser.add_argument("--encoding", help="of a table that is not UTF-8 and has no byte-order mark, such as windows-1252")
 arguments = parser.parse_args()
+# All rows are kept until the end, and the collector would go through them again and again.
+gc.disable()
 
 session = onnxruntime.InferenceSession(pathlib.Path(__file__).parent / "model.onnx")
-${answer}
+${answers}
 
 ${printRowInPython}
 
@@ -35,7 +37,7 @@ columns = read_inputs(arguments.table, json.loads(metadata["table"]), json.loads
 types = {"tensor(string)": object, "tensor(double)": "float64", "tensor(float)": "float32", "tensor(int32)": "int32"}
 outputs = session.run(None, {each.name: numpy.array(columns[each.name], types[each.type]) for each in session.get_inputs()})
 print_row(names)
-for row in range(len(outputs[0])):
-    print_row(answer(outputs, row))
+for row in answers(outputs):
+    print_row(row)
 `,
 });

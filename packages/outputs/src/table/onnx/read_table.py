@@ -1,29 +1,36 @@
 # Reads a table as Lockstep does, by the schema in the metadata "table" of model.onnx.
 # Parquet needs pyarrow, and workbooks need openpyxl.
-import codecs, datetime, gzip, json, math, re, shlex, sys, unicodedata
+import codecs, datetime, functools, gzip, itertools, json, math, re, shlex, sys, unicodedata
 
 MISSING_NUMBER = re.compile(r"(\?|[-–—]+|\.+|:|n[./]?a\.?|nan|null|none|\\n|<na>|#[^\W\d_]\S*)?", re.I)
 MISSING_WORD = re.compile(r"(\?|#N/A)?")
-normalized = lambda cell: unicodedata.normalize("NFKC", cell)
-match = lambda pattern, text: re.fullmatch(pattern, text, re.I | re.A)
+# For each decimal mark, the numbers that have nothing but a sign and that mark. Most cells are such.
+PLAIN_NUMBER = {mark: re.compile(rf"-?[0-9]{{1,30}}(?:\{mark}[0-9]+)?(?:e-[0-9]+)?") for mark in ".,"}
+normalized = functools.partial(unicodedata.normalize, "NFKC")
+compiled = functools.cache(lambda pattern: re.compile(pattern, re.I | re.A))
+match = lambda pattern, text: compiled(pattern).fullmatch(text)
 
 
 def read_inputs(path, schema, classes, encoding=None):
     """The values of each input: numbers, dates in seconds since 1970, or names of categories."""
     separator, positions, rows = find_table(path, schema, encoding)
-    marks = decimal_marks(rows, separator, schema)
+    columns = dict(enumerate(itertools.zip_longest(*rows, fillvalue="")))
+    marks = decimal_marks(columns, separator, schema)
     inputs = {}
     for (name, column), position in zip(schema["inputs"].items(), positions):
-        cells = [normalized(row[position]) if position < len(row) else "" for row in rows]
+        cells = list(map(normalized, columns.get(position, [""] * len(rows))))
         mark = marks.get(position, ".")
         if column["type"] == "category":
             known = {each.lower(): each for each in classes[name]} | {each: each for each in classes[name]}
-            values, missing = [category_in(column, cell, mark, known) for cell in cells], ""
+            category = functools.cache(lambda cell: category_in(column, cell, mark, known))
+            values, missing = list(map(category, cells)), ""
         else:
             order = date_order(column, cells) if column["type"] == "date" else None
             # A run that stored no columns takes any unit.
             unit_of = lambda cell: column.get("unit") if "columns" in schema else split_unit(cell)[1]
-            values, missing = [number_in(column, cell, mark, order, unit_of(cell)) for cell in cells], math.nan
+            number = functools.cache(lambda cell: number_in(column, cell, mark, order, unit_of(cell)))
+            is_plain = PLAIN_NUMBER[mark].fullmatch
+            values, missing = [float(cell.replace(",", ".")) if not order and is_plain(cell) else number(cell) for cell in cells], math.nan
         unread = [cell for cell, value in zip(cells, values) if value is None]
         read = sum(value is not None and value == value and value != "" for value in values)
         if unread and is_unreadable(unread, read, classes[name] if column["type"] == "category" else None):
@@ -55,7 +62,7 @@ def find_table(path, schema, encoding):
     every = schema.get("columns", [])
     lacking = wanted
     for separator, rows in readings(path, schema, encoding):
-        rows = [row for row in rows if any(cell not in ("", "\x1a") for cell in row)]
+        rows = list(itertools.filterfalse({"", "\x1a"}.issuperset, rows))
         widths = [max(at + 1 for at, cell in enumerate(row) if cell) for row in rows[:100]]
         for at, (row, width) in enumerate(zip(rows, widths)):
             positions = find_columns(wanted, [name or f"column{index + 1}" for index, name in enumerate(row)], every)
@@ -144,6 +151,8 @@ def text_of(path, encoding):
 
 
 def split_rows(text, separator):
+    if separator != " " and '"' not in text:
+        return [list(map(str.strip, line.split(separator))) for line in text[:-1].split("\n")]
     if separator == " ":
         text = text.replace("\t", " ")
     end = re.escape(separator) + "\n"
@@ -217,9 +226,12 @@ def number_in(column, cell, mark, order, unit):
     return number if abs(number) <= 3.4028235e38 else None
 
 
+GAPS = re.compile(r"^\d{1,3}([\s'’]\d{3}(?!\d))+")
+
+
 def digits_of(cell):
     """A number without its sign, and without gaps between thousands."""
-    return re.sub(r"^\d{1,3}([\s'’]\d{3}(?!\d))+", lambda found: re.sub(r"\D", "", found[0]), re.sub("^[−–+-]", "", cell))
+    return GAPS.sub(lambda found: re.sub(r"\D", "", found[0]), cell[1:] if cell.startswith(("−", "–", "+", "-")) else cell)
 
 
 def with_sign(cell):
@@ -260,28 +272,37 @@ def split_unit(cell, known=None):
     return (cell.removesuffix(known).rstrip(), known) if known and cell.endswith(known) else ("", None)
 
 
-def decimal_marks(rows, separator, schema):
+def marks_in(cells):
+    """The decimal marks that some of the cells certainly have."""
+    marks = set()
+    is_known = lambda cell: False
+    for cell in cells:
+        # Most numbers tell nothing new.
+        if ("." in cell or "," in cell) and not is_known(cell) and (mark := mark_in(cell)) in PLAIN_NUMBER:
+            marks.add(mark)
+            is_known = PLAIN_NUMBER[mark].fullmatch
+    return marks
+
+
+def decimal_marks(columns, separator, schema):
     """Each column has the mark of its own numbers, or else of the table's, or else that of training."""
     if separator is None:
         return {}
-    own, with_units = {at: set() for at in range(max(map(len, rows)))}, set()
-    for row in rows:
-        for at, cell in enumerate(row):
-            if "." in cell or "," in cell:
-                own[at] |= {mark_in(cell)} & {".", ","}
-                with_units |= {mark_in(split_unit(cell)[0])} & {".", ","}
+    own = {at: marks_in(cells) for at, cells in columns.items()}
     seen = set().union(*own.values())
     if len(seen) == 1:
         usual = min(seen)
     elif separator != "," or schema.get("separator") == ",":
         usual = "," if any(column.get("decimal") for column in schema["inputs"].values()) else "."
     else:
-        usual = "," if not seen and with_units == {","} else "."
+        with_units = (split_unit(cell)[0] for cells in columns.values() for cell in set(cells) if "." in cell or "," in cell)
+        usual = "," if not seen and marks_in(with_units) == {","} else "."
     return {at: max(marks, default=usual) for at, marks in own.items()}
 
 
 MONTHS = "january february march april may june july august september october november december".split()
 TIME = re.compile(r"(?:^|,? +|T)(\d{1,2}):(\d\d)(?::(\d\d)(?:[.,]\d+)?)? ?([ap]m)? ?(?:Z|UTC|GMT|[+-]\d\d(?::?\d\d)?)?$", re.I | re.A)
+WEEKDAY = re.compile(r"^(mon|tue|wed|thu|fri|sat|sun)[a-z]*,? ", re.I)
 DAYS = [
     r"(?P<y>\d{4})(?P<mark>[-/.])(?P<m>\d{1,2})(?P=mark)(?P<d>\d{1,2})",
     r"(?P<y>(19|20)\d\d)[-/](?P<m>0\d|1[0-2])",
@@ -297,17 +318,19 @@ def date_of(cell, order):
     """The seconds since 1970 of a date, a time, or both, as they are written: time zones are ignored."""
     if len(cell) > 48:
         return None
-    text = re.sub(r"(?i)^(mon|tue|wed|thu|fri|sat|sun)[a-z]*,? ", "", cell)
-    text = re.sub(r"^(\d{8}T\d\d)(\d\d)(\d\d)", r"\1:\2:\3", text)
+    text = WEEKDAY.sub("", cell)
+    if text[8:9] == "T":
+        text = re.sub(r"^(\d{8}T\d\d)(\d\d)(\d\d)", r"\1:\2:\3", text)
     found = TIME.search(text)
     if not found:
         return day_of(text, order)
-    hour, minute, second = (int(part or 0) for part in found.groups()[:3])
+    hour, minute, second = int(found[1]), int(found[2]), int(found[3] or 0)
     hours = hour % 12 + 12 * (found[4].lower() == "pm") if found[4] else hour
     day = day_of(text[: found.start()], order) if found.start() > 0 else 0
     return None if day is None or hour > 24 or minute > 59 else day + (hours * 60 + minute) * 60 + second
 
 
+@functools.cache
 def day_of(text, order):
     parts = next((found.groupdict() for pattern in DAYS if (found := match(pattern, text))), None)
     if parts is None:
@@ -326,6 +349,8 @@ def day_of(text, order):
 
 def date_order(column, cells):
     """Whether the day or the month is first: as the file's own dates tell, or else as in training."""
+    # Dates that begin with their year tell nothing.
+    cells = [cell for cell in cells if not cell[:4].isdigit()]
     both = [(cell, date_of(cell, "dmy"), date_of(cell, "mdy")) for cell in dict.fromkeys(cells)]
     only = {cell: (month is None) - (day is None) for cell, day, month in both}
     lead = sum(only[cell] for cell in cells)
