@@ -272,12 +272,9 @@ const entryPoints = [
   // What a recipe file imports as `lockstep`, there as in Node.
   { in: join(root, 'packages/models/src/recipes/authoring.ts'), out: 'authoring' },
 ];
-const external = [
-  'node:*',
-  ...['shared', 'models', 'data', 'outputs']
-    .flatMap((name) => Object.keys(require(`@lockstep/${name}/package.json`).dependencies))
-    .filter((name) => !/tfjs|tokenizers|@lockstep/.test(name)),
-];
+const external = ['shared', 'models', 'data', 'outputs']
+  .flatMap((name) => Object.keys(require(`@lockstep/${name}/package.json`).dependencies))
+  .filter((name) => !/tfjs|tokenizers|@lockstep/.test(name));
 // Decoders and scores are loaded when they are needed, which is never in a browser.
 const lazyPackages = ['data', 'outputs'].map((name) => join(root, 'packages', name));
 const withoutReaders = {
@@ -289,8 +286,14 @@ const withoutReaders = {
         : undefined,
     ),
 };
+// A file with pure functions may import Node's modules for its others, which fall away.
+const withoutUnusedNode = {
+  name: 'without-unused-node',
+  setup: ({ onResolve }) =>
+    onResolve({ filter: /^node:/ }, () => ({ external: true, sideEffects: false })),
+};
 const drawn = await build({
-  plugins: [withoutReaders],
+  plugins: [withoutReaders, withoutUnusedNode],
   ...settings,
   entryPoints,
   outdir: drawingOut,

@@ -23,20 +23,21 @@ export function refuseForRecipe(sentence: string): never {
   throw new UnfitDataError(sentence);
 }
 
-const reasons: Readonly<Record<string, string>> = {
+/** A function, since the exported page has this file too, and no system to ask for advice. */
+const reasons = (): Readonly<Record<string, string>> => ({
   ENOENT: 'there is no such file',
   ENOTDIR: 'a part of the path is not a directory',
   EACCES: 'this user has no permission to read it',
   EIO: 'the disk reports an input/output error',
   EMFILE: `too many files are open${unixAdvice(' (raise ulimit -n)')}`,
-};
+});
 
 /**
  * Throws the error for a file that the operating system could not read. `flag` names the option
  * that gave the path.
  */
 export function unreadable(path: string, cause: unknown, flag = '--data'): never {
-  const reason = reasons[(cause as NodeJS.ErrnoException).code ?? ''] ?? (cause as Error).message;
+  const reason = reasons()[(cause as NodeJS.ErrnoException).code ?? ''] ?? (cause as Error).message;
   refuseData(
     `${path}: the data cannot be read: ${reason}. Check the path given to ${flag}.`,
     cause,

@@ -48,6 +48,24 @@ export function originOfInput(
   }
 }
 
+/** What a form must know of an input's column, beside the recipe. */
+export type FormColumn = Omit<ModelColumn, 'spec'>;
+
+/** The column of each input. Undefined unless all are columns of a table. */
+export function formColumnsOf(
+  inputs: readonly DataInput[],
+  training: TrainingRequest,
+): FormColumn[] | undefined {
+  if (!inputs.every((input) => 'column' in originOfInput(input, training))) return undefined;
+  return modelColumns(inputs, training.known.schema, training.fields).map(
+    ({ schema, isAssumed, categories }) => ({
+      schema: exportedColumn(schema),
+      isAssumed,
+      categories,
+    }),
+  );
+}
+
 function spellingsOf(column: ModelColumn): Map<string, number> {
   const capitalized = (name: string): string =>
     name.toLowerCase().replaceAll(/(?<!\p{L})\p{L}/gu, (letter) => letter.toUpperCase());

@@ -2,10 +2,11 @@
  * Finds whether the dates of new rows have their day or their month first: they may have been saved
  * in another country than the training rows.
  */
-import { blocksOf, quoted, type Table } from '../rows/table.ts';
+import { blocksOf, quoted } from '../rows/table.ts';
 import { dateOf, type DateOrder, orderByMark } from '../rows/table-dates.ts';
 import { normalized } from '../rows/table-numbers.ts';
 import type { ColumnSchema } from '../specs/table-schema.ts';
+import type { ColumnSource } from './table-columns.ts';
 
 interface Evidence {
   readonly index: number;
@@ -20,7 +21,7 @@ interface Evidence {
  * whose order had to be guessed.
  */
 export async function withDateOrdersOf(
-  table: Table,
+  table: ColumnSource,
   columns: readonly ColumnSchema[],
   indexes: readonly number[],
 ): Promise<{ readonly columns: ColumnSchema[]; readonly warnings: string[] }> {

@@ -3,10 +3,11 @@
  * table decides.
  */
 import { refuseData } from '../common/refuse-data.ts';
-import { blocksOf, type Example, quoted, type Table } from '../rows/table.ts';
+import { blocksOf, type Example, quoted } from '../rows/table.ts';
 import { type DecimalMark, markIn, shortNumberOf, splitUnit } from '../rows/table-numbers.ts';
 import type { ColumnSchema } from '../specs/table-schema.ts';
 import type { Marks } from './column-profile.ts';
+import type { ColumnSource } from './table-columns.ts';
 
 type Examples = Map<DecimalMark | 'both', Example>;
 
@@ -28,7 +29,7 @@ interface FoundMarks {
   readonly withUnits: ReadonlySet<DecimalMark | 'both' | undefined>;
 }
 
-async function findMarks(table: Table): Promise<FoundMarks> {
+async function findMarks(table: ColumnSource): Promise<FoundMarks> {
   const columns = table.names.map((): Examples => new Map());
   const withUnits = new Set<DecimalMark | 'both' | undefined>();
   for await (const block of blocksOf(table))
@@ -50,7 +51,10 @@ async function findMarks(table: Table): Promise<FoundMarks> {
 }
 
 /** Throws `data-invalid` if neither the table nor `fallback` tells the mark. */
-export async function decimalMarksOf(table: Table, fallback?: FallbackMark): Promise<Marks[]> {
+export async function decimalMarksOf(
+  table: ColumnSource,
+  fallback?: FallbackMark,
+): Promise<Marks[]> {
   const { names, separator } = table;
   if (separator === undefined || fallback?.isForced)
     return names.map(() => ({ decimal: (separator && fallback?.mark) || '.', isCertain: true }));
@@ -91,7 +95,7 @@ export async function decimalMarksOf(table: Table, fallback?: FallbackMark): Pro
  * `indexes`: where it has each. `separator`: that of the table that the schema is of.
  */
 export async function withMarksOf(
-  table: Table,
+  table: ColumnSource,
   columns: readonly ColumnSchema[],
   indexes: readonly number[],
   separator?: string,

@@ -15,8 +15,7 @@ import { convertPixels } from '../pixels/read-pixels.ts';
 import { sniffOtherTable, sniffTable } from '../rows/infer-format.ts';
 import { cellOf, type Table } from '../rows/table.ts';
 import type { Row } from '../rows/table-rows.ts';
-import { withDateOrdersOf } from './infer-date-orders.ts';
-import { withMarksOf } from './infer-decimal-marks.ts';
+import { readOtherRows } from './infer-other-rows.ts';
 import { inferFurtherColumns, inferOtherForm, inferPixelColumns } from './infer-pixels.ts';
 import { type ModelColumn, modelColumns, positionsOf, readNewRows, withNames } from './new-rows.ts';
 import { unpackPixels, unpackRow } from './packed-pixels.ts';
@@ -55,21 +54,13 @@ export function rowSource(
       const sniffed = await sniffOtherTable([path], encoding, sheet, schema?.sheet);
       const table = schema === undefined ? sniffed : withNames(sniffed, schema, stored);
       const positions = positionsOf(stored, table.names, path);
-      const marked = await withMarksOf(
+      const { batches, ...found } = await readOtherRows(
         table,
-        stored.map((column) => column.schema),
+        stored,
         positions,
         layout?.separator,
       );
-      const { columns: schemas, warnings } = await withDateOrdersOf(table, marked, positions);
-      const columns = stored.map((column, index) => ({ ...column, schema: schemas[index]! }));
-      const rows = await readNewRows(table, columns, positions);
-      return {
-        ...table,
-        warnings: [...warnings, ...rows.warnings],
-        hasDecimalComma: schemas.some(({ decimal }) => decimal === ','),
-        samples: rows.batches(batchSize),
-      };
+      return { ...table, ...found, samples: batches(batchSize) };
     },
     async *of(values, batchSize) {
       const rows = rowsOfProgram(values, ofPrograms);

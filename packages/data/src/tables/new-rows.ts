@@ -132,10 +132,10 @@ export function positionsOf(
 /** The most columns that the log names as unread. */
 const mostWarnings = 10;
 
-interface NewRows {
+export interface NewRows {
   readonly warnings: readonly string[];
   /** The rows in batches of `size`, with their samples. */
-  batches(size: number): AsyncGenerator<NewSample>;
+  readonly batches: (size: number) => AsyncGenerator<NewSample>;
 }
 
 /**

@@ -3,7 +3,6 @@
  * a trained model take the same way.
  */
 import type { Field } from '../common/dataset.ts';
-import { hashOfContent } from '../common/private-reading.ts';
 import {
   blocksOf,
   type Example,
@@ -133,22 +132,23 @@ export interface TableColumns {
   readonly withoutTarget: Counted | undefined;
   /** Those of them whose target holds digits, but no number that can be read: `<5`, `2k`. */
   readonly withUnreadTarget: Counted | undefined;
-  /** The `hashOfContent` of each row's cells, if it was asked for. */
+  /** The `Extras.hashOf` of each row's cells, if there is one. */
   readonly hashes: Float64Array;
   /** The cells of each column of `Extras.keyed`, for the rows that are read. */
   readonly keys: readonly (readonly string[])[];
 }
 
 interface Extras {
-  readonly isHashed?: boolean;
+  /** It is passed in, since this file also runs in a browser. */
+  readonly hashOf?: ((content: string) => number) | undefined;
   /** The positions of columns whose cells are kept as they are. */
   readonly keyed?: readonly number[];
 }
 
-/** What `readColumns` needs of a table. */
+/** What is needed of a table to read its columns. */
 export type ColumnSource = Pick<
   Table,
-  'path' | 'names' | 'maximumRows' | 'portions' | 'blocks' | 'locationOf'
+  'path' | 'names' | 'separator' | 'maximumRows' | 'portions' | 'blocks' | 'locationOf'
 >;
 
 /** Reads columns into memory. `maximumCategories`: that of the table's schema. */
@@ -156,7 +156,7 @@ export async function readColumns(
   table: ColumnSource,
   wanted: readonly WantedColumn[],
   maximumCategories?: number,
-  { isHashed = false, keyed = [] }: Extras = {},
+  { hashOf, keyed = [] }: Extras = {},
 ): Promise<TableColumns> {
   const rows = Math.min(table.maximumRows, Math.floor(maximumCells / table.names.length));
   const readers = wanted.map((column) =>
@@ -166,7 +166,7 @@ export async function readColumns(
   );
   const target = wanted.find(({ schema }) => schema.role === 'target');
   const lines = new Uint32Array(rows);
-  const hashes = new Float64Array(isHashed ? rows : 0);
+  const hashes = new Float64Array(hashOf === undefined ? 0 : rows);
   const keys = keyed.map((): string[] => []);
   let count = 0;
   let withoutTarget: Counted | undefined;
@@ -189,9 +189,9 @@ export async function readColumns(
     if (count + length > rows) refuseLargeTable(table.path);
     const cells = wanted.map(({ index }) => block.cellsOf(index));
     readers.forEach((reader, column) => reader.add(count, cells[column]!, block.lines));
-    if (isHashed)
+    if (hashOf !== undefined)
       for (let row = 0; row < length; row += 1)
-        hashes[count + row] = hashOfContent(JSON.stringify(cells.map((column) => column[row])));
+        hashes[count + row] = hashOf(JSON.stringify(cells.map((column) => column[row])));
     keyed.forEach((index, key) => keys[key]!.push(...block.cellsOf(index)));
     lines.set(block.lines, count);
     count += length;

@@ -9,6 +9,7 @@ import { type Column, columnInMemory, fileDataset } from '../common/file-dataset
 import { identityOf } from '../common/file-identity.ts';
 import { decisionOnGroups, noGroups } from '../common/groups.ts';
 import { cacheLatest } from '../common/latest.ts';
+import { hashOfContent } from '../common/private-reading.ts';
 import { refuseData } from '../common/refuse-data.ts';
 import type { Decision } from '../common/understanding.ts';
 import { readTable } from '../rows/read-table.ts';
@@ -168,7 +169,7 @@ async function readContent(
   if (schema.columns.length !== whole.names.length) refuseChangedTable(whole.path);
   const table = withoutLine(whole, totals?.isLeftOut ? totals.line : undefined);
   const keyed = groupColumn === undefined ? timeColumnsOf(spec) : [groupColumn];
-  const extras = { isHashed, keyed };
+  const extras = { hashOf: isHashed ? hashOfContent : undefined, keyed };
   const read = await readColumns(table, wantedIn(schema), schema.maximumCategories, extras);
   return {
     read,

@@ -30,7 +30,7 @@ import { exportBases } from './export-bases.ts';
 import { exportClassifier } from './export-classifier.ts';
 import { fillDirectory } from './export-directory.ts';
 import { classesFile, describeClasses, encodeClasses, explainClasses } from './exported-classes.ts';
-import { exportedTableOf } from './exported-table.ts';
+import { exportedTableOf, formOf } from './exported-table.ts';
 import { hasStockLayers, loadingLine, networksModule } from './loading-line.ts';
 import { packageFile } from '../common/package-file.ts';
 
@@ -81,6 +81,7 @@ async function writeExport(
     ...bases,
     ...classifier,
     ...(!needsBases && (await translationOf(tf, run))),
+    ...formOf(run),
     ...(await textsOf(directory, run)),
     table: exportedTableOf(run),
   };

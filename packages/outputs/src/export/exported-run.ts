@@ -1,5 +1,6 @@
 /** The content of `export.json`: the coordinator writes it, the page beside it reads it. */
 import type { ImageSize } from '@lockstep/data/core';
+import type { FormColumn } from '@lockstep/data/inputs';
 import type { RecipeArguments } from '@lockstep/shared';
 import type { Footprint } from '../tiles/tiles.ts';
 
@@ -48,6 +49,15 @@ export interface ExportedRun {
         { readonly file: string; readonly shapes: Readonly<Record<string, readonly number[]>> }
       >
     >;
+  };
+  /** The page's form, if the recipe's `predict` reads the columns of a table. */
+  readonly predicts?: {
+    /** The name of what is predicted, as the data has it. */
+    readonly name: string;
+    /** The column of each input of `predict`, by the input's name. */
+    readonly columns: Readonly<Record<string, FormColumn>>;
+    /** The character between the cells of training, if they were in a file of text. */
+    readonly separator?: string | undefined;
   };
   /** The settings with which the page translates images, if the recipe's `predict` returns one. */
   readonly translates?: {

@@ -7,12 +7,11 @@ import { type BaseWeight, type BaseWeights, elementCount, type Recipe } from '@l
 import * as tf from '@tensorflow/tfjs';
 import type { ExportedRun } from '../exported-run.ts';
 import { showFile } from './image.ts';
+import { likeliestClasses, showList } from './lists.ts';
 import { withNetworks } from './model.ts';
 import { byId } from './by-id.ts';
 
 type Classifies = NonNullable<ExportedRun['classifies']>;
-
-const classesShown = 5;
 
 /** Sets up the choice of an image. Resolves with the backend's name, once the model is loaded. */
 export async function showClassifying(
@@ -55,19 +54,8 @@ export async function showClassifying(
   });
 
   async function classify(file: File): Promise<void> {
-    const found = Array.from(
-      probabilitiesOf(await pixelsOf(file, classifies)),
-      (probability, index) => ({ probability, index }),
-    );
-    const likeliest = found
-      .toSorted((one, other) => other.probability - one.probability)
-      .slice(0, classesShown);
-    const lines = likeliest.map(
-      ({ probability, index }) => `${names[index] ?? index}: ${(100 * probability).toFixed(1)} %`,
-    );
-    byId('classes').replaceChildren(
-      ...lines.map((textContent) => Object.assign(document.createElement('li'), { textContent })),
-    );
+    const lines = likeliestClasses(probabilitiesOf(await pixelsOf(file, classifies)), names);
+    showList('classes', lines);
     byId('state').textContent = `${file.name} is most likely ${lines[0]}.`;
   }
   const chooser = byId('file') as HTMLInputElement;

@@ -1,6 +1,7 @@
 /**
  * The page beside an exported model: it draws images, with sliders that move through latent
- * space, writes texts (`writing.ts`), translates images (`translating.ts`), or plays (`playing.ts`).
+ * space, writes texts (`writing.ts`), translates images (`translating.ts`), plays (`playing.ts`),
+ * or predicts for a row of a table (`predicting.ts`).
  */
 import { generatedMedium } from '@lockstep/data/media';
 import { withOutput } from '@lockstep/outputs';
@@ -22,6 +23,7 @@ import { type Latent, latentOf } from './latent.ts';
 import { classesOf, loadModel, type Model } from './model.ts';
 import { showImage } from './image.ts';
 import { showPlaying } from './playing.ts';
+import { showPredicting } from './predicting.ts';
 import { recipeOf } from './recipe.ts';
 import { showStyleControls } from './styles.ts';
 import { showTranslating } from './translating.ts';
@@ -60,6 +62,11 @@ async function start(): Promise<void> {
   if (pictures === undefined && run.translates !== undefined) {
     byId('about').textContent =
       `Translated here, by TensorFlow.js on ${await showTranslating(recipe, run, run.translates)}.`;
+    return showModels(run);
+  }
+  if (pictures === undefined && run.predicts !== undefined) {
+    byId('about').textContent =
+      `Predicted here, by TensorFlow.js on ${await showPredicting(recipe, run, run.predicts)}. "coordinator predict" gives the same answer, up to rounding.`;
     return showModels(run);
   }
   if (pictures === undefined) {

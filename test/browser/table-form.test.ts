@@ -1,0 +1,122 @@
+/**
+ * The exported page of a table's model, in a real browser: its form answers as `coordinator predict`
+ * does for a table of one row.
+ */
+import assert from 'node:assert/strict';
+import { writeFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import { after, before, describe, test, type TestContext } from 'node:test';
+import type { Browser, Page } from 'playwright-core';
+import { exportModel } from '../../packages/coordinator/src/commands/exporting/export.ts';
+import { outputOf } from '../onnx/runtimes.ts';
+import {
+  isSideways,
+  noChromium,
+  openPage,
+  serve,
+  startBrowser,
+  violations,
+} from '../support/browser.ts';
+import { bins, temporaryDirectory } from '../support/harness.ts';
+import { cacheIn, trainHere } from '../support/here.ts';
+import { wasm } from '../support/numerics.ts';
+
+const towns = ['Celle', '<i>Zürich</i>', 'New  York'];
+const inputs = ['town', 'Größe <b>価格</b>', 'sold', 'a_name_without_any_gap_'.repeat(3)];
+const price = '<u>price</u> €';
+const homes = Array.from({ length: 120 }, (_, row) => {
+  const area = 40 + ((row * 13) % 70);
+  const sold = `${1 + (row % 28)}/${1 + (row % 12)}/${2019 + (row % 3)}`;
+  const cost = 2500 * area + 9000 * (row % 3);
+  const kind = area > 70 ? '<s>house</s>' : 'flat';
+  return [towns[row % 3], `${area},5 m²`, sold, `${(row * 29) % 1500},25`, `${cost},5`, kind];
+});
+const csvOf = (rows: readonly (readonly unknown[])[]): string =>
+  rows.map((cells) => `${cells.join(';')}\n`).join('');
+
+/** Trains on the homes, to predict `target` from the `inputs`, and exports the run. */
+async function trainAndExport(t: TestContext, target: string) {
+  const folder = await temporaryDirectory(t);
+  cacheIn(t, folder);
+  const data = join(folder, 'homes.csv');
+  const rows = homes.map((cells) => [...cells.slice(0, 4), cells[target === price ? 4 : 5]]);
+  await writeFile(data, csvOf([[...inputs, target], ...rows]));
+  const args = ['--recipe', 'numbers', '--data', data, '--target', target, '--steps', '10'];
+  const ofRun = ['--run-dir', (await trainHere(t, { backendOf: wasm, args })).directory];
+  await exportModel([...ofRun, '--to', join(folder, 'page'), '--log-level', 'error']);
+  /** The cells that `coordinator predict` adds to a row, with decimal points. */
+  async function predict(cells: readonly string[]): Promise<string[]> {
+    await writeFile(join(folder, 'new.csv'), csvOf([inputs, cells]));
+    const flags = [...ofRun, '--backend', 'wasm', '--data', join(folder, 'new.csv')];
+    const csv = await outputOf(process.execPath, bins.coordinator, 'predict', ...flags);
+    const added = csv.split('\n')[1]!.split(';').slice(inputs.length);
+    return added.map((cell) => cell.replaceAll('"', '').replace(',', '.'));
+  }
+  return { url: await serve(t, join(folder, 'page')), predict };
+}
+
+/** Fills in the form by its labels, and sends it with the Enter key. */
+async function submit(page: Page, [town, ...typed]: readonly string[]) {
+  const fieldOf = (at: number) => page.getByLabel(inputs[at]!, { exact: true });
+  await fieldOf(0).selectOption({ value: town! }, { timeout: 60_000 });
+  for (const [at, text] of typed.entries()) await fieldOf(at + 1).fill(text);
+  assert.equal((await page.locator('#result').textContent())!.trim(), '', 'no earlier answer');
+  await page.keyboard.press('Enter');
+  await page.locator('#result > :not(:empty)').first().waitFor();
+  const textOf = async (id: string): Promise<string> => (await page.locator(id).textContent())!;
+  return { prediction: await textOf('#prediction'), notes: await textOf('#notes') };
+}
+
+describe("the form of a table's model", { skip: noChromium, concurrency: 1 }, () => {
+  let browser: Browser;
+  before(async () => (browser = await startBrowser()));
+  after(() => browser.close());
+
+  test('reads, warns and refuses as coordinator predict does', async (t) => {
+    const { url, predict } = await trainAndExport(t, price);
+    const { page, errors } = await openPage(t, browser, url);
+    for (const [cells, note] of [
+      // As in training: a decimal comma, and the day first.
+      [[towns[1]!, '55 m²', '03/04/2020', '1.250'], /^$/],
+      // As in another country.
+      [[towns[2]!, ' 101.5 ', '04/23/2020', '1.250'], /^$/],
+      [['', 'unknown', '', 'NA'], /'Größe <b>価格<\/b>'.*'unknown'.*read as missing/],
+    ] as const) {
+      const { prediction, notes } = await submit(page, cells);
+      const [wanted] = await predict(cells);
+      const found = Number(prediction.replace(`${price}: `, ''));
+      assert.ok(Math.abs(found / Number(wanted) - 1) < 1e-5, `${prediction} is not ${wanted}`);
+      assert.match(notes, note);
+    }
+    const otherUnit = ['Celle', '600 sqft', '2020-04-03', '7'];
+    const refusal = /cannot read the column 'Größe <b>価格<\/b>'.*numbers in m2/;
+    await assert.rejects(predict(otherUnit), refusal);
+    const { prediction, notes } = await submit(page, otherUnit);
+    assert.equal(prediction, '');
+    assert.match(notes, refusal);
+    assert.equal(await page.locator('b, i, u').count(), 0, 'names stay text');
+    assert.deepEqual(await violations(page), []);
+    assert.deepEqual(errors, []);
+  });
+
+  test('gives classes with their probabilities, on a phone and in the dark', async (t) => {
+    const { url, predict } = await trainAndExport(t, 'kind');
+    const { page, errors } = await openPage(t, browser, url, {
+      viewport: { width: 390, height: 844 },
+      isMobile: true,
+      colorScheme: 'dark',
+    });
+    const cells = ['Celle', '99,5', '2020-04-03', 'many'];
+    const { prediction } = await submit(page, cells);
+    const [kind, probability] = await predict(cells);
+    assert.equal(prediction, `kind: ${kind}`);
+    const lines = await page.locator('#probabilities li').allTextContents();
+    const [name, percent] = lines[0]!.split(': ');
+    assert.deepEqual([lines.length, name], [2, kind]);
+    assert.ok(Math.abs(parseFloat(percent!) - 100 * Number(probability)) < 0.051, lines[0]);
+    assert.equal(await page.locator('s').count(), 0, 'names stay text');
+    assert.equal(await isSideways(page), false);
+    assert.deepEqual(await violations(page), []);
+    assert.deepEqual(errors, []);
+  });
+});
