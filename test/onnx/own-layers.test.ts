@@ -19,7 +19,11 @@ const exportOnnx = (run: string, to: string): Promise<number> =>
   exportModel(['--run-dir', run, '--format', 'onnx', '--to', to, '--log-level', 'error']);
 
 describe('examples/conv-wgan-gp.ts', () => {
-  test('passes tsc with the strict settings of a new project', async (t) => {
+  test("passes tsc with the strict settings of a new project, as the manual's recipe does", async (t) => {
+    const page = await readFile(join(root, 'docs/guides/own-model.md'), 'utf8');
+    const manual = /^```ts\n([^]*?)^```/m.exec(page)![1]!;
+    const misspelt = (right: string, wrong: string): string =>
+      manual.replace(new RegExp(`^(.*)${right}`, 'm'), `// @ts-expect-error\n$1${wrong}`);
     const project = await temporaryDirectory(t);
     const compilerOptions = {
       module: 'nodenext',
@@ -36,6 +40,9 @@ describe('examples/conv-wgan-gp.ts', () => {
     await writeFiles(project, {
       'package.json': '{ "type": "module" }',
       'tsconfig.json': JSON.stringify({ compilerOptions }),
+      'classes.ts': manual,
+      'network.ts': misspelt('networks\\.classifier', 'networks.clasifier'),
+      'field.ts': misspelt('image, label }', 'image, label, lable }'),
       'outputs.ts': `import type { Apply, Tensor } from 'lockstep';
 export function encode(encoder: Apply, real: Tensor): Tensor {
   const [mean, logVariance] = encoder(real);

@@ -5,6 +5,7 @@ import { loadModel } from '@lockstep/outputs/predict';
 import { loadTensorFlow } from '@lockstep/tensorflow';
 import { loadPredictor } from './commands/predicting/load-predictor.ts';
 import { fit, fitDataset, trainOnBatch } from './fit/fit.ts';
+import { evaluate, predict } from './fit/infer.ts';
 import { keepInScript } from './fit/library-values.ts';
 import { train } from './train.ts';
 
@@ -13,6 +14,8 @@ keepInScript([
   fit,
   fitDataset,
   trainOnBatch,
+  predict,
+  evaluate,
   train,
   loadModel,
   loadPredictor,
@@ -94,5 +97,6 @@ export type { EvaluationLine } from './training/arithmetic/evaluation.ts';
 export type { Training, TrainingResult, TrainOptions } from './train.ts';
 export { train } from './train.ts';
 export { fit, type FitArgs, fitDataset, type FitDatasetArgs, trainOnBatch } from './fit/fit.ts';
+export { evaluate, predict } from './fit/infer.ts';
 export type { FitOptions } from './fit/options.ts';
 export { loadPredictor } from './commands/predicting/load-predictor.ts';

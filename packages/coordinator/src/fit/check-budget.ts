@@ -54,6 +54,16 @@ export function countActivations(model: LayersModel, fields: Shapes): number {
 export const affordableSamples = (elements: number, fewest: number, most: number): number =>
   Math.min(most, Math.max(fewest, Math.floor(budgetElements / elements)));
 
+/** The activations that workers compute at a time outside of training: at most a second of a CPU. */
+const inferredElements = 2 ** 24;
+const mostInferredBatches = 64;
+
+/** How many batches are worth one message to the workers, outside of training. It may be 0. */
+export function batchesAtOnce(model: LayersModel, fields: Shapes, batchSize: number): number {
+  const fitting = inferredElements / (batchSize * countActivations(model, fields));
+  return Math.min(mostInferredBatches, Math.floor(fitting));
+}
+
 /** Whether a single sample exceeds the budget. */
 export const isLarge = (model: LayersModel, fields: Shapes): boolean =>
   countActivations(model, fields) > budgetElements;

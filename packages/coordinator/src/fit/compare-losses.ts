@@ -24,6 +24,9 @@ import { unwatched } from './weight-watch.ts';
  */
 const tolerances = { float32: 1e-3, reduced: 1e-2 };
 
+export const toleranceOf = ({ tf, isFloat32 }: Turn): number =>
+  isFloat32 && ['cpu', 'wasm'].includes(tf.getBackend()) ? tolerances.float32 : tolerances.reduced;
+
 /**
  * Refuses a model whose loss for the first samples is another on the workers, in shards, than in
  * TF.js, as one batch. `batch`: a call's first one. Returns the processor time that the script's own
@@ -35,8 +38,7 @@ export async function compareLosses(
 ): Promise<{ readonly scriptMs: number }> {
   const { tf, model, sharding } = turn;
   const evaluate = (rows: Rows): Promise<Results> => evaluateBatches(turn, [rows], 'check');
-  const isFloat32 = turn.isFloat32 && ['cpu', 'wasm'].includes(tf.getBackend());
-  const lossTolerance = isFloat32 ? tolerances.float32 : tolerances.reduced;
+  const lossTolerance = toleranceOf(turn);
   const fields = withoutClassWeights(batch.fields);
   if (isLarge(model, fields) && staysInJavaScript(tf)) {
     warnOnce(
@@ -87,6 +89,12 @@ function largestDivisor(whole: number, most: number): number {
 }
 
 function scriptLoss(tf: Tf, model: LayersModel, rows: Rows): number {
+  const { outputs, batch } = predictInScript(tf, model, rows);
+  return lossAndMetrics(tf, model, outputs, batch)[0].dataSync()[0]!;
+}
+
+/** Computes the outputs for these samples as one batch. Returns them with the tensor of each field. */
+export function predictInScript(tf: Tf, model: LayersModel, rows: Rows) {
   const count = rows.ids.length;
   const read = tensorsOf(tf, rows);
   const tensors = rows.fields.map(({ name, head = [], dtype }): [string, Tensor] => {
@@ -105,5 +113,5 @@ function scriptLoss(tf: Tf, model: LayersModel, rows: Rows): number {
   // `model.fit` does not call the `predict` of a subclass.
   const { predict } = tf.LayersModel.prototype;
   const outputs = keepingStashed(tf, own, () => predict.call(model, inputs, { batchSize: count }));
-  return lossAndMetrics(tf, model, [outputs].flat(), batch)[0].dataSync()[0]!;
+  return { outputs: [outputs].flat(), batch };
 }

@@ -24,7 +24,7 @@ import type { FitOptions } from './options.ts';
 import { readTensors, type Rows, sliceRows, withoutClassWeights } from './rows.ts';
 import { SampleHash } from './sample-hash.ts';
 
-interface LockstepArgs {
+export interface LockstepArgs {
   /** Options of `train`, such as `{ workers: 2, runDir: 'runs/mine' }`. */
   readonly lockstep?: FitOptions;
 }
@@ -44,7 +44,7 @@ type Argument<
 > = Parameters<Model[Name]>[Index];
 
 /** TensorFlow.js's default for training and for validation. */
-const defaultBatchSize = 32;
+export const defaultBatchSize = 32;
 
 /**
  * Trains as `model.fit` does, on many workers, with the types of the script's own TF.js 4.

@@ -12,7 +12,7 @@ import { textOf } from './function-source.ts';
 import { isLibraryCode } from './library-code.ts';
 import { hasBuiltInLosses, hasOwnCode } from './probes.ts';
 import { optimizerSpec } from './script-optimizer.ts';
-import { internalsOf, refuse, trainedWeights } from './script-tf.ts';
+import { infersOf, internalsOf, refuse, trainedWeights } from './script-tf.ts';
 import { type Fact, ValueWriter } from './value-writer.ts';
 
 /** All that workers must know of a model but its weights. Hashes take the texts, and no phrase. */
@@ -104,7 +104,7 @@ export function describeModel(tf: Tf, model: LayersModel, roomBytes?: number): D
       },
       {
         what: 'A setting of the optimizer',
-        text: JSON.stringify(optimizerSpec(tf, model.optimizer)),
+        text: infersOf(model) ?? JSON.stringify(optimizerSpec(tf, model.optimizer)),
       },
       { what: 'A flag of tf.env()', text: JSON.stringify(script.flags) },
       ...(script.backend === undefined ? [] : [{ what: 'The backend', text: script.backend }]),
@@ -159,9 +159,11 @@ export function recipeText(
   batch: Pick<CompiledModel, 'batchSize' | 'data'>,
 ): string {
   const { script, code, weights, hasScriptCode } = writeModel(tf, model);
+  const infers = infersOf(model);
   const facts: CompiledModel = {
     ...batch,
-    optimizer: optimizerSpec(tf, model.optimizer),
+    optimizer: infers ? { kind: 'sgd', learningRate: 1 } : optimizerSpec(tf, model.optimizer),
+    ...(infers && { infers }),
     weights,
     metricNames: metricNames(model),
     isBuiltIn: isBuiltIn(model, hasScriptCode),

@@ -43,7 +43,7 @@ export const sampleBytesOf = (fields: readonly Field[]): number =>
   fields.reduce((sum, { shape }) => sum + 4 * elementCount(shape), 0);
 
 /** Without `isCopied`, the values may be the arrays that the script has made the tensors from. */
-async function rowsOf(
+export async function rowsOf(
   tf: Tf,
   tensors: Readonly<Record<string, readonly (Tensor | null)[]>>,
   { isCopied = false, hasHead = false } = {},
@@ -165,6 +165,29 @@ export function gather(
       }
   }
   return memory.subarray(0, end);
+}
+
+/** Joins batches whose fields have the same forms. Their values are copied unless they share them. */
+export function joinRows(batches: readonly Rows[]): Rows {
+  const { fields } = batches[0]!;
+  const ids = new Uint32Array(batches.reduce((sum, rows) => sum + rows.ids.length, 0));
+  if (batches.every((rows) => rows.fields === fields)) {
+    let end = 0;
+    for (const rows of batches) ids.set(rows.ids, (end += rows.ids.length) - rows.ids.length);
+    return { fields, ids };
+  }
+  const join = ({ name, shape, dtype }: Field, index: number): Field => {
+    const values = new (dtype === 'int32' ? Int32Array : Float32Array)(
+      ids.length * elementCount(shape),
+    );
+    let memory = new Uint8Array(values.buffer);
+    for (const rows of batches) {
+      const own = { ...rows, fields: [rows.fields[index]!] };
+      memory = memory.subarray(gather(own, [{ start: 0, end: rows.ids.length }], memory).length);
+    }
+    return { name, shape, dtype, values };
+  };
+  return { fields: fields.map(join), ids: ids.map((_, id) => id) };
 }
 
 /** Makes a tensor of each field of these samples, by its name. */

@@ -1,7 +1,13 @@
 /** The script's own TensorFlow.js, and the private parts of its models that `fit` needs. */
 import { createRequire } from 'node:module';
 import type { Weight } from '@lockstep/models/core';
-import { type LayersModel, LockstepError, type Tensor, type Tf } from '@lockstep/shared';
+import {
+  type LayersModel,
+  LockstepError,
+  type Recipe,
+  type Tensor,
+  type Tf,
+} from '@lockstep/shared';
 
 export interface Internals {
   isTraining: boolean;
@@ -61,9 +67,14 @@ export function compiledOf(tf: Tf, model: LayersModel): LayersModel {
   return compiled;
 }
 
+/** What a stand-in (`stand-in.ts`) is for. Undefined for a model that is trained. */
+export function infersOf({ optimizer, loss }: LayersModel): Recipe['infers'] {
+  if (optimizer !== undefined) return undefined;
+  return loss === null ? 'outputs' : 'metrics';
+}
+
 /** The weights that `model.fit` trains: those of `compile`, unless their layer was frozen since. */
 export function trainedWeights(model: LayersModel): Weight[] {
-  return [...new Set(internalsOf(model).collectedTrainableWeights)].filter(
-    ({ val }) => val.trainable,
-  );
+  const collected = [...new Set(internalsOf(model).collectedTrainableWeights)];
+  return infersOf(model) === undefined ? collected.filter(({ val }) => val.trainable) : collected;
 }

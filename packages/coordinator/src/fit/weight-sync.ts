@@ -5,6 +5,7 @@ import type { Network } from '../training/arithmetic/model.ts';
 import { prepareToChange } from '../training/arithmetic/sent-weights.ts';
 import type { ModelChange } from '../training/core/events.ts';
 import { assign, learningRateOf, optimizerState, setIterations } from './script-optimizer.ts';
+import { infersOf } from './script-tf.ts';
 
 type Variable = Weight['val'];
 
@@ -79,9 +80,10 @@ export function createWeightSync(
     push(model: LayersModel): ModelChange {
       const { optimizer } = network;
       const weights = [...places].filter(([{ val }]) => isChanged(val));
-      const paired = pairOptimizer(model);
+      const isTrained = infersOf(model) === undefined;
+      const paired = isTrained ? pairOptimizer(model) : [];
       const state = paired.filter(({ variable }) => isChanged(variable));
-      const rate = learningRateOf(model.optimizer);
+      const rate = isTrained ? learningRateOf(model.optimizer) : optimizer.spec.learningRate;
       if (weights.length + state.length === 0 && rate === optimizer.spec.learningRate)
         return 'nothing';
       // A late worker may still be reading the weights.

@@ -35,6 +35,8 @@ export interface EvaluationRequest {
   readonly isReported: boolean;
   /** Whether it is one batch that no others follow, which is not worth compiling. */
   readonly isOnce?: boolean;
+  /** How many batches are evaluated at a time, each as one shard. Default: one, in shards. */
+  readonly wholeBatches?: number | undefined;
 }
 
 export interface InferenceRequest extends GenerateRequest {
@@ -121,7 +123,7 @@ export class WorkerPool {
   }
 
   async evaluate(
-    { evaluation, samples, source, isReported, isOnce = false }: EvaluationRequest,
+    { evaluation, samples, source, isReported, isOnce = false, wholeBatches }: EvaluationRequest,
     changes: PoolChanges = {},
   ): Promise<EvaluationLine> {
     let found!: EvaluationLine;
@@ -130,7 +132,7 @@ export class WorkerPool {
       return isReported;
     };
     await this.execute(
-      { task: 'evaluate', evaluation, samples, isOnce, ...changes },
+      { task: 'evaluate', evaluation, samples, isOnce, wholeBatches, ...changes },
       { source, evaluated },
     );
     return found;
@@ -192,6 +194,7 @@ export class WorkerPool {
         bytes: 0,
         until: (batch) => this.underway.source?.until(batch),
         at: (batch) => this.inOwnMemory(source().at(batch), source().bytes),
+        takeOutputs: (shard) => source().takeOutputs!(shard),
         scoreQuality: (real, generated) => source().scoreQuality!(real, generated),
       },
       onSplit: (split) => void this.splits.set(this.variant, split),

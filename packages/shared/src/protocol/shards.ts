@@ -27,15 +27,25 @@ export function shardSizes(batchSize: number, shardCount: number): number[] {
   return Array.from({ length: shardCount }, (_, shard) => base + (shard < larger ? 1 : 0));
 }
 
-/** How many shards a batch of an evaluation is cut into: none is empty. */
-export function evaluationShards(rows: number, shardCount: number): number {
-  return Math.min(rows, shardCount);
+/** Samples in each shard of the `rows` of a WORK that evaluates. None is empty. */
+export function evaluationShardSizes(
+  { count, hasWholeBatches }: { readonly count: number; readonly hasWholeBatches?: boolean },
+  { batchSize, shardCount }: { readonly batchSize: number; readonly shardCount: number },
+): number[] {
+  if (hasWholeBatches !== true) return shardSizes(count, Math.min(count, shardCount));
+  const length = Math.ceil(count / batchSize);
+  return Array.from({ length }, (_, shard) => Math.min(batchSize, count - shard * batchSize));
 }
 
 /** Position in the batch of each shard's first sample. */
 export function shardStarts(batchSize: number, shardCount: number): number[] {
+  return startsOf(shardSizes(batchSize, shardCount));
+}
+
+/** Position of the first sample of each of consecutive shards with these sizes. */
+export function startsOf(sizes: readonly number[]): number[] {
   let start = 0;
-  return shardSizes(batchSize, shardCount).map((size) => {
+  return sizes.map((size) => {
     const first = start;
     start += size;
     return first;

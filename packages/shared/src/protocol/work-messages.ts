@@ -52,10 +52,11 @@ export const work = z.object({
   batchSize: whole.max(2 ** 21).exactOptional(),
   /**
    * The samples of the data's split that the shards are cut from, for `evaluate`. `isOnce`: no such
-   * batch follows, so the evaluation is not worth compiling.
+   * batch follows, so the evaluation is not worth compiling. `hasWholeBatches`: each shard is as
+   * large as a batch of the run, or has the rest.
    */
   rows: z
-    .object({ start: count, count: whole.max(2 ** 20), isOnce: flag })
+    .object({ start: count, count: whole.max(2 ** 20), isOnce: flag, hasWholeBatches: flag })
     .readonly()
     .exactOptional(),
   ...generateFields.shape,
@@ -133,6 +134,10 @@ export const shardOutcome = z.object({
   /** Without `weight`: the counts that the worker has found the loss and metrics to divide by. */
   lossDivisor: divisor.exactOptional(),
   metricDivisors: z.record(name, divisor).exactOptional(),
+  /** For a recipe that infers `outputs`: the type of each, and its shape for one sample. */
+  outputs: z
+    .array(z.object({ shape: z.array(count), dtype: z.enum(['float32', 'int32', 'bool']) }))
+    .exactOptional(),
 });
 export type ShardOutcome = z.infer<typeof shardOutcome>;
 
@@ -161,7 +166,8 @@ export type WorkTimes = Readonly<z.infer<typeof workTimes>>;
  * - `gradient`: one sum of gradients for each of `nodes`. After `takesSparse`, an array that is
  *   shorter than the gradient is a packed sparse one (`sparse-flat.ts`).
  * - `generate`: the samples.
- * - `evaluate`: nothing, or for `quality` the features of each of `outcomes`.
+ * - `evaluate`: nothing, or for `quality` the features of each of `outcomes`. If those have
+ *   `outputs`, one array with their values: shard by shard, and within each, output by output.
  * - `return`: nothing. The RESULT follows the last MODEL.
  */
 export const result = z.object({

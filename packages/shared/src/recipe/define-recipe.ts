@@ -14,7 +14,8 @@ export interface RecipeFunction<S extends Settings = Settings> {
 // it is.
 /**
  * Returns the recipe or recipe function that it is given, with its defaults. Editors then check it:
- * each network, input and field must exist.
+ * each network, input and field must exist. For that check, a function calls it again on the object
+ * that it returns.
  *
  * @example
  * import { defineRecipe } from 'lockstep';

@@ -233,6 +233,7 @@ const fields = z.strictObject({
   epochs: z.number().positive().max(1e6),
   topology: z.literal('star').optional(),
   isFromScript: z.literal(true).optional(),
+  infers: z.enum(['outputs', 'metrics']).optional(),
   isPure: z.literal(true).optional(),
   normalizesAsModelFit: z.literal(true).optional(),
   onGpu: z

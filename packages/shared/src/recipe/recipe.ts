@@ -430,6 +430,11 @@ export interface Recipe<
    */
   readonly isPure?: true;
   /**
+   * Set by `predict` and `evaluate`: no phase is ever run. With `outputs`, the evaluation returns
+   * the model's outputs for each sample, in place of metrics.
+   */
+  readonly infers?: 'outputs' | 'metrics';
+  /**
    * Set by `fit`: batch normalization works as in `model.fit`. Each call of a layer updates its
    * moving averages, and a frozen layer that follows trained weights uses the batch's statistics.
    */

@@ -21,8 +21,8 @@ import { translate, type Translation } from './translate.ts';
 export type BatchFunction = (inputs: Readonly<Record<string, Tensor>>) => readonly Tensor[];
 
 export interface TracedSample {
-  /** Takes any number of samples like the traced one. */
-  readonly run: BatchFunction;
+  /** Takes any number of samples like the traced one, and weights like the traced ones. */
+  readonly run: (inputs: Parameters<BatchFunction>[0], weights: readonly Tensor[]) => Tensor[];
   readonly close: () => void;
 }
 
@@ -65,8 +65,10 @@ export function openSampleTracer(tf: Tf, threads: number) {
     if (recording.outputs.some(({ shape }) => shape[0] !== 1 || shape.includes(0)))
       throw new Error('a result has no row for each sample');
     const translation = translate(recording, joiningSlices(translateKernel));
-    const { run, close } = openBatches(engine, translation, names.length, weights);
-    return { run: (inputs) => run(names.map((name) => inputs[name]!)), close };
+    const weightCount = weights.reduce((sum, { size }) => sum + size, 0);
+    const { run, close } = openBatches(engine, translation, names.length, weightCount);
+    const inOrder = (inputs: typeof example): Tensor[] => names.map((name) => inputs[name]!);
+    return { run: (inputs, current) => run(inOrder(inputs), current), close };
   };
 }
 
@@ -103,14 +105,13 @@ function openBatches(
   engine: Engine,
   translation: Translation,
   inputCount: number,
-  weights: readonly Tensor[],
+  weightCount: number,
 ) {
   const { tf, heap } = engine;
   const graph = createGraph(
     translation.outputs.map(({ node }) => node),
     translation.program,
   );
-  const weightCount = weights.reduce((sum, { size }) => sum + size, 0);
   const largest = largestBatchOf(graph, inputCount, weightCount);
   /** By their numbers of samples, which are powers of two. */
   const plans = new Map<number, ReturnType<typeof openFunction>>();
@@ -141,7 +142,12 @@ function openBatches(
     tf.engine().makeTensorFromTensorInfo(heap.allocate(shape, dtype));
 
   /** Computes `rows` samples from `start` on. The results may have further rows. */
-  function runPortion(inputs: readonly Tensor[], start: number, rows: number): Tensor[] {
+  function runPortion(
+    inputs: readonly Tensor[],
+    weights: readonly Tensor[],
+    start: number,
+    rows: number,
+  ): Tensor[] {
     const size = sizeFor(rows);
     if (size === rows && rows === inputs[0]!.shape[0])
       return planFor(size).run([...inputs, ...weights]);
@@ -157,7 +163,7 @@ function openBatches(
     });
   }
 
-  function run(inputs: readonly Tensor[]): Tensor[] {
+  function run(inputs: readonly Tensor[], weights: readonly Tensor[]): Tensor[] {
     // A tensor that comes from another backend may move the heap, which a bound plan would miss.
     inputs.forEach(heap.load);
     weights.forEach(heap.load);
@@ -166,7 +172,7 @@ function openBatches(
       let results: Tensor[] | undefined;
       for (let start = 0; start < count; start += largest) {
         const rows = Math.min(largest, count - start);
-        const found = runPortion(inputs, start, rows);
+        const found = runPortion(inputs, weights, start, rows);
         if (rows === count && found[0]!.shape[0] === count) return found;
         results ??= found.map(({ shape, dtype }) => allocate(shape.with(0, count), dtype));
         found.forEach((each, index) => copyRows(heap, each, 0, results![index]!, start, rows));

@@ -48,7 +48,7 @@ export async function prepareInference(tf: Tf): Promise<void> {
 /**
  * Compiles a function of trained networks, for all cores. Its inputs and results have the samples
  * along their first axis, and each sample gets the bits that it gets alone. The tensors of
- * `listWeights` are read where they lie, at each call. Any other tensor that it reads is copied.
+ * `listWeights` are read where they lie, at each call, and may be others of the same shapes. Any other tensor that it reads is copied.
  *
  * The function runs eagerly, on the whole batch, if it cannot be traced, or if `tf` computes on a
  * GPU. It always has Lockstep's repairs, and leaves `tf` as it was. Await `prepareInference` first,
@@ -58,6 +58,7 @@ export function compileInference(
   tf: Tf,
   compute: BatchFunction,
   listWeights: () => readonly Tensor[],
+  threads = usableCores(),
 ): Inference {
   /** By the shapes of a sample, from the least recently used on. A text says why it has no trace. */
   const traces = new Map<string, TracedSample | string>();
@@ -79,9 +80,7 @@ export function compileInference(
     if (tf.getBackend() !== 'wasm' && weightCount > mostMovedWeights)
       return 'its weights are too large for the memory of wasm';
     try {
-      return onWasm(tf, () =>
-        (trace ??= openSampleTracer(tf, usableCores()))(eager, inputs, weights),
-      );
+      return onWasm(tf, () => (trace ??= openSampleTracer(tf, threads))(eager, inputs, weights));
     } catch (error) {
       // If the function itself is wrong, its eager run throws the same error.
       return error instanceof Error ? error.message : String(error);
@@ -109,7 +108,7 @@ export function compileInference(
       const traced = traces.get(key) ?? traceOrExplain(inputs);
       if (typeof traced === 'object') {
         remember(key, traced);
-        return onWasm(tf, () => traced.run(inputs));
+        return onWasm(tf, () => traced.run(inputs, listWeights()));
       }
       const results = eager(inputs);
       // A function that fails eagerly too is traced again: it may have lacked a network.

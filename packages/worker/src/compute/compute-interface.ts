@@ -35,6 +35,8 @@ export interface EvaluationJob extends ShardsJob {
 export interface EvaluatedShard extends ShardOutcome {
   /** The result of the evaluation `quality`, in place of metrics (`FeaturesOf`). */
   readonly features?: Float32Array;
+  /** The values of each of `outputs`. */
+  readonly values?: readonly Float32Array[];
 }
 
 export interface Compute {

@@ -5,6 +5,7 @@ import {
   type Fence,
   free,
   fromGenerateFields,
+  joinRows,
   type Loan,
   LockstepError,
   type Logger,
@@ -347,12 +348,16 @@ async function computed(
       averages,
       shardDone,
     });
+    const outputs = shards.flatMap(({ values = [] }) => values);
     return {
       outcomes: shards.map((shard) => {
-        const { features: _, ...outcome } = shard;
+        const { features: _features, values: _values, ...outcome } = shard;
         return outcome;
       }),
-      flats: shards.flatMap(({ features }) => (features === undefined ? [] : [features])),
+      flats:
+        outputs.length > 0
+          ? [joinRows(outputs)]
+          : shards.flatMap(({ features }) => (features === undefined ? [] : [features])),
     };
   }
   return { flats: [await generate(tools, order)] };

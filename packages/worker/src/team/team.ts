@@ -13,7 +13,7 @@ import {
   createFlatPool,
   createThreads,
   createTreeSum,
-  evaluationShards,
+  evaluationShardSizes,
   LockstepError,
   type Logger,
   notRounded,
@@ -160,7 +160,7 @@ function createTeamCompute(team: PreparedTeam): Compute {
       const { outcomes } = await computeShards(
         team,
         shards,
-        evaluationShards(job.rows.count, run.shardCount),
+        evaluationShardSizes(job.rows, run).length,
         ask,
       );
       shards.forEach(() => shardDone?.());

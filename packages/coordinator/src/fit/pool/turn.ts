@@ -2,10 +2,13 @@
 import type { LayersModel, Tf } from '@lockstep/shared';
 import type { Batch } from '../../training/data/batches.ts';
 import type { EvaluationRequest, WorkerPool } from '../../training/worker-pool.ts';
+import type { ShardOutputs } from '../../training/data/held-out.ts';
+import { batchesAtOnce } from '../check-budget.ts';
+import { infersOf } from '../script-tf.ts';
 import type { Sharding } from '../sharding.ts';
 import type { ModelSource } from '../model-source.ts';
 import type { FitOptions } from '../options.ts';
-import { gather, type Rows, sampleBytesOf, sliceRows } from '../rows.ts';
+import { gather, joinRows, type Rows, sampleBytesOf, sliceRows } from '../rows.ts';
 import type { WeightSync } from '../weight-sync.ts';
 import { unwatched } from '../weight-watch.ts';
 
@@ -87,27 +90,42 @@ export async function trainBatches(
   return all;
 }
 
+/** What batches are evaluated for. Only a validation is reported, and a check is one batch. */
+type Purpose = 'validation' | 'check' | 'inference';
+
+/** How many batches go to the workers at a time, each as one shard. Undefined: one, in shards. */
+function countWholeBatches({ model, batchSize, sharding, options }: Turn, { fields }: Rows) {
+  const count = batchesAtOnce(model, fields, batchSize);
+  if (infersOf(model) !== undefined) return Math.max(count, sharding.shards);
+  // A whole batch of a large model may not fit into a GPU.
+  return count < sharding.shards || options.isPerShard === true ? undefined : count;
+}
+
 /**
- * Returns the means over batches of the turn's size, of which the last may have any. A check is
- * one batch, which is not reported.
+ * Returns the means over batches of the turn's size, of which the last may have any. For a model
+ * that infers outputs, `takeOutputs` gets those.
  */
 export async function evaluateBatches(
   turn: Turn,
   batches: readonly Rows[],
-  purpose: 'validation' | 'check',
+  purpose: Purpose,
+  takeOutputs: (shard: ShardOutputs) => void = () => {},
 ): Promise<Results> {
   const { pool, sync, model, round, batchSize } = turn;
+  const rows = joinRows(batches);
+  const samples = rows.ids.length;
+  const isOnce = purpose === 'check';
+  // A check before training is of the shards that are trained.
+  const isInShards = isOnce && infersOf(model) === undefined;
+  const wholeBatches = isInShards ? undefined : countWholeBatches(turn, rows);
   const source: EvaluationRequest['source'] = {
-    bytes: measureLargest(batches),
+    bytes: measureLargest([sliceRows(rows, 0, batchSize * (wholeBatches ?? 1))]),
     until: () => undefined,
-    at: ({ start }) => {
-      const index = Math.min(start / batchSize, batches.length - 1);
-      return batchOf(sliceRows(batches[index]!, start - index * batchSize), turn);
-    },
+    at: ({ start }) => batchOf(sliceRows(rows, start), turn),
+    takeOutputs,
   };
-  const samples = batches.reduce((sum, { ids }) => sum + ids.length, 0);
-  const isCheck = purpose === 'check';
-  const request = { evaluation: 0, samples, source, isReported: !isCheck, isOnce: isCheck };
+  const isReported = purpose === 'validation';
+  const request = { evaluation: 0, samples, source, isReported, isOnce, wholeBatches };
   const changed = unwatched(() => sync.push(model));
   const { metrics } = await pool.evaluate(request, { round, changed });
   return listResults(turn, metrics);

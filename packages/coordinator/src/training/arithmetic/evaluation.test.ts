@@ -2,13 +2,7 @@
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import fc from 'fast-check';
-import {
-  evaluationShards,
-  qualityFeatures,
-  type Recipe,
-  shardSizes,
-  shardStarts,
-} from '@lockstep/shared';
+import { qualityFeatures, type Recipe, shardSizes, shardStarts } from '@lockstep/shared';
 import { firstEvaluation, isLastOfEvaluation, nextEvaluation } from '../core/cursor.ts';
 import { plan } from '../core/testing.ts';
 import { createEvaluation, type EvaluationLine } from './evaluation.ts';
@@ -62,7 +56,7 @@ describe('evaluation means', () => {
             batch = nextEvaluation(evaluated, batch)
           ) {
             tally.begin(batch);
-            const cut = evaluationShards(batch.count, shardCount);
+            const cut = Math.min(batch.count, shardCount);
             const sizes = shardSizes(batch.count, cut);
             const starts = shardStarts(batch.count, cut);
             tally.samples(

@@ -5,17 +5,17 @@
 import {
   addShards,
   divisorOf,
-  evaluationShards,
+  elementCount,
+  evaluationShardSizes,
   type EvaluationSpec,
   LockstepError,
   qualityFeatures,
   qualityIndex,
   qualityName,
   type Recipe,
-  shardSizes,
   type ShardOutcome,
   type Total,
-  shardStarts,
+  startsOf,
 } from '@lockstep/shared';
 import {
   type Cursor,
@@ -24,7 +24,7 @@ import {
   nextEvaluation,
 } from '../core/cursor.ts';
 import type { Plan } from '../core/plan.ts';
-import type { HeldOut } from '../data/held-out.ts';
+import type { HeldOut, ShardOutputs } from '../data/held-out.ts';
 
 /**
  * The results of one evaluation, as a line of evaluations.jsonl. Numbers that are not finite become
@@ -55,9 +55,29 @@ function addBatch(
   return addShards([batch], [sizes.reduce((sum, size) => sum + size)], metric, earlier);
 }
 
+/** The number of values in the outputs of a shard with so many samples. */
+const outputLength = ({ outputs = [] }: ShardOutcome, samples: number): number =>
+  outputs.reduce((sum, { shape }) => sum + samples * elementCount(shape), 0);
+
+/** Cuts the array of a worker's answer into the outputs of its shards. */
+function cutOutputs(
+  batch: EvaluationBatch,
+  sizes: readonly number[],
+  results: readonly ShardOutcome[],
+  flat: Float32Array,
+): ShardOutputs[] {
+  const starts = startsOf(sizes);
+  let end = 0;
+  return results.map((outcome) => {
+    const [start, count] = [batch.start + starts[outcome.shard]!, sizes[outcome.shard]!];
+    const values = flat.subarray(end, (end += outputLength(outcome, count)));
+    return { start, count, forms: outcome.outputs!, values };
+  });
+}
+
 export function createEvaluation(
   recipe: Pick<Recipe, 'evaluations' | 'isFromScript'>,
-  heldOut: Pick<HeldOut, 'at' | 'until' | 'scoreQuality'>,
+  heldOut: Pick<HeldOut, 'at' | 'until' | 'scoreQuality' | 'takeOutputs'>,
   plan: Pick<Plan, 'run' | 'evaluate' | 'totalSteps' | 'phases'>,
 ) {
   let batch: EvaluationBatch;
@@ -65,13 +85,16 @@ export function createEvaluation(
   let totals: Record<string, Total> = {};
   /** The features of the real and of the generated images, while `quality` is under way. */
   let features: readonly [Float32Array, Float32Array] | undefined;
-  const shardCount = (): number => evaluationShards(batch.count, plan.run.shardCount);
+  let sizes: number[] = [];
+  let starts: number[] = [];
   const until = (next: EvaluationBatch | undefined): Promise<void> | undefined =>
     next && heldOut.until(next);
   return {
     begin(next: EvaluationBatch): void {
       batch = next;
       outcomes = [];
+      sizes = evaluationShardSizes(batch, plan.run);
+      starts = startsOf(sizes);
       if (batch.start > 0) return;
       [totals, features] = [{}, undefined];
       if (batch.evaluation !== qualityIndex(recipe)) return;
@@ -80,8 +103,9 @@ export function createEvaluation(
     },
     /** The lengths of the arrays in a worker's answer for these shards. */
     answerLengths(results: readonly ShardOutcome[]): number[] {
+      if (results[0]?.outputs !== undefined)
+        return [results.reduce((sum, each) => sum + outputLength(each, sizes[each.shard]!), 0)];
       if (features === undefined) return [];
-      const sizes = shardSizes(batch.count, shardCount());
       return results.map(({ shard }) => 2 * sizes[shard]! * qualityFeatures);
     },
     /**
@@ -89,8 +113,6 @@ export function createEvaluation(
      * returns those bytes.
      */
     samples(shards: readonly number[], memory: Uint8Array): Uint8Array {
-      const starts = shardStarts(batch.count, shardCount());
-      const sizes = shardSizes(batch.count, shardCount());
       const ranges = shards.map((shard) => ({
         start: starts[shard]!,
         end: starts[shard]! + sizes[shard]!,
@@ -99,7 +121,7 @@ export function createEvaluation(
     },
     accept(results: readonly ShardOutcome[], flats: readonly Float32Array[] = []): void {
       for (const outcome of results) outcomes[outcome.shard] = outcome;
-      const starts = shardStarts(batch.count, shardCount());
+      if (results[0]?.outputs !== undefined) return cutOutputs(batch, sizes, results, flats[0]!).forEach(heldOut.takeOutputs!);
       for (const [index, flat] of flats.entries()) {
         const offset = (batch.start + starts[results[index]!.shard]!) * qualityFeatures;
         features![0].set(flat.subarray(0, flat.length / 2), offset);
@@ -111,9 +133,13 @@ export function createEvaluation(
      * the last batch.
      */
     complete(isLast: boolean, step: number): EvaluationLine | undefined {
-      const sizes = shardSizes(batch.count, shardCount());
-      for (const name of Object.keys(outcomes[0]!.metrics))
-        totals[name] = addBatch(recipe, outcomes as ShardOutcome[], sizes, name, totals[name]);
+      const all = outcomes as ShardOutcome[];
+      const batches = batch.hasWholeBatches
+        ? all.map((outcome, shard) => [[outcome], [sizes[shard]!]] as const)
+        : [[all, sizes] as const];
+      for (const name of Object.keys(all[0]!.metrics))
+        for (const [shards, counts] of batches)
+          totals[name] = addBatch(recipe, shards, counts, name, totals[name]);
       if (!isLast) return undefined;
       const samples = batch.start + batch.count;
       if (features !== undefined) {

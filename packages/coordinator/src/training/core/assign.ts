@@ -1,5 +1,5 @@
 /** Assigns shards to workers, and again to a second worker if the first is late or is audited. */
-import { assignShards, evaluationShards } from '@lockstep/shared';
+import { assignShards, evaluationShardSizes } from '@lockstep/shared';
 import { handOut } from './ahead.ts';
 import { beginAudit, endAuditsOfOne, shardsToAudit } from './audit.ts';
 import type { TaskKind } from './events.ts';
@@ -16,7 +16,7 @@ export function beginTask(state: State): void {
   const { evaluation, gridDue, requestedGeneration: request, cursor, plan } = state;
   const { shardCount } = plan.run;
   if (evaluation !== undefined)
-    createTask(state, 'evaluate', evaluationShards(evaluation.count, shardCount));
+    createTask(state, 'evaluate', evaluationShardSizes(evaluation, plan.run).length);
   else if (gridDue || request !== undefined) createTask(state, 'generate', 1);
   else {
     createTask(state, 'gradient', shardCount);

@@ -118,6 +118,7 @@ export interface EvaluationBatch {
   readonly count: number;
   /** As in WORK. */
   readonly isOnce?: true;
+  readonly hasWholeBatches?: true;
 }
 
 type EvaluationPlan = Pick<Plan, 'run' | 'evaluate'>;
@@ -170,15 +171,15 @@ export function isLastOfEvaluation(
 
 /**
  * The batch of an evaluation that begins at sample `start`: as large as those of training, or the
- * smaller rest of the split.
+ * smaller rest of the split. With `wholeBatches`, it is so many of those.
  */
 function batchAt(
   { run, evaluate }: EvaluationPlan,
   evaluation: number,
   start: number,
 ): EvaluationBatch | undefined {
-  const samples = evaluate!.evaluations[evaluation]?.samples;
-  return samples === undefined
-    ? undefined
-    : { evaluation, start, count: Math.min(run.batchSize, samples - start) };
+  const { samples, wholeBatches } = evaluate!.evaluations[evaluation] ?? {};
+  if (samples === undefined) return undefined;
+  const count = Math.min(run.batchSize * (wholeBatches ?? 1), samples - start);
+  return { evaluation, start, count, ...(wholeBatches !== undefined && { hasWholeBatches: true }) };
 }

@@ -74,6 +74,7 @@ export type RequestedWork =
       readonly evaluation: number;
       readonly samples: number;
       readonly isOnce?: boolean;
+      readonly wholeBatches?: number | undefined;
     }
   | { readonly task: 'generate'; readonly generation: Payload }
   /** Switch to the variant with these settings. Done when enough workers have built it. */

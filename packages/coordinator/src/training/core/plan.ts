@@ -106,7 +106,12 @@ export interface Plan extends PrivacyPast {
     readonly everySteps: number;
     /** Further steps: those at which the run, or the one that it repeats, once ended. */
     readonly formerEnds?: readonly number[];
-    readonly evaluations: readonly { readonly name: string; readonly samples: number }[];
+    readonly evaluations: readonly {
+      readonly name: string;
+      readonly samples: number;
+      /** How many batches are evaluated at a time, each as one shard. Default: one, in shards. */
+      readonly wholeBatches?: number | undefined;
+    }[];
   };
   /** Absent where nothing is trained. */
   readonly lending?: Lending | undefined;

@@ -23,7 +23,11 @@ export function takeRequest(state: State, request: PoolRequest): void {
     const planned = state.plan.evaluate!.evaluations;
     const evaluations = [
       ...planned.slice(0, request.evaluation),
-      { ...planned[request.evaluation]!, samples: request.samples },
+      {
+        ...planned[request.evaluation]!,
+        samples: request.samples,
+        wholeBatches: request.wholeBatches,
+      },
     ];
     state.plan = { ...state.plan, evaluate: { everySteps: 0, evaluations } };
     const first = firstBatchOf(state.plan, request.evaluation);

@@ -6,6 +6,7 @@ import {
   type DataInput,
   dataInputsOf,
   type EvaluationSpec,
+  type ShardOutcome,
   qualityInputs,
   type QualityScores,
   sampleBlocks,
@@ -26,7 +27,18 @@ import type { Batch, Batches } from './batches.ts';
 import { type ReadOptions, readInThread } from './open-data.ts';
 import { batchIn } from './read-ahead.ts';
 
+/** The outputs of a model for the samples [start, start + count). */
+export interface ShardOutputs {
+  readonly start: number;
+  readonly count: number;
+  readonly forms: NonNullable<ShardOutcome['outputs']>;
+  /** Output by output. They are valid only during the call. */
+  readonly values: Float32Array;
+}
+
 export interface HeldOut extends Batches<EvaluationBatch, Batch> {
+  /** Gets each shard's result, for a recipe that infers `outputs`. */
+  readonly takeOutputs?: (shard: ShardOutputs) => void;
   /** Number of samples in the split of each evaluation. */
   readonly counts: readonly number[];
   /** Computes the scores of `quality` from the features of its images, if the run has it. */

@@ -202,6 +202,7 @@ export function workMessage(
       start: evaluation.start,
       count: evaluation.count,
       ...(evaluation.isOnce && { isOnce: evaluation.isOnce }),
+      ...(evaluation.hasWholeBatches && { hasWholeBatches: evaluation.hasWholeBatches }),
     },
     ...(task === 'generate' && toGenerateFields(request)),
     samplePosition: positionFor(plan, cursor, hasData),

@@ -1,6 +1,12 @@
 /** Runs a recipe's `predict` on given images, for the previews of image-to-image translation. */
 import { checkedTensor } from '@lockstep/models/core';
-import { elementCount, realRows, translatedShapes, translationsOf } from '@lockstep/shared';
+import {
+  elementCount,
+  joinRows,
+  realRows,
+  translatedShapes,
+  translationsOf,
+} from '@lockstep/shared';
 import type { ComputeContext } from '../compute-context.ts';
 import type { GenerateJob } from '../compute-interface.ts';
 
@@ -30,8 +36,6 @@ export function translateImages(
       );
       results.push(images!);
     }
-    const all = new Float32Array(results.reduce((sum, { length }) => sum + length, 0));
-    results.reduce((start, images) => (all.set(images, start), start + images.length), 0);
-    return all;
+    return joinRows(results);
   });
 }

@@ -5,6 +5,7 @@
 import { imageInput, realRows, type Recipe, type Tensor } from '@lockstep/shared';
 import type { Backend } from '@lockstep/tensorflow';
 import { createInference } from './inference.ts';
+import { createOutputs } from './outputs.ts';
 import { createPhases } from './phases.ts';
 import {
   callLoss,
@@ -39,6 +40,7 @@ export function createRecipeRunner(
   const model = { tf, recipe, networks, watch, run };
   const inference = createInference(backend, networks);
   const tensors = createInputTensors(tf, recipe);
+  const outputs = createOutputs(backend, model, inference, batchSize);
   const means =
     (
       key: string,
@@ -79,6 +81,7 @@ export function createRecipeRunner(
     findCompiled,
     remarks,
     infer: inference.run,
+    outputs: outputs.run,
     ...createSampling(model, inference, tensors),
     /** Returns the function that computes an evaluation's metrics. `isRepeated`: of a split. */
     evaluation(index: number, weights: WeightsByNetwork, isRepeated = false): MeansOf {
@@ -98,6 +101,7 @@ export function createRecipeRunner(
     },
     dispose() {
       dispose();
+      outputs.dispose();
       inference.dispose();
     },
   };

@@ -15,6 +15,8 @@ export function weighsPhase({ recipe, run }: Model, phase: Phase): boolean {
 /** A recipe's evaluation is a mean over all its batches, so it is weighted even with one shard. */
 export function weighsEvaluation({ recipe, run }: Model): boolean {
   if (run === undefined || (run.shardCount === 1 && recipe.isFromScript)) return false;
+  // Its shards are whole batches.
+  if (recipe.infers !== undefined) return false;
   return recipe.isPure !== true;
 }
 
