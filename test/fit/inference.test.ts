@@ -142,7 +142,7 @@ describe('predict and evaluate', () => {
   test('compute a model whose code needs its batch size', async () => {
     const model = withLayer((input) => tf.reshape(input, [5, 2, 2]));
     // `jit` runs it uncompiled, which tests forbid.
-const args = { batchSize: 5, lockstep: { backend: 'wasm' } } as const;
+    const args = { batchSize: 5, lockstep: { backend: 'wasm' } } as const;
     assertClose(plain(await predict(model, x, args)), plain(model.predict(x, args)));
   });
 

@@ -121,7 +121,8 @@ export function createEvaluation(
     },
     accept(results: readonly ShardOutcome[], flats: readonly Float32Array[] = []): void {
       for (const outcome of results) outcomes[outcome.shard] = outcome;
-      if (results[0]?.outputs !== undefined) return cutOutputs(batch, sizes, results, flats[0]!).forEach(heldOut.takeOutputs!);
+      if (results[0]?.outputs !== undefined)
+        return cutOutputs(batch, sizes, results, flats[0]!).forEach(heldOut.takeOutputs!);
       for (const [index, flat] of flats.entries()) {
         const offset = (batch.start + starts[results[index]!.shard]!) * qualityFeatures;
         features![0].set(flat.subarray(0, flat.length / 2), offset);
