@@ -18,7 +18,7 @@ function declarations(): string {
     (name) => {
       const folder = join(root, 'packages', name, 'dist');
       return readdirSync(folder, { recursive: true, encoding: 'utf8' }).flatMap((file) =>
-        file.endsWith('.d.ts') ? join(folder, file) : [],
+        file.endsWith('.d.ts') && !file.includes('testing') ? join(folder, file) : [],
       );
     },
   );
@@ -30,7 +30,11 @@ function declarations(): string {
  * description before it.
  */
 function examplesOf(name: string, source: string): (string | undefined)[] {
-  const declared = new RegExp(String.raw`^export declare (?:function|class|const) ${name}\b`, 'gm');
+  // The commands `predict` and `evaluate` are functions of the same names, which take `argv`.
+  const declared = new RegExp(
+    String.raw`^export declare (?:function|class|const) ${name}\b(?!\(argv)`,
+    'gm',
+  );
   return [...source.matchAll(declared)].map(({ index }) => {
     const before = source.slice(0, index).trimEnd();
     const comment = before.endsWith('*/')
