@@ -540,10 +540,7 @@ export const faults: readonly Fault[] = [
     expected:
       'Refused before anything starts, with file and offset. It is read once: what happens to the file later does not matter.',
     tests: [
-      beside(
-        'data/src/arrays/idx',
-        'arbitrary bytes either parse as one array or give a clear error',
-      ),
+      beside('data/src/arrays/idx', 'a mutated file is refused, or is one array'),
       beside(
         'data/src/arrays/idx',
         'gzip that is truncated, damaged, or followed by other bytes is refused',

@@ -24,7 +24,7 @@ import {
   type ReadingChange,
   type StoredData,
 } from './loading/stored-data.ts';
-import { encodingOf, withEncodings } from './loading/stored-encoding.ts';
+import { encodingOf, withEncodings } from './loading/spec-encodings.ts';
 
 /** What a run has recorded of the data that it has trained on. */
 export interface TrainedData {

@@ -19,7 +19,8 @@ import { openDataset } from './loading/open-dataset.ts';
 import { readerKindOf, readers } from './loading/readers.ts';
 import type { DatasetSpec } from './loading/spec.ts';
 import type { StoredData } from './loading/stored-data.ts';
-import { encodingsOfRun, withEncodings } from './loading/stored-encoding.ts';
+import { encodingsOfRun } from './loading/infer-stored-encodings.ts';
+import { withEncodings } from './loading/spec-encodings.ts';
 import { encodedAs } from './specs/rows.ts';
 import type { OpenOptions } from './text/token-file.ts';
 

@@ -7,7 +7,7 @@ import type { DataPlan } from './loading/found.ts';
 import { findGuessed, inferFilesAt, withTestFiles } from './loading/infer-spec.ts';
 import { openDataset } from './loading/open-dataset.ts';
 import { readerKindOf, readers } from './loading/readers.ts';
-import { withEncodings } from './loading/stored-encoding.ts';
+import { withEncodings } from './loading/spec-encodings.ts';
 import { planData, type PlanRequest } from './plan-data.ts';
 
 /**

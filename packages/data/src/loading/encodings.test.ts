@@ -6,7 +6,7 @@ import type { Dataset } from '../common/dataset.ts';
 import { loadDataset, planData } from '../plan-data.ts';
 import { planOtherData } from '../plan-other-data.ts';
 import { loadAsRun, readText } from '../testing.ts';
-import { withEncodings } from './stored-encoding.ts';
+import { withEncodings } from './spec-encodings.ts';
 import { createFolders } from './testing.ts';
 
 const latin = (text: string): Buffer => Buffer.from(text, 'latin1');

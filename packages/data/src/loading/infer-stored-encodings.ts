@@ -6,18 +6,11 @@ import type { Listings } from '../common/listings.ts';
 import { asRefusal } from '../common/refuse-data.ts';
 import { checkText } from '../common/text-reader.ts';
 import { loadCsv } from '../rows/csv-table.ts';
-import type { TableFormat } from '../specs/rows.ts';
 import { findFiles } from './find-files.ts';
 import type { SplitFiles } from './found.ts';
 import { findGuessed, inferFilesAt } from './infer-spec.ts';
-import type { DatasetSpec } from './spec.ts';
+import { encodingOf, type Encodings } from './spec-encodings.ts';
 import type { StoredData } from './stored-data.ts';
-
-/** Undefined stands for UTF-8. */
-export interface Encodings {
-  readonly train: string | undefined;
-  readonly test: string | undefined;
-}
 
 /** Those of a run's spec, or else of its options. Throws `data-invalid` or `disk`. */
 export async function encodingsOfRun(
@@ -53,30 +46,4 @@ async function unstoredEncodingOf({ format, paths }: SplitFiles): Promise<string
   const reading = format === 'text' ? checkText(path, undefined, 1) : loadCsv(path, undefined);
   const refusal = await reading.catch(asRefusal);
   return refusal instanceof EncodingError ? refusal.encoding : undefined;
-}
-
-/** The encoding of a spec's training split. */
-export function encodingOf({ files, reader }: DatasetSpec): string | undefined {
-  if (files.kind === 'samples') return files.encoding;
-  if ('formats' in reader) return reader.formats[0]?.encoding;
-  return 'encoding' in reader ? reader.encoding : undefined;
-}
-
-/** The spec, with its tables and texts read in these encodings. */
-export function withEncodings(spec: DatasetSpec, { train, test }: Encodings): DatasetSpec {
-  const { reader } = spec;
-  if (reader.kind === 'table' || reader.kind === 'pixel-table') {
-    const ofTest = reader.test && { test: recoded(reader.test, test) };
-    return { ...spec, reader: { ...recoded(reader, train), ...ofTest } as typeof reader };
-  }
-  if (reader.kind !== 'text' && reader.kind !== 'chats') return spec;
-  const formats = reader.formats.map((format) => recoded(format, train));
-  const ofTest = reader.test && {
-    test: { ...reader.test, formats: reader.test.formats.map((format) => recoded(format, test)) },
-  };
-  return { ...spec, reader: { ...reader, formats, ...ofTest } };
-}
-
-function recoded<Format extends TableFormat>(format: Format, encoding: string | undefined): Format {
-  return format.encoding === encoding ? format : { ...format, encoding };
 }
