@@ -321,6 +321,47 @@ describe('accelerator', () => {
     }
   });
 
+  test("a script's predictions come back from shards of unequal sizes", async (t) => {
+    const loaded = await load(t);
+    if (loaded === undefined) return;
+    const line = defineRecipe({
+      name: 'line',
+      batchSize: 6,
+      epochs: 1,
+      data: { x: { shape: [1], dtype: 'float32' } },
+      inputs: {},
+      networks: {
+        line: (tf) =>
+          tf.sequential({ layers: [tf.layers.dense({ name: 'line', units: 1, inputShape: [1] })] }),
+      },
+      phases: [
+        {
+          name: 'fit',
+          updates: 'line',
+          inputs: ['x'],
+          loss: ({ tf, networks, x }) => ({
+            loss: tf.mean(tf.square(networks.line(x))),
+            predictions: tf.concat([tf.tensor1d([0]), tf.reshape(x, [-1])]),
+          }),
+        },
+      ],
+      optimizers: { line: { kind: 'sgd', learningRate: 1 } },
+    });
+    const samples = new Uint8Array(Float32Array.of(1, 2, 3, 4, 5, 6).buffer);
+    const way = { execution: 'graph', batchSize: 6 } as const;
+    for (const backend of [loaded.host, loaded.device]) {
+      const compute = await ready(backendFor(way, backend), { ...line, isFromScript: true }, way);
+      for (const round of [0, 1, 2]) {
+        const { outcomes } = await compute.gradient({ phase: 0, round, shards: all, samples });
+        assert.equal(
+          outcomes.map(({ predictions }) => predictions).join(' '),
+          '0,1,2 0,3,4 0,5 0,6',
+        );
+      }
+      compute.dispose();
+    }
+  });
+
   test('four shards upload only changed weights and byte pixels, and download one gradient', async (t) => {
     const loaded = await load(t);
     if (loaded === undefined) return;

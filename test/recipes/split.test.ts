@@ -69,6 +69,27 @@ describe('the shards of a recipe', { concurrency: false }, () => {
       });
     });
 
+  test('metrics that are no means cost no shards, and are left out, also after a resume', async (t) => {
+    const metrics = '{ level: y.mean(), peak: y.max(), rootError: y.square().mean().sqrt() }';
+    const args = await runWith(t, `{ loss: ${losses.mean}, metrics: ${metrics} }`);
+    const logOf = ({ directory }: Pick<Finished, 'directory'>): Promise<string> =>
+      readFile(join(directory, 'losses.jsonl'), 'utf8');
+    const run = await trainHere(t, { args });
+    const plain = await trainHere(t, { args: await runWith(t, losses.mean) });
+    assert.equal(await shardsOf(run), 4);
+    assert.deepEqual(await weightsOf(run), await weightsOf(plain));
+    const resumed = await trainHere(t, {
+      directory: run.directory,
+      args: ['--resume', '--steps', '4'],
+    });
+    for (const each of [run, resumed])
+      assert.match(each.output(), /leave out 'rootError', 'peak'.*--shards 1/);
+    assert.match(await logOf(run), /level/);
+    assert.doesNotMatch(await logOf(run), /peak|rootError/);
+    const whole = await trainHere(t, { args: [...args, '--shards', '1'] });
+    assert.match(await logOf(whole), /peak.*rootError/);
+  });
+
   test('idle workers are not advised more shards', async (t) => {
     const args = [...(await runWith(t, losses.contrastive)), '--workers', '2'];
     assert.match((await trainHere(t, { args })).output(), /has 1 shard\. --workers 1 is enough/);

@@ -11,6 +11,7 @@ import { type LayersModel, sha256, sizeText, type Tf } from '@lockstep/shared';
 import { textOf } from './function-source.ts';
 import { isLibraryCode } from './library-code.ts';
 import { hasBuiltInLosses, hasOwnCode } from './probes.ts';
+import { countLossMetrics } from './script-metrics.ts';
 import { optimizerSpec } from './script-optimizer.ts';
 import { infersOf, internalsOf, refuse, trainedWeights } from './script-tf.ts';
 import { type Fact, ValueWriter } from './value-writer.ts';
@@ -41,8 +42,9 @@ export function weightNames(model: LayersModel): string[] {
 }
 
 /** The names under which a run reports the metrics after the loss: the script's, where valid. */
-export function metricNames(model: LayersModel): string[] {
-  const names = internalsOf(model).getDedupedMetricsNames().slice(1);
+export function metricNames(model: LayersModel, returnsOutputs = false): string[] {
+  const end = returnsOutputs ? 1 + countLossMetrics(model) : undefined;
+  const names = internalsOf(model).getDedupedMetricsNames().slice(1, end);
   return names.map((name, index) => (/^[A-Za-z]\w{0,63}$/.test(name) ? name : `metric_${index}`));
 }
 
@@ -57,8 +59,16 @@ export function enlargeRoom(model: LayersModel): boolean {
   return true;
 }
 
-/** Writes a model as it is now, with as much of its data as fits into a recipe of `roomBytes`. */
-export function writeModel(tf: Tf, model: LayersModel, roomBytes = roomFor(model)): WrittenModel {
+/**
+ * Writes a model as it is now, with as much of its data as fits into a recipe of `roomBytes`.
+ * `returnsOutputs`: without its metrics, which the script computes.
+ */
+export function writeModel(
+  tf: Tf,
+  model: LayersModel,
+  roomBytes = roomFor(model),
+  returnsOutputs = false,
+): WrittenModel {
   const all = weightsInOrder(model);
   const trained = new Set(trainedWeights(model));
   if (trained.size === 0)
@@ -67,7 +77,7 @@ export function writeModel(tf: Tf, model: LayersModel, roomBytes = roomFor(model
   const isPenalizing = model.calculateLosses !== tf.LayersModel.prototype.calculateLosses;
   const [loss, metrics, graph, penalizing, ...ofWeights] = writer.write([
     [model.loss, 'The loss'],
-    [model.metrics, 'The metrics'],
+    [returnsOutputs ? [] : model.metrics, 'The metrics'],
     [writer.graph(), 'The model'],
     [isPenalizing ? model : null, 'The model'],
     ...all.map((weight) => [weight, 'A weight'] as const),
@@ -143,30 +153,31 @@ export function hashFacts(model: LayersModel, { facts }: Description): string {
 }
 
 /** Whether tests have proved all parts of a model to be plain means. TF.js's `precision` divides by a count. */
-const isBuiltIn = (model: LayersModel, hasScriptCode: boolean): boolean =>
+const isBuiltIn = (model: LayersModel, hasScriptCode: boolean, returnsOutputs: boolean): boolean =>
   !hasScriptCode &&
   hasBuiltInLosses(model) &&
   !allLayers(model).some(hasOwnCode) &&
-  !JSON.stringify(model.metrics ?? []).includes('"precision"');
+  (returnsOutputs || !JSON.stringify(model.metrics ?? []).includes('"precision"'));
 
-export const isKnownMean = (tf: Tf, model: LayersModel): boolean =>
-  isBuiltIn(model, writeModel(tf, model).hasScriptCode);
+export const isKnownMean = (tf: Tf, model: LayersModel, returnsOutputs: boolean): boolean =>
+  isBuiltIn(model, writeModel(tf, model, undefined, returnsOutputs).hasScriptCode, returnsOutputs);
 
 /** Writes the recipe file that trains a model on batches of this size and these fields. */
 export function recipeText(
   tf: Tf,
   model: LayersModel,
-  batch: Pick<CompiledModel, 'batchSize' | 'data'>,
+  batch: Pick<CompiledModel, 'batchSize' | 'data' | 'returnsOutputs'>,
 ): string {
-  const { script, code, weights, hasScriptCode } = writeModel(tf, model);
   const infers = infersOf(model);
+  const { returnsOutputs = false } = batch;
+  const { script, code, weights, hasScriptCode } = writeModel(tf, model, undefined, returnsOutputs);
   const facts: CompiledModel = {
     ...batch,
     optimizer: infers ? { kind: 'sgd', learningRate: 1 } : optimizerSpec(tf, model.optimizer),
     ...(infers && { infers }),
     weights,
-    metricNames: metricNames(model),
-    isBuiltIn: isBuiltIn(model, hasScriptCode),
+    metricNames: metricNames(model, returnsOutputs),
+    isBuiltIn: isBuiltIn(model, hasScriptCode, returnsOutputs),
   };
   // As strings, functions may have imports that a recipe must not: workers never run those parts.
   const functions = code.map((expression) => `${JSON.stringify(expression)},`);

@@ -29,20 +29,21 @@ const maximumSources = 64;
 /** The one that was used last is at the end. */
 const sources = new Map<string, ModelSource>();
 
-/** Returns the same object for all models of a kind. */
+/** Returns the same object for all models of a kind. `returnsOutputs`: in place of its metrics. */
 export function findSource(
   { tf, model, fields, batchSize }: ModelWithBatch,
   modelKey: string,
+  returnsOutputs = false,
 ): ModelSource {
   const data = specsOf(fields);
-  const key = JSON.stringify([modelKey, data]);
+  const key = JSON.stringify([modelKey, data, returnsOutputs]);
   const source = sources.get(key) ?? {
     modelKey,
-    recipe: recipeText(tf, model, { batchSize, data }),
+    recipe: recipeText(tf, model, { batchSize, data, ...(returnsOutputs && { returnsOutputs }) }),
     weightNames: weightNames(model),
-    metricNames: metricNames(model),
+    metricNames: metricNames(model, returnsOutputs),
     weightBytes: 4 * model.countParams(),
-    isKnownMean: isKnownMean(tf, model),
+    isKnownMean: isKnownMean(tf, model, returnsOutputs),
     shardings: new Map(),
   };
   sources.delete(key);

@@ -16,6 +16,7 @@ import { refuseOwnState } from './own-state.ts';
 import { acquirePool, type SharedPool } from './pool/shared-pool.ts';
 import { evaluateBatches, type Results, trainBatches, type Turn } from './pool/turn.ts';
 import type { Field, Rows } from './rows.ts';
+import { canComputeMetrics } from './script-metrics.ts';
 import { refuse } from './script-tf.ts';
 import { chooseSharding, describeSharding, normalizesBatches, type Sharding } from './sharding.ts';
 import { unwatched } from './weight-watch.ts';
@@ -110,7 +111,7 @@ export class ModelTrainer {
     const batches = this.conformed(call, given);
     for (const { ids } of batches) call.batchSize = Math.max(call.batchSize, ids.length);
     unwatched(() => this.prepare(call, batches[0]!));
-    const sharding = await this.findSharding(call);
+    const sharding = await this.findSharding(call, batches[0]!);
     if (isFirst && this.isChecking) {
       this.checkedCalls += 1;
       const { scriptMs } = await this.takeTurn(call, sharding, (turn) =>
@@ -144,7 +145,11 @@ export class ModelTrainer {
   async evaluate(call: Call, given: readonly Rows[]): Promise<[Results, number][]> {
     const batches = this.conformed(call, given);
     this.prepare(call, batches[0]!);
-    const sharding = await this.findSharding(call);
+    const trained = await this.findSharding(call, batches[0]!);
+    // Only training returns outputs, so the metrics of a validation need whole batches.
+    const sharding = trained.returnsOutputs
+      ? { shards: 1, fewestSamples: 1, isMean: false }
+      : trained;
     if (!sharding.isMean && batches.some(({ ids }) => ids.length > call.batchSize))
       warnOnce(
         `Validation runs in batches of at most ${call.batchSize} samples, so a loss or metric that is not a mean over samples differs from model.fit's.`,
@@ -196,21 +201,43 @@ export class ModelTrainer {
   }
 
   /** Decides how the call's batches are cut, once for each kind of model, size and order. */
-  private async findSharding(call: Call): Promise<Sharding> {
+  private async findSharding(call: Call, rows: Rows): Promise<Sharding> {
     const { model, batchSize, isShuffled, options, announce } = call;
-    const { shardings, isKnownMean } = call.first!.source;
+    const { shardings } = call.first!.source;
     const key = `${batchSize} ${isShuffled} ${options.shards} ${options.isPerShard}`;
     if (shardings.has(key)) return shardings.get(key)!;
-    let split: Split = unwatched(() => normalizesBatches(model)) ? { normalizes: true } : {};
-    if (!isKnownMean && options.isPerShard !== true) {
-      const usual = { ...chooseSharding(split, call, options), awaitsProof: true } as const;
-      const found = await this.takeTurn(call, usual, async ({ pool }) => pool.split);
-      split = { ...split, ...found };
+    const known: Split = unwatched(() => normalizesBatches(model)) ? { normalizes: true } : {};
+    const prove = async (how: Pick<Sharding, 'returnsOutputs'>): Promise<Split> => {
+      if (this.sourceFor(call, how).isKnownMean || options.isPerShard === true) return known;
+      const usual = { ...chooseSharding(known, call, options), ...how, awaitsProof: true } as const;
+      return { ...known, ...(await this.takeTurn(call, usual, async ({ pool }) => pool.split)) };
+    };
+    let split = await prove({});
+    let how: Pick<Sharding, 'returnsOutputs'> = {};
+    // The obstacle may be a metric's, even if the whole function could not be traced.
+    if (
+      split.obstacle !== undefined &&
+      chooseSharding(known, call, options).shards > 1 &&
+      unwatched(() => canComputeMetrics(this.tf, model, rows, batchSize))
+    ) {
+      split = await prove({ returnsOutputs: true });
+      if (split.obstacle === undefined) how = { returnsOutputs: true };
     }
-    const sharding = chooseSharding(split, call, options);
+    const sharding = { ...chooseSharding(split, call, options), ...how };
     describeSharding(split, sharding, batchSize, options, announce);
     shardings.set(key, sharding);
     return sharding;
+  }
+
+  private sourceFor(
+    { model, batchSize, first }: Call,
+    how: Pick<Sharding, 'returnsOutputs'>,
+  ): ModelSource {
+    const { source, fields } = first!;
+    if (how.returnsOutputs !== true) return source;
+    return unwatched(() =>
+      findSource({ tf: this.tf, model, fields, batchSize }, source.modelKey, true),
+    );
   }
 
   /** Checks a model that is new, or has changed since its last call. */
@@ -258,7 +285,7 @@ export class ModelTrainer {
       tf: this.tf,
       model,
       owner: this,
-      source: call.first!.source,
+      source: this.sourceFor(call, sharding),
       round: this.steps,
     };
     const request = { ...trained, batchSize, sharding, options, samples, stepsLeft, announce };

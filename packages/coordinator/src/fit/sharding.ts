@@ -24,6 +24,8 @@ export interface Sharding {
   readonly isMean: boolean;
   /** Whether the workers have yet to prove that. */
   readonly awaitsProof?: true;
+  /** Whether workers return the outputs, and the script computes the metrics of the whole batch. */
+  readonly returnsOutputs?: true;
 }
 
 export type ShardOptions = Pick<FitOptions, 'shards' | 'isPerShard' | 'workers'>;

@@ -12,11 +12,12 @@ export function planSplitCheck(
 ): Pick<Plan, 'run' | 'onSplit'> {
   const { recipeFile, values } = plan;
   const { batchSize, shardCount, privacy } = plan.run;
-  if (checkpoint?.lockstepVersion === version || context.split?.obstacle !== undefined)
-    return { run: plan.run };
+  if (context.split?.obstacle !== undefined) return { run: plan.run };
   // Tests prove the built-in recipes.
   const run = recipeFile === undefined ? plan.run : ({ ...plan.run, checksSplit: true } as const);
   const isSplit = shardCount > 1;
+  // Its shards are settled, but the proof also says which metrics it leaves out.
+  if (checkpoint?.lockstepVersion === version) return { run: isSplit ? run : plan.run };
   // The key of a private run follows from its shards.
   const hasKey = privacy !== undefined && context.stored !== undefined;
   // An earlier release has split any loss.

@@ -29,7 +29,7 @@ import type { EvaluationLine } from './arithmetic/evaluation.ts';
 import { committedOf } from './arithmetic/lent-model.ts';
 import { changeRates, lowerRates } from './arithmetic/lower-rates.ts';
 import { type Model, savedModel } from './arithmetic/model.ts';
-import type { CommittedRound } from './arithmetic/round.ts';
+import { type CommittedRound, withoutMetrics } from './arithmetic/round.ts';
 import { createTrainer, type Trainer, type TrainerOptions } from './arithmetic/trainer.ts';
 import { advance } from './core/cursor.ts';
 import type { Do, Effect, Event, Verdict } from './core/events.ts';
@@ -426,7 +426,10 @@ export class Runtime {
   private *commit(effect: Do<'commit'>): Chunked<Event> {
     this.spent('checkpoint', effect.heldMs);
     const round = yield* this.trainer.commit(effect);
-    if ('reason' in round) return { type: 'diverged', reason: round.reason, stats: round };
+    if ('reason' in round) {
+      const stats = withoutMetrics(round, this.state.unreported);
+      return { type: 'diverged', reason: round.reason, stats };
+    }
     this.events.hold();
     this.applied(effect.cursor.step, round);
     return { type: 'committed' };
@@ -437,7 +440,7 @@ export class Runtime {
     const { driver } = this.options;
     this.events.emit({
       do: 'apply-round',
-      round: labelRound(round, driver?.suffix()),
+      round: labelRound(withoutMetrics(round, this.state.unreported), driver?.suffix()),
       busy: busy.map(({ name }) => name),
     });
     driver?.trained(step, round);

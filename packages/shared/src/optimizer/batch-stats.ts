@@ -13,12 +13,13 @@ interface Divisor {
 interface ShardStats {
   readonly loss: number;
   readonly metrics: Readonly<Record<string, number>>;
+  readonly predictions?: readonly number[];
   readonly weight?: number;
   readonly lossDivisor?: Divisor;
   readonly metricDivisors?: Readonly<Record<string, Divisor>>;
 }
 
-export interface BatchStats extends Pick<ShardStats, 'loss' | 'metrics'> {
+export interface BatchStats extends Pick<ShardStats, 'loss' | 'metrics' | 'predictions'> {
   /**
    * The factor that the sum of the shards' gradients still lacks: 1, unless the recipe weighs
    * samples.
@@ -41,6 +42,7 @@ export function batchStats(outcomes: readonly ShardStats[], sizes: readonly numb
   return {
     loss: isValid ? meanOf(loss) : NaN,
     metrics,
+    ...(outcomes[0]!.predictions && { predictions: outcomes.flatMap((each) => each.predictions!) }),
     factor: isValid && divisorOf(loss) !== 0 ? samples / divisorOf(loss) : 1,
   };
 }

@@ -50,7 +50,10 @@ const longFields: Readonly<Partial<Record<string, readonly LongField[]>>> = {
   ],
   ready: [{ field: 'manifests', maximumBytes: maximumManifestsBytes }],
   result: [{ field: 'outcomes', maximumBytes: maximumOutcomesBytes }],
-  report: [{ field: 'later', maximumBytes: maximumOutcomesBytes, isOptional: true }],
+  report: [
+    { field: 'later', maximumBytes: maximumOutcomesBytes, isOptional: true },
+    { field: 'predictions', maximumBytes: maximumOutcomesBytes, isOptional: true },
+  ],
   slices: [{ field: 'outcomes', maximumBytes: maximumOutcomesBytes }],
 };
 

@@ -173,6 +173,8 @@ const seconds = z.number().min(0).max(Number.MAX_SAFE_INTEGER);
 const figures = z.object({
   loss: z.number(),
   metrics: z.record(name, anyNumber),
+  /** Those of all shards. A REPORT that has them also has `later`, which is empty. */
+  predictions: z.array(anyNumber).readonly().exactOptional(),
   networks: listOf(
     z.object({
       name,

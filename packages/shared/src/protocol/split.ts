@@ -56,4 +56,11 @@ export function explainUnproved(obstacle: string, shards: number, consent: strin
   return msg`${obstacle} So ${option({ shards })} could change the result. Give ${option({ shards: 1 })}. To save memory, lower ${option('batchSize')}. If each shard may have a loss of its own, ${consent}.`;
 }
 
+/** Says which metrics a run leaves out, and how to get them. */
+export function explainUnreported(unreported: NonNullable<Split['unreported']>): UserMessage {
+  const names = [...new Set(unreported.map(({ metric }) => `'${metric}'`))].join(', ');
+  const { phase, metric, reason } = unreported[0]!;
+  return msg`The log and the metrics leave out ${names}, whose average over shards would be wrong: '${metric}' of phase '${phase}' is not a mean over samples, since ${reason}. Training is not affected. Return a mean, such as the squared error in place of its root, or start a run with ${option({ shards: 1 })}.`;
+}
+
 export const consentInRecipe = 'give the phase isPerShard: true';

@@ -129,6 +129,8 @@ export const shardOutcome = z.object({
   loss: anyNumber,
   /** Each metric's mean over the shard's samples, by name. */
   metrics: z.record(name, anyNumber),
+  /** The outputs of a script's model, for metrics that need the whole batch (`packOutputs`). */
+  predictions: z.array(anyNumber).readonly().exactOptional(),
   /** The denominator of the means of loss and metrics. Absent: the number of samples. */
   weight: anyNumber.exactOptional(),
   /** Without `weight`: the counts that the worker has found the loss and metrics to divide by. */

@@ -9,6 +9,7 @@ import type { Sharding } from '../sharding.ts';
 import type { ModelSource } from '../model-source.ts';
 import type { FitOptions } from '../options.ts';
 import { gather, joinRows, type Rows, sampleBytesOf, sliceRows } from '../rows.ts';
+import { computeMetrics } from '../script-metrics.ts';
 import type { WeightSync } from '../weight-sync.ts';
 import { unwatched } from '../weight-watch.ts';
 
@@ -77,16 +78,30 @@ export async function trainBatches(
   const { pool, sync, model, round, sharding } = turn;
   const all: Results[] = [];
   const full = batches.map((rows) => filled(rows, sharding));
+  let failure: { readonly error: unknown } | undefined;
+  function scriptMetrics(rows: Rows, predictions: readonly number[]): number[] {
+    try {
+      return unwatched(() => computeMetrics(turn.tf, model, rows, predictions));
+    } catch (error) {
+      // An error of the script's code must not end the pool, which other models may use.
+      failure ??= { error };
+      return [];
+    }
+  }
   await pool.train(
     { batches: full.map((rows) => batchOf(rows, turn)), bytes: measureLargest(full) },
-    ({ loss, metrics }, index) => {
-      const results = listResults(turn, { ...metrics, loss });
+    ({ loss, metrics, predictions }, index) => {
+      const results = [
+        ...listResults(turn, { ...metrics, loss }),
+        ...(predictions ? scriptMetrics(batches[index]!, predictions) : []),
+      ];
       if (all[index] === undefined) onStep(results);
       all[index] = results;
     },
     { round, changed: unwatched(() => sync.push(model)) },
   );
   unwatched(() => sync.pull(model, batches.length));
+  if (failure !== undefined) throw failure.error;
   return all;
 }
 

@@ -70,8 +70,8 @@ export function* takeBack(
  * that computed longest, for which all waited.
  */
 export function committedOf(phase: string, reports: readonly ReportedRound[]): CommittedRound {
-  const { loss, metrics, networks, seconds, agoSeconds } = reports.reduce((last, each) =>
-    each.seconds.compute > last.seconds.compute ? each : last,
+  const { loss, metrics, predictions, networks, seconds, agoSeconds } = reports.reduce(
+    (last, each) => (each.seconds.compute > last.seconds.compute ? each : last),
   );
   const updated = networks.map(({ name, gradientNorm, updateNorm, learningRate }) => ({
     name,
@@ -83,6 +83,7 @@ export function committedOf(phase: string, reports: readonly ReportedRound[]): C
     phase,
     loss,
     metrics,
+    ...(predictions && { predictions }),
     networks: updated,
     reduceSeconds: seconds.reduce,
     applySeconds: seconds.apply,

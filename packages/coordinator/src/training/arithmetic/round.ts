@@ -26,6 +26,7 @@ import {
   unpackGradient,
   type UpdatedNetwork,
   updatedNetworks,
+  type Split,
 } from '@lockstep/shared';
 import type { Cursor } from '../core/cursor.ts';
 import type { Batch, Batches } from '../data/batches.ts';
@@ -37,11 +38,25 @@ export interface CommittedRound {
   readonly phase: string;
   readonly loss: number;
   readonly metrics: Readonly<Record<string, number>>;
+  /** The `predictions` of all shards, in their order. */
+  readonly predictions?: readonly number[] | undefined;
   readonly networks: readonly UpdatedNetwork[];
   readonly reduceSeconds: number;
   readonly applySeconds: number;
   /** How long before its commit a replica had ended the round, if it reported several together. */
   readonly agoSeconds?: number | undefined;
+}
+
+/** Removes the metrics of a round whose average over shards is wrong. */
+export function withoutMetrics<Round extends Pick<CommittedRound, 'phase' | 'metrics'>>(
+  round: Round,
+  unreported: Split['unreported'],
+): Round {
+  if (unreported === undefined) return round;
+  const kept = Object.entries(round.metrics).filter(
+    ([name]) => !unreported.some(({ phase, metric }) => phase === round.phase && metric === name),
+  );
+  return { ...round, metrics: Object.fromEntries(kept) };
 }
 
 /**

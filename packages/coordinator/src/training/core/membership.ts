@@ -1,6 +1,7 @@
 /** Which workers take part. Only this file changes `state.workers`. */
 import {
   deviceKindOf,
+  explainUnreported,
   type Failure,
   fromReason,
   hasThreads,
@@ -256,6 +257,12 @@ function hasRunsModelAndData(state: State, worker: Worker, event: ReadyEvent): b
   if (state.manifestKey === undefined) {
     state.manifestKey = manifestKey;
     state.effects.push({ do: 'initialise', manifests, ...(split && { split }) });
+  }
+  if (split?.unreported && !state.unreported && manifestKey === state.manifestKey) {
+    state.unreported = split.unreported;
+    state.effects.push(
+      recordOf('recipe-remark', explainUnreported(split.unreported), state.cursor.round),
+    );
   }
   // Also in a run that resumes: this release may know of a fault that the earlier one had.
   if (remark !== undefined && !state.hasRemarked && manifestKey === state.manifestKey) {

@@ -54,7 +54,7 @@ export function buildShardGraph(
             ),
     }));
   const scalars = builder.concat(
-    phase.outputs.slice(1, 1 + scalarCount).map((scalar) => builder.reshape(scalar, [1])),
+    phase.outputs.slice(1, 1 + scalarCount).map((scalar) => builder.reshape(scalar, [-1])),
   );
   const inputs = phase.inputs.map((name, index) => {
     const { pixels } = roles[index]!;

@@ -1,15 +1,12 @@
 /**
  * Decides whether a recipe's batches may be split into shards. A loss is split only if it is proved to
  * be a mean over independent samples (`../means`). Where that proof is lacking, made-up samples may give a
- * counterexample, without which no metric is refused and no earlier run loses its shards.
+ * counterexample, without which no metric is refused or left out, and no earlier run loses its shards.
  */
 import {
-  consentInRecipe,
   dataInputsOf,
   LockstepError,
   maximumSentence,
-  msg,
-  option,
   type Recipe,
   type RunSettings,
   type Split,
@@ -51,7 +48,7 @@ export async function judgeSplit(
   return judgeRecipe(backend, await findRecipe(run.recipe, recipeFile), run);
 }
 
-/** Throws `recipe-invalid` for a broadcast to pairs, and for a metric whose reported value would be wrong. */
+/** Throws `recipe-invalid` for a broadcast to pairs, and for an evaluation whose reported value would be wrong. */
 export async function judgeRecipe(backend: Backend, given: Recipe, run: JudgedRun): Promise<Split> {
   const { tf, lazyZeros = (shape) => tf.zeros([...shape]) } = backend;
   const recipe = withAugmentation(given);
@@ -134,40 +131,49 @@ async function judgePhases(judged: Judged): Promise<Split> {
     if (isDisproved) split = { obstacle, isDisproved };
     else if (split.obstacle === undefined) split = { obstacle };
   }
-  if (split.obstacle === undefined && run.shardCount > 1)
-    for (const [index, proof] of proofs) await checkLoggedMetrics(judged, index, proof);
-  return split;
+  if (split.obstacle !== undefined || run.shardCount === 1) return split;
+  const unreported = await findUnreported(judged, proofs);
+  return unreported.length === 0 ? split : { unreported };
 }
 
-/** Refuses a phase with a metric whose average over shards would not be its value for the batch. */
-async function checkLoggedMetrics(judged: Judged, index: number, proof: Proof): Promise<void> {
-  const { name, inputs } = judged.recipe.phases[index]!;
-  const metric = await findNoMean(judged, proof, inputs, (runner, weights) =>
-    runner.metrics(index, weights),
-  );
-  if (metric === undefined) return;
-  throw new LockstepError(
-    'recipe-invalid',
-    msg`${subjectOf(judged.recipe, `phase '${name}'`)}: metric '${metric}' is not a mean over samples, since ${proof.obstacles[metric]!}. So its average over shards would be wrong. Return a mean, such as the squared error in place of its root, or give ${option({ shards: 1 })}. If each shard may have metrics of its own, ${consentInRecipe}.`,
-  );
+/** Finds the metrics of phases whose average over shards would not be their value for the batch. */
+async function findUnreported(
+  judged: Judged,
+  proofs: ReadonlyMap<number, Proof>,
+): Promise<NonNullable<Split['unreported']>> {
+  const unreported = [];
+  for (const [index, proof] of proofs) {
+    const { name: phase, inputs } = judged.recipe.phases[index]!;
+    const metrics = await findNoMeans(judged, proof, inputs, (runner, weights) =>
+      runner.metrics(index, weights),
+    );
+    for (const metric of metrics) {
+      const reason = proof.obstacles[metric]!.slice(0, maximumSentence / 4);
+      unreported.push({ phase, metric, reason });
+    }
+  }
+  return unreported;
 }
 
-/** Names a metric that its trace, or else a counterexample, shows to be no mean. */
-async function findNoMean(
+/** Names the metrics that their trace, or else a counterexample, shows to be no means. */
+async function findNoMeans(
   { recipe, compute }: Judged,
   { obstacles, causes }: Proof,
   inputs: readonly string[],
   meansOf: (runner: RecipeRunner, weights: WeightsByNetwork) => MeansOf,
-): Promise<string | undefined> {
+): Promise<string[]> {
   const unproved = Object.keys(obstacles).filter((name) => obstacles[name] !== undefined);
-  const shown = unproved.find(
+  const shown = unproved.filter(
     (name) => causes[name] === 'functionOfMean' || causes[name] === 'sum',
   );
-  if (shown !== undefined || unproved.length === 0) return shown;
+  if (shown.length === unproved.length) return shown;
   const found = await compute((runner, weights) =>
     findFunctionsOfMeans(recipe, inputs, halfSamples, meansOf(runner, weights)),
   );
-  return found.find((name) => unproved.includes(name) || causes['loss'] === 'untraceable');
+  const disproved = found.filter(
+    (name) => unproved.includes(name) || causes['loss'] === 'untraceable',
+  );
+  return [...new Set([...shown, ...disproved])];
 }
 
 /** Refuses an evaluation whose average over shards and batches would not be its value for all samples. */
@@ -183,12 +189,12 @@ async function checkEvaluations(judged: Judged, split: Split): Promise<void> {
     const pairing = unproved.find((metric) => causes[metric] === 'broadcast');
     if (pairing !== undefined) refuseBroadcast(subject, obstacles[pairing]!);
     // Beside a loss that needs the whole batch, metrics may compare the samples of a batch too.
-    const metric =
+    const [metric] =
       split.obstacle === undefined
-        ? await findNoMean(judged, proof, inputs, (runner, weights) =>
+        ? await findNoMeans(judged, proof, inputs, (runner, weights) =>
             runner.evaluation(index, weights),
           )
-        : unproved.find((each) => causes[each] === 'functionOfMean');
+        : unproved.filter((each) => causes[each] === 'functionOfMean');
     if (metric !== undefined)
       throw new LockstepError(
         'recipe-invalid',

@@ -18,7 +18,10 @@ import type { Backend } from '@lockstep/tensorflow';
 export type Rows = Readonly<Record<string, Float32Array | Int32Array>>;
 
 /** Metrics of some samples, each a mean over them. */
-export interface Stats extends Pick<ShardOutcome, 'lossDivisor' | 'metricDivisors'> {
+export interface Stats extends Pick<
+  ShardOutcome,
+  'lossDivisor' | 'metricDivisors' | 'predictions'
+> {
   readonly metrics: Readonly<Record<string, number>>;
   /**
    * Weight of these metrics when those of several shards are averaged, if the recipe returns one;
@@ -29,6 +32,8 @@ export interface Stats extends Pick<ShardOutcome, 'lossDivisor' | 'metricDivisor
 
 /** Key under which the weight of metrics is returned among them: no metric can have this name. */
 export const weightName = 'weight of the means';
+/** Key of the `predictions` among metrics. They come last, since they alone are no scalar. */
+export const predictionsName = 'the predictions';
 /** Stands for a phase's loss in `divisorNames`, since a metric may be called 'loss'. */
 export const lossName = 'the loss';
 
@@ -96,13 +101,19 @@ export async function weighed(
   isEmpty: () => Promise<boolean>,
 ): Promise<Stats> {
   if (stats.weight !== undefined || !means.some(Number.isNaN) || !(await isEmpty())) return stats;
-  return { metrics: zeros(stats.metrics), weight: 0 };
+  const { predictions } = stats;
+  return { metrics: zeros(stats.metrics), weight: 0, ...(predictions && { predictions }) };
 }
 
 /** Whether a result is no metric, but describes those: the name of a metric has no space. */
 export const isHidden = (name: string): boolean => name.includes(' ');
 
 export function statsOf(names: readonly string[], scalars: readonly ArrayLike<number>[]): Stats {
+  if (names.at(-1) === predictionsName)
+    return {
+      ...statsOf(names.slice(0, -1), scalars),
+      predictions: Array.from(scalars[names.length - 1]!),
+    };
   const values = Object.fromEntries(names.map((name, index) => [name, scalars[index]![0]!]));
   if (!names.some(isHidden)) return { metrics: values };
   const metrics = Object.fromEntries(Object.entries(values).filter(([name]) => !isHidden(name)));
@@ -129,7 +140,7 @@ export function readLossAndStats(
 ): LossAndStats {
   const stats = statsOf(
     metricNames,
-    metrics.map((value) => [value]),
+    metricNames.map((name, at) => metrics.slice(at, name === predictionsName ? undefined : at + 1)),
   );
   return { loss: stats.weight === 0 ? 0 : loss!, ...stats };
 }

@@ -17,7 +17,13 @@ import {
 } from './recipe-functions.ts';
 import { divisorsOf, weighsPhase } from './weigh-by-counts.ts';
 import { createCountFinder } from '../means/find-counts.ts';
-import { divisorNames, lossName, weightName, withWeight } from '../inputs/tensors.ts';
+import {
+  divisorNames,
+  lossName,
+  predictionsName,
+  weightName,
+  withWeight,
+} from '../inputs/tensors.ts';
 
 /**
  * A gradient stays in separate tensors only if they average at least this many elements. Reading
@@ -54,9 +60,11 @@ export function eagerPhase(
           return [name, [...trained, ...weights[name]!.slice(trained.length)]] as const;
         });
         const all = { ...weights, ...Object.fromEntries(own) };
-        const { loss, stats } = callWeighedLoss(model, phase, all, pass, inputs);
+        const { loss, stats, predictions } = callWeighedLoss(model, phase, all, pass, inputs);
         // The tape's own tidy would dispose metrics before they can be returned.
         for (const [name, metric] of Object.entries(stats)) kept[name] = tf.keep(metric.clone());
+        if (recipe.isFromScript && predictions)
+          kept[predictionsName] = tf.keep(predictions.clone());
         // Regularizers of the updated networks only: the weights of the others are constants here.
         const penalties = own.flatMap(([name, each]) => networks[name]!.penalty(each) ?? []);
         const total = penalties.reduce<Scalar>((sum, each) => tf.add(sum, each), loss as Scalar);
@@ -105,11 +113,11 @@ function callWeighedLoss(
   weights: WeightsByNetwork,
   pass: ForwardPass,
   inputs: Readonly<Record<string, Tensor>>,
-): { loss: Tensor; stats: Record<string, Tensor> } {
+): { loss: Tensor; stats: Record<string, Tensor>; predictions: Tensor | undefined } {
   const networks = applyAll(model.networks, weights, pass);
   if (!weighsPhase(model, phase)) {
-    const { loss, metrics, weight } = callLoss(model, phase, networks, inputs);
-    return { loss, stats: withWeight(metrics, weight) };
+    const { loss, metrics, weight, predictions } = callLoss(model, phase, networks, inputs);
+    return { loss, stats: withWeight(metrics, weight), predictions };
   }
   const finder = createCountFinder(model.tf, {
     networks,
@@ -120,12 +128,13 @@ function callWeighedLoss(
     weights: Object.values(weights).flat(),
   });
   try {
-    const { loss, metrics, weight } = finder.run((watched) =>
+    const { loss, metrics, weight, predictions } = finder.run((watched) =>
       callLoss(model, phase, watched, inputs),
     );
     if (finder.weightOf([loss], weight) !== undefined)
-      return { loss, stats: withWeight(metrics, weight) };
-    return { loss, stats: { ...metrics, ...divisorsOf(finder, { ...metrics, [lossName]: loss }) } };
+      return { loss, stats: withWeight(metrics, weight), predictions };
+    const divisors = divisorsOf(finder, { ...metrics, [lossName]: loss });
+    return { loss, stats: { ...metrics, ...divisors }, predictions };
   } finally {
     finder.dispose();
   }

@@ -110,7 +110,7 @@ export function callLoss(
   phase: Phase,
   networks: Record<string, Apply>,
   inputs: PhaseInputs['inputs'],
-): PhaseResult {
+): PhaseResult & { readonly predictions?: Tensor } {
   const { tf, recipe } = model;
   const fail = failAt(whereIs(recipe, 'phase', phase));
   const returned = callWith(

@@ -239,9 +239,10 @@ describe('check that losses are batch means', () => {
       },
     }));
   for (const [what, metric] of Object.entries(logged))
-    test(`refuses to log the average of a ${what} over shards`, async () => {
-      await assert.rejects(judge(logging(metric)), /metric 'other' is not a mean.*--shards 1/);
-      assert.ok(await isSplit(logging(metric), 1));
+    test(`splits a phase that logs a ${what}, and leaves that out`, async () => {
+      const { obstacle, unreported = [] } = await judge(logging(metric));
+      assert.deepEqual([obstacle, unreported.map((each) => each.metric)], [undefined, ['other']]);
+      assert.deepEqual(await judge(logging(metric), 1), {});
     });
 
   test('a logged mean that is not proved costs no shards', async () => {

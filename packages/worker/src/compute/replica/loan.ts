@@ -68,13 +68,7 @@ export function createLoan(order: Loan, clock: Clock) {
   const unreported: Draft<RoundReport>[] = [];
 
   function sendReports({ emit }: LoanTools): void {
-    const [first, ...others] = unreported.splice(0);
-    if (first === undefined) return;
-    const later = others.map((each) => {
-      const { loan: _, ...figures } = splitFence(each).rest;
-      return figures;
-    });
-    emit((later.length === 0 ? first : { ...first, later }) as RoundReport);
+    for (const report of joinReports(unreported.splice(0))) emit(report);
   }
 
   async function nextRound(): Promise<NonNullable<ReturnType<typeof rounds.get>>> {
@@ -207,7 +201,7 @@ async function trainRound(
     isSending = false;
     const exchangedMs = clock.nowMs();
     observer.spent('exchange', (exchangedMs - exchange.computedMs) / 1000);
-    const { factor, loss, metrics } = batchStats(
+    const { factor, loss, ...stats } = batchStats(
       exchange.outcomes,
       shardSizes(run.batchSize, shardCount),
     );
@@ -231,7 +225,7 @@ async function trainRound(
       ...splitFence(next).fence,
       loan: order.loan,
       loss,
-      metrics,
+      ...stats,
       shards: shards.length,
       compileSeconds: own.compileSeconds,
       sentBytes: exchange.sentBytes,
@@ -304,4 +298,18 @@ function alone({ outcomes, nowMs, onComputed }: Round): AllReduceResult {
     sentBytes: 0,
     waitedMs: [],
   };
+}
+
+/** Puts the reports of consecutive rounds into as few messages as possible. */
+function joinReports(reports: readonly Draft<RoundReport>[]): RoundReport[] {
+  const [first, ...others] = reports;
+  if (first === undefined) return [];
+  // The predictions of several rounds might not fit into one message.
+  if (first.predictions !== undefined)
+    return reports.map((each) => ({ ...each, later: [] }) as RoundReport);
+  const later = others.map((each) => {
+    const { loan: _, ...figures } = splitFence(each).rest;
+    return figures;
+  });
+  return [(later.length === 0 ? first : { ...first, later }) as RoundReport];
 }

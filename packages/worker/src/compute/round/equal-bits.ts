@@ -58,7 +58,7 @@ export function takeReference(tf: Tf, computeWhole: () => PhaseOutputs): Referen
   tf.tidy(() => {
     const { gradient, rest = [], loss, metrics } = computeWhole();
     const metricNames = Object.keys(metrics);
-    const scalars = [loss, ...Object.values(metrics)].map((scalar) => scalar.dataSync()[0]!);
+    const scalars = [loss, ...Object.values(metrics)].flatMap((each) => [...each.dataSync()]);
     if (!hasCounted(readOutcome(0, metricNames, scalars))) return;
     const parts = [gradient, ...rest];
     const buckets = bucketsOf(parts.reduce((sum, { size }) => sum + size, 0)).map((bounds) => ({

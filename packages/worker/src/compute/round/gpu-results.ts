@@ -9,6 +9,8 @@ export interface Losses {
   readonly shards: readonly number[];
   /** Their elements are each shard's loss, followed by its metrics. */
   readonly tensors: Tensor[];
+  /** The number of elements of each shard. */
+  readonly counts: number[];
   metricNames: readonly string[];
   /** Whether stages have computed all of them, and so each shard has one tensor. */
   areStaged: boolean;
@@ -24,14 +26,14 @@ type Results = Pick<GradientAnswer, 'flats' | 'outcomes'>;
 export function downloadResults(
   { accelerator, memory: inputMemory }: Device,
   sums: readonly Tensor[],
-  { shards, tensors, metricNames, areStaged }: Losses,
+  { shards, tensors, counts, metricNames, areStaged }: Losses,
   memory?: SumMemory,
 ): Results {
-  const count = 1 + metricNames.length;
+  const starts = startsOf(counts);
   const withOutcomes = (flats: Float32Array[], values: Float32Array | number[]): Results => ({
     flats,
     outcomes: shards.map((shard, at) =>
-      readOutcome(shard, metricNames, values.slice(at * count, (at + 1) * count)),
+      readOutcome(shard, metricNames, values.slice(starts[at], starts[at + 1])),
     ),
   });
   const gpu = inputMemory.gpu();
@@ -42,7 +44,7 @@ export function downloadResults(
   }
   sums.map(gpu.flatOf).forEach((sum, index) => gpu.download(offered[index]!, sum));
   const values = areStaged
-    ? queueDownloads(gpu, tensors, count)
+    ? queueDownloads(gpu, tensors, starts)
     : join(accelerator.download(tensors));
   gpu.wait();
   return withOutcomes(offered, values);
@@ -50,15 +52,25 @@ export function downloadResults(
 
 const join = (arrays: readonly Float32Array[]): number[] => arrays.flatMap((each) => [...each]);
 
+/** Where each of these lengths begins, and then where the last ends. */
+function startsOf(counts: readonly number[]): number[] {
+  let end = 0;
+  return [0, ...counts.map((count) => (end += count))];
+}
+
 /**
- * Queues downloads of these tensors, each of `count` elements, and returns the pinned buffer that
+ * Queues downloads of these tensors, each to its place in `starts`, and returns the pinned buffer that
  * will hold them one after the other.
  */
-function queueDownloads(gpu: Gpu, tensors: readonly Tensor[], count: number): Float32Array {
-  const pinned = gpu.staging('losses')(tensors.length * count);
+function queueDownloads(
+  gpu: Gpu,
+  tensors: readonly Tensor[],
+  starts: readonly number[],
+): Float32Array {
+  const pinned = gpu.staging('losses')(starts.at(-1)!);
   tensors
     .map(gpu.flatOf)
-    .forEach((flat, at) => gpu.download(pinned.subarray(at * count, (at + 1) * count), flat));
+    .forEach((flat, at) => gpu.download(pinned.subarray(starts[at], starts[at + 1]), flat));
   return pinned;
 }
 

@@ -54,7 +54,7 @@ export function openOnGpu(context: ComputeContext, stages: StageCache, round: Ro
   const weights = listWeights();
   const { prepared, owned, release } = prepareShards(context, round, weights);
   const { add, settle } = createAdder(device.accelerator, rounded, owned.tensors);
-  const losses: Losses = { shards, tensors: [], metricNames: [], areStaged: true };
+  const losses: Losses = { shards, tensors: [], counts: [], metricNames: [], areStaged: true };
   const isOneCall = gpu !== undefined && isSmall(weights);
   /** The pass that has begun and not ended. */
   let pass: StagedPass | undefined;
@@ -68,7 +68,9 @@ export function openOnGpu(context: ComputeContext, stages: StageCache, round: Ro
   /** Takes over a gradient and its losses, and returns the gradient. */
   function collect(results: readonly Tensor[]): Tensor {
     for (const tensor of results) owned.tensors.add(tensor);
-    losses.tensors.push(...results.slice(1));
+    const own = results.slice(1);
+    losses.tensors.push(...own);
+    if (own.length > 0) losses.counts.push(own.reduce((sum, { size }) => sum + size, 0));
     return results[0]!;
   }
   function endPass(): void {
