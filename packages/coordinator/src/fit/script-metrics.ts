@@ -4,6 +4,7 @@
  */
 import { unpackOutputs } from '@lockstep/models/core';
 import { elementCount, type LayersModel, type Tensor, type Tf } from '@lockstep/shared';
+import { isLibraryCode } from './library-code.ts';
 import { type Rows, tensorsOf } from './rows.ts';
 import { wrapMethod } from './trace-loss.ts';
 
@@ -37,10 +38,12 @@ export function canComputeMetrics(
 ): boolean {
   const shapes = outputShapes(model, rows);
   const size = batchSize * shapes.reduce((sum, shape) => sum + elementCount(shape), 0);
-  if (metricsOf(model).length === 0 || size > mostOutputs) return false;
+  // TF.js's own metrics are no obstacle.
+  if (size > mostOutputs || metricsOf(model).every(([metric]) => isLibraryCode(metric)))
+    return false;
   return tf.tidy(() => {
     // Tensors are numbered in the order of their creation.
-    const outputs = shapes.map((shape) => tf.fill([rows.ids.length, ...shape], 0.5));
+    const outputs = shapes.map((shape) => tf.ones([rows.ids.length, ...shape]));
     let readsOthers = false;
     const note = (tensor: Tensor | undefined): void => {
       if (tensor && tensor.id < outputs[0]!.id) readsOthers = true;

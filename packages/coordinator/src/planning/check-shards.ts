@@ -16,8 +16,8 @@ export function planSplitCheck(
   // Tests prove the built-in recipes.
   const run = recipeFile === undefined ? plan.run : ({ ...plan.run, checksSplit: true } as const);
   const isSplit = shardCount > 1;
-  // Its shards are settled, but the proof also says which metrics it leaves out.
-  if (checkpoint?.lockstepVersion === version) return { run: isSplit ? run : plan.run };
+  // With several shards, a resumed run needs the proof again: it says which metrics to leave out.
+  if (checkpoint?.lockstepVersion === version && !isSplit) return { run: plan.run };
   // The key of a private run follows from its shards.
   const hasKey = privacy !== undefined && context.stored !== undefined;
   // An earlier release has split any loss.
