@@ -1,5 +1,6 @@
 // What the library imports before its bundle. It does not build, as a bin does: by now, Node has
 // read the files of the old build.
+import './refuse-bundle.js';
 import { holdBuild, whyNotCurrent } from './current-build.js';
 import { fitAddressLimit, whyNotHere } from './runtime.js';
 

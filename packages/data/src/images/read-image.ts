@@ -2,10 +2,12 @@
  * Reads an image for a trained network, exactly as training reads the images of a folder: a
  * difference would cost accuracy unnoticed.
  */
+import { isUint8Array } from 'node:util/types';
 import { elementCount, LockstepError, realRows } from '@lockstep/shared';
 import { readWhole } from '../common/data-file.ts';
 import type { ImageFormat, RasterImage } from './formats/format.ts';
 import { createDecoder, type DecodeImage, wholeHeader } from './images.ts';
+import { UnusableFile } from '../common/unusable-files.ts';
 import { scaleInto } from './resize.ts';
 
 /**
@@ -29,8 +31,8 @@ export interface PictureSpec {
 const decoders = new Map<ImageFormat, Promise<DecodeImage>>();
 
 /**
- * Reads the file of an image as the input of a network: its pixels, row by row. Throws
- * `data-invalid`.
+ * Reads the file of an image as the input of a network: its pixels, row by row. `file` is its path,
+ * or its bytes. Throws `data-invalid`.
  *
  * @example
  * import { loadTensorFlow, readPicture } from 'lockstep';
@@ -43,7 +45,10 @@ const decoders = new Map<ImageFormat, Promise<DecodeImage>>();
  * });
  * const batch = tf.tensor(pixels, [1, 48, 48, 3]);
  */
-export async function readPicture(path: string, spec: PictureSpec): Promise<Float32Array> {
+export async function readPicture(
+  file: string | Uint8Array,
+  spec: PictureSpec,
+): Promise<Float32Array> {
   const { shape, range, isCropped = false } = spec;
   const [height = 0, width = 0, channels] = shape;
   if (shape.length !== 3 || !(height > 0 && width > 0) || (channels !== 1 && channels !== 3))
@@ -52,16 +57,29 @@ export async function readPicture(path: string, spec: PictureSpec): Promise<Floa
       `An image's shape is [height, width, channels], with 1 or 3 channels, not [${shape.join(', ')}].`,
     );
   const pixels = new Uint8Array(elementCount(shape));
-  scaleInto(await readImageFile(path), shape, isCropped, pixels);
+  scaleInto(await readImageFile(file), shape, isCropped, pixels);
   return realRows({ range }, pixels);
 }
 
-/** Decodes an image's file, upright and on white. Throws `data-invalid`. */
-export async function readImageFile(path: string): Promise<RasterImage> {
-  const bytes = readWhole(path, 'readPicture');
-  const { format } = wholeHeader(path, bytes);
+/** Decodes an image's file, by its path or its bytes, upright and on white. Throws `data-invalid`. */
+export async function readImageFile(file: string | Uint8Array): Promise<RasterImage> {
+  if (typeof file === 'string') return decode(file, readWhole(file, 'readPicture'));
+  if (!isUint8Array(file))
+    throw new LockstepError(
+      'data-invalid',
+      'An image must be the path of its file, or its bytes in a Buffer or Uint8Array.',
+    );
+  return decode('The image', file).catch((cause: unknown) => {
+    if (!(cause instanceof UnusableFile)) throw cause;
+    const sentence = `The ${file.length} bytes that were given as an image cannot be used: ${cause.problem}. Give the whole content of an image file.`;
+    throw new LockstepError('data-invalid', sentence, { cause });
+  });
+}
+
+async function decode(name: string, bytes: Uint8Array): Promise<RasterImage> {
+  const { format } = wholeHeader(name, bytes);
   if (!decoders.has(format)) decoders.set(format, createDecoder([format]));
-  return (await decoders.get(format)!)(path, bytes);
+  return (await decoders.get(format)!)(name, bytes);
 }
 
 /**

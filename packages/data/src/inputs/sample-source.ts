@@ -4,6 +4,7 @@
  */
 import { isTableFile, openPixels, rowSource } from '../tables/infer-new-rows.ts';
 import { basename } from 'node:path';
+import { isUint8Array } from 'node:util/types';
 import { type DataInput, LockstepError, type RealSpec } from '@lockstep/shared';
 import { listArchive } from '../archives/open-archives.ts';
 import { archiveEnding, isAnyImage } from '../common/file-kinds.ts';
@@ -46,7 +47,7 @@ function imageSource(spec: RealSpec, { pictureSize, known }: TrainingRequest): S
       `The model reads bytes of shape [${spec.shape.join(', ')}], which is not the shape of an image.`,
     );
 
-  const read = async (path: string): Promise<ModelSample> => ({
+  const read = async (path: string | Uint8Array): Promise<ModelSample> => ({
     values: [await readPicture(path, { ...scaling, range: spec.range })],
     unread: [],
   });
@@ -72,11 +73,11 @@ function imageSource(spec: RealSpec, { pictureSize, known }: TrainingRequest): S
     },
     async *of(paths) {
       for (const [index, path] of paths.entries()) {
-        if (typeof path !== 'string')
+        if (typeof path !== 'string' && !isUint8Array(path))
           refuseData(
-            `The sample at index ${index} is not a path: the model needs the path of an image file.`,
+            `The sample at index ${index} is not a path: the model needs the path of an image file, or its bytes.`,
           );
-        yield { rows: [[path]], sample: await read(path) };
+        yield { rows: [[typeof path === 'string' ? path : '']], sample: await read(path) };
       }
     },
   };

@@ -5,6 +5,7 @@
  * people chose stay.
  */
 import type { LayersModel } from '@lockstep/shared';
+import { disposeModel } from './dispose-model.ts';
 import { innerLayers, type Layer, layersOf } from './layer.ts';
 import { withoutStateArguments } from './model-config.ts';
 
@@ -51,7 +52,7 @@ export async function nameWeights(
   const pathsAgain = again.weights.map(({ originalName }) => originalName.split('/'));
   // In a page, a model that a file builds outside of any function exists only once.
   const isSame = again === model;
-  if (!isSame) again.dispose();
+  if (!isSame) disposeModel(again, model);
   const explicit = new Set(
     layers.flatMap(({ name }, index) => (!isSame && names[index] === name ? name : [])),
   );

@@ -1,4 +1,7 @@
-/** classes.json: the classes that an exported generator has learned, and what to feed for each. */
+/**
+ * classes.json: the classes that an exported generator has learned, and what to feed for each, or
+ * those of a classifier.
+ */
 import { conditionOf, type DataClass, generatedClasses, nameFirst } from '@lockstep/shared';
 import type { StoredRun } from '../common/stored-run.ts';
 
@@ -13,6 +16,13 @@ export interface ExportedClasses {
   readonly classes: Readonly<
     Record<string, Omit<DataClass, 'name'> & { readonly feed: number | string }>
   >;
+}
+
+export interface PredictedClasses {
+  /** The output that has a number for each class. */
+  readonly output: string;
+  /** Their names, in the order of those numbers. */
+  readonly classes: readonly string[];
 }
 
 /** Undefined if the export cannot be asked for a class. */
@@ -35,7 +45,7 @@ export function describeClasses(
   };
 }
 
-export const encodeClasses = (classes: ExportedClasses): string =>
+export const encodeClasses = (classes: ExportedClasses | PredictedClasses): string =>
   `${JSON.stringify(classes, undefined, 2)}\n`;
 
 /** The line of an export's log. */

@@ -2,7 +2,14 @@
  * The networks and bases of a trained run, in this process, as the functions of its recipe get them
  * outside of training.
  */
-import { applyOf, loadOnDemand, plainBase, readBaseWeights, whereIn } from '@lockstep/models/core';
+import {
+  applyOf,
+  disposeModel,
+  loadOnDemand,
+  plainBase,
+  readBaseWeights,
+  whereIn,
+} from '@lockstep/models/core';
 import {
   type Apply,
   type Base,
@@ -70,7 +77,8 @@ export function openNetworks(tf: Tf, run: StoredRun): LoadedNetworks {
     },
     models,
     dispose() {
-      for (const each of [...compiled, ...models.values(), ...bases.values()]) each.dispose();
+      for (const each of [...compiled, ...bases.values()]) each.dispose();
+      for (const model of models.values()) disposeModel(model);
     },
   };
 }

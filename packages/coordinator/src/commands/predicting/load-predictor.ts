@@ -6,6 +6,7 @@ import {
   findTask,
   findTranslation,
   type Predictor,
+  servePredictor,
 } from '@lockstep/outputs/predict';
 import { type Logger, silentLogger, type Tf } from '@lockstep/shared';
 import { toStoredRun } from '../trained/stored-run.ts';
@@ -32,9 +33,11 @@ export async function loadPredictor(
   const { step, recipe, reverse = false } = options;
   const run = await readPredictingRun({ runDir, step, recipe }, silentLogger);
   const translation = findTranslation(run.recipe, reverse);
-  return translation === undefined
-    ? createPredictor(tf, findTask(run))
-    : createImagePredictor(tf, run, translation);
+  return servePredictor(
+    translation === undefined
+      ? await createPredictor(tf, findTask(run))
+      : await createImagePredictor(tf, run, translation),
+  );
 }
 
 /** Reads a run, but not its data. */

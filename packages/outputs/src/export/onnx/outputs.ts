@@ -78,7 +78,7 @@ export function classOutputs(name: string, target: NumberSpec): Output[] {
     },
   );
   const description =
-    names === undefined ? 'of each class' : "of each class, in the order of the metadata 'classes'";
+    names === undefined ? 'of each class' : 'of each class, in the order of classes.json';
   return [likeliest, { ...plainOutput('probabilities', [classes!], description), names }];
 }
 
