@@ -106,7 +106,7 @@ async function openContext(
     },
     seed: 0,
     log: silentLogger,
-    print: (text) => void printed.push(text),
+    onText: (text) => void printed.push(text),
     openModel: () => assert.fail('no flag names another run'),
   };
   return { context, printed };
@@ -130,12 +130,12 @@ async function checkPreviews(kind: OutputKind, { model, log }: CommandContext): 
 
 async function checkSamples(kind: OutputKind, context: CommandContext): Promise<void> {
   const write = async (sampleSeed: number) => {
-    const { request, files } = await kind.planSamples(context, { count: 2 });
+    const { request, files, texts } = await kind.planSamples(context, { count: 2 });
     assert.equal(request.count, 2);
     const written = new Map<string, string | Uint8Array>();
-    for await (const [name, content] of files(
-      (await context.model.generate({ ...request, sampleSeed })).values,
-    )) {
+    const { values } = await context.model.generate({ ...request, sampleSeed });
+    texts?.(values);
+    for await (const [name, content] of files(values)) {
       assert.match(name, /^\w+\.\w+$/);
       assert.ok(!written.has(name) && content.length > 0, name);
       written.set(name, content);

@@ -4,20 +4,15 @@
  */
 import assert from 'node:assert/strict';
 import { describe, test, type TestContext } from 'node:test';
-import { loadBuiltInRecipe, recipeNames } from '@lockstep/models';
-import {
-  initialFlat,
-  mnistArguments,
-  type Recipe,
-  type Tensor,
-  textGenerator,
-} from '@lockstep/shared';
+import { recipeNames } from '@lockstep/models';
+import { type GenerateRequest, initialFlat, type Tensor, textGenerator } from '@lockstep/shared';
 import { loadTensorFlow } from '@lockstep/tensorflow';
 import { toStoredRun } from '../../packages/coordinator/src/commands/trained/stored-run.ts';
 import { tensorsOf } from '../../packages/outputs/src/common/onnx/inputs.ts';
 import type { StoredRun } from '../../packages/outputs/src/common/stored-run.ts';
 import { functionsOf } from '../../packages/outputs/src/export/onnx/functions.ts';
 import { openNetworks } from '../../packages/outputs/src/predict/load-networks.ts';
+import { openSampling } from '../../packages/outputs/src/predict/sampling.ts';
 import { loadJit } from '../../packages/tensorflow/src/jit/backend.ts';
 import { createCompute } from '../../packages/worker/src/compute/compute.ts';
 import { planBuiltIn } from '../support/built-in-step.ts';
@@ -80,33 +75,39 @@ describe('compiled inference', () => {
     });
 });
 
-describe('samples of a worker on jit', () => {
-  async function generatorOf(t: TestContext, recipe: Recipe, generatesOnly?: true) {
-    const run = { seed: 1, batchSize: 4, shardCount: 1, ...(generatesOnly && { generatesOnly }) };
-    const compute = await createCompute({ backend: await loadJit(), recipe, run });
-    t.after(() => compute.dispose());
+describe('samples in this process', () => {
+  async function onWorker({ recipe, settings }: StoredRun, job: GenerateRequest) {
+    const compute = await createCompute({ backend: await loadJit(), recipe, run: settings });
     Object.entries(compute.manifests).forEach(([network, manifest], index) => {
-      const state = manifest.state && initialFlat(manifest.state, run.seed, index);
+      const state = manifest.state && initialFlat(manifest.state, settings.seed, index);
       compute.setWeights(network, 0, busyWeights(manifest, index), state);
     });
-    return compute.generate;
+    return compute.generate(job).finally(() => compute.dispose());
   }
 
-  test('an image does not depend on how many are drawn', async (t) => {
-    const settings = { width: 64, depth: 0, decay: false, classes: false };
-    const { recipe } = loadBuiltInRecipe('conv-gan', mnistArguments(settings));
-    const generate = await generatorOf(t, recipe, true);
-    const all = await generate({ count: 128 });
-    for (const count of [1, 3, 65])
-      assert.deepEqual(await generate({ count }), all.subarray(0, count * 28 * 28));
-  });
+  for (const [name, job] of [
+    ['conv-gan', { pictureClass: 1 }],
+    ['stylegan', { styling: { truncation: 0.5 } }],
+  ] as const)
+    test(`an image of ${name} is a worker's, however many are drawn`, async (t) => {
+      const run = await storedRunOf(t, name);
+      const { generate, dispose } = openSampling(tf, run);
+      t.after(dispose);
+      const all = await generate({ ...job, count: 9 });
+      assert.ok(relativeDistance(all, await onWorker(run, { ...job, count: 9 })) < 1e-4);
+      for (const count of [1, 3])
+        assert.deepEqual(await generate({ ...job, count }), all.slice(0, (count * all.length) / 9));
+    });
 
-  test('a text that outgrows the context is the same when it is compiled', async (t) => {
-    const { recipe } = await planBuiltIn(t, 'gpt');
-    const prompt = Array.from({ length: textGenerator(recipe)!.context - 3 }, (_, at) => at % 7);
+  test("a text that outgrows the context is a worker's, although it is compiled", async (t) => {
+    const run = await storedRunOf(t, 'gpt');
+    const { generate, dispose } = openSampling(tf, run);
+    t.after(dispose);
+    const { context } = textGenerator(run.recipe)!;
+    const prompt = Array.from({ length: context - 3 }, (_, at) => at % 7);
     const job = { count: 3, writing: { prompt, length: 12, temperature: 1 } };
-    const wanted = await (await generatorOf(t, recipe))(job);
+    const wanted = await onWorker(run, job);
     assert.ok(new Set(wanted).size > 3);
-    assert.deepEqual(await (await generatorOf(t, recipe, true))(job), wanted);
+    assert.deepEqual(await generate(job), wanted);
   });
 });

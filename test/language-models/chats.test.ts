@@ -6,6 +6,7 @@ import assert from 'node:assert/strict';
 import { readdir, readFile, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { describe, test, type TestContext } from 'node:test';
+import { loadGenerator, loadTensorFlow } from '@lockstep/coordinator';
 import { copyOf } from '@lockstep/models';
 import { tinyConfig, writeTinyLlama } from '../../packages/models/src/families/llama/testing.ts';
 import { start, temporaryDirectory, within } from '../support/harness.ts';
@@ -85,6 +86,12 @@ describe('chat fine-tuning', () => {
     // The answer depends on the system prompt of the data, which nobody types here.
     const answered = await coordinator('sample', '--prompt', 'coal');
     assert.equal(answered.printed, 'black\n', answered.output);
+    const tf = await loadTensorFlow({ backend: 'wasm' });
+    const generator = await loadGenerator(tf, join(folder, 'runs/a'));
+    let written = '';
+    for await (const piece of generator.write({ prompt: 'coal' })) written += piece;
+    await generator.dispose();
+    assert.equal(written, 'black');
     assert.match((await coordinator('sample')).output, /needs a message: give one, as in --prompt/);
   });
 

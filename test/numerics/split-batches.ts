@@ -1,4 +1,5 @@
 /** Proves losses to be means, and compares what a run computes for a batch and for its shards. */
+import type { Rows } from '@lockstep/models/core';
 import {
   type Apply,
   batchStats,
@@ -11,7 +12,6 @@ import {
   type Tf,
 } from '@lockstep/shared';
 import { type Backend, useRepairs } from '@lockstep/tensorflow';
-import type { Rows } from '../../packages/worker/src/compute/inputs/tensors.ts';
 import { proveSplit } from '../../packages/worker/src/compute/means/prove-split.ts';
 import type { Networks } from '../../packages/worker/src/compute/recipe/recipe-functions.ts';
 import { createRecipeRunner } from '../../packages/worker/src/compute/recipe/recipe-runner.ts';

@@ -4,6 +4,7 @@ import { readPicture } from '@lockstep/data/core';
 import { loadModel } from '@lockstep/outputs/predict';
 import { loadTensorFlow } from '@lockstep/tensorflow';
 import { loadPredictor } from './commands/predicting/load-predictor.ts';
+import { loadGenerator } from './commands/sampling/load-generator.ts';
 import { fit, fitDataset, trainOnBatch } from './fit/fit.ts';
 import { evaluate, predict } from './fit/infer.ts';
 import { keepInScript } from './fit/library-values.ts';
@@ -17,6 +18,7 @@ keepInScript([
   predict,
   evaluate,
   train,
+  loadGenerator,
   loadModel,
   loadPredictor,
   loadTensorFlow,
@@ -89,7 +91,15 @@ export {
   resnetFeatures,
   type ResNetOptions,
 } from '@lockstep/models/core';
-export { loadModel, type Prediction, type Predictor } from '@lockstep/outputs/predict';
+export {
+  type GeneratedImage,
+  type GenerateOptions,
+  loadModel,
+  type Prediction,
+  type Predictor,
+  type SampleGenerator,
+  type Samples,
+} from '@lockstep/outputs/predict';
 export { loadTensorFlow, type TensorFlowOptions } from '@lockstep/tensorflow';
 export type { StepLine } from './reporting/run-events.ts';
 export type { TrainingStep } from './reporting/training-steps.ts';
@@ -99,4 +109,5 @@ export { train } from './train.ts';
 export { fit, type FitArgs, fitDataset, type FitDatasetArgs, trainOnBatch } from './fit/fit.ts';
 export { evaluate, predict } from './fit/infer.ts';
 export type { FitOptions } from './fit/options.ts';
+export { loadGenerator } from './commands/sampling/load-generator.ts';
 export { loadPredictor } from './commands/predicting/load-predictor.ts';

@@ -10,7 +10,7 @@ import {
   type Recipe,
   streams,
 } from '@lockstep/shared';
-import type { CommandContext } from './output-kind.ts';
+import type { SamplingContext } from './output-kind.ts';
 
 type Request = Pick<GenerateRequest, 'count' | 'pictureClass' | 'styling'>;
 
@@ -20,7 +20,8 @@ interface Coverage {
   readonly reason: string;
 }
 
-export function logClassesLeftOut(context: CommandContext, request: Request): void {
+export function logClassesLeftOut(context: SamplingContext, request: Request): void {
+  if (context.isUnlogged === true) return;
   const { recipe, settings } = context.model;
   const classes = generatedClasses(recipe);
   if (classes.length < 2 || typeof request.pictureClass === 'number') return;
@@ -42,7 +43,7 @@ export function logClassesLeftOut(context: CommandContext, request: Request): vo
 
 /** Undefined if the model chooses classes, and its recipe does not say how. */
 function findCoverage(
-  context: CommandContext,
+  context: SamplingContext,
   { count, pictureClass, styling }: Request,
   classes: number,
 ): Coverage | undefined {
@@ -65,7 +66,7 @@ function coverageOfArrangement({ styles }: Recipe, { kind, sources }: Arrangemen
 }
 
 /** Draws the noise that the worker will draw, and looks at the number that selects the class. */
-function coverageOfNoise({ model, seed }: CommandContext, count: number): Coverage | undefined {
+function coverageOfNoise({ model, seed }: SamplingContext, count: number): Coverage | undefined {
   const { classSelector, inputs } = model.recipe;
   if (classSelector === undefined) return undefined;
   const { input, intervals } = classSelector;

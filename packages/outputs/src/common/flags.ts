@@ -16,6 +16,19 @@ import {
 export const anyText = (flag: string, value: unknown): string =>
   value === '' ? value : text(flag, value);
 
+export const everyKindFlags = {
+  seed: {
+    default: 0,
+    describe: "Random seed. 0 gives the samples of the run's previews",
+    check: whole(0, 2 ** 32 - 1),
+  },
+  count: {
+    defaultDescription: '64 to 128 images, 1000 rows of numbers, one text, or some to play',
+    describe: 'Number of samples',
+    check: whole(1, 50_000),
+  },
+} as const satisfies OptionTable;
+
 export const classFlag = {
   class: {
     defaultDescription: 'eight of each class in turn',

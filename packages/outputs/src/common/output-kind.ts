@@ -2,7 +2,7 @@
  * The interface of a kind of output, such as images or text. The coordinator knows no more of any
  * kind than this. It has workers generate numbers, and a kind turns those into files and scores.
  */
-import type { DatasetSpec } from '@lockstep/data/core';
+import type { DatasetSpec, PixelImage } from '@lockstep/data/core';
 import type { GenerateRequest, Logger, OptionTable, Recipe, Tf, ValuesOf } from '@lockstep/shared';
 import type { ReportPage } from './report.ts';
 import type { StoredRun } from './stored-run.ts';
@@ -25,7 +25,7 @@ export interface OutputKind<
   /** Undefined if the run may show nothing. */
   createPreviewer(run: RunDescription, log: Logger): Promise<Previewer | undefined>;
   /** Plans `coordinator sample`. Throws `usage` for flags that do not apply, another kind's too. */
-  planSamples(context: CommandContext, flags: TypedFlags<SampleTable>): Promise<SamplingPlan>;
+  planSamples(context: SamplingContext, flags: TypedFlags<SampleTable>): Promise<SamplingPlan>;
   /** Computes the scores of `coordinator evaluate`. Throws `usage` as `planSamples` does. */
   evaluate?(context: CommandContext, flags: TypedFlags<EvaluateTable>): Promise<Evaluation>;
   /** Whether `evaluate` needs `context.inProcess`, and no worker. */
@@ -43,13 +43,19 @@ export type TypedFlags<Table extends OptionTable> = Partial<ValuesOf<Table>> & {
   readonly seed?: number | undefined;
 };
 
-export interface CommandContext {
-  readonly model: TrainedModel;
+export interface SamplingContext {
+  readonly model: Omit<TrainedModel, 'generate' | 'scoreQuality'>;
   /** `--seed`, or its default. */
   readonly seed: number;
   readonly log: Logger;
-  /** Writes to standard output, for a kind with `printsSamples`. */
-  print(text: string): void;
+  /** For a kind with `printsSamples`: called with each further piece of the texts. */
+  readonly onText?: ((text: string) => void) | undefined;
+  /** Whether nobody reads the log. Checks that only write to it are then left out. */
+  readonly isUnlogged?: boolean;
+}
+
+export interface CommandContext extends SamplingContext {
+  readonly model: TrainedModel;
   /** Reads another run, such as a classifier that scores this one. */
   openModel(runDirectory: string): Promise<TrainedModel>;
   /** Present for a kind with `evaluatesInProcess`. */
@@ -77,6 +83,15 @@ export interface SamplingPlan {
   /** The end of the directory's name, such as the class that was asked for. */
   readonly suffix?: string | undefined;
   files(values: Float32Array): OutputFiles;
+  readonly images?: (values: Float32Array) => GeneratedImage[];
+  /** Also passes to `onText` what it has not got yet. */
+  readonly texts?: (values: Float32Array) => string[];
+}
+
+/** Its `pixels` are bytes, [height, width, channels]. */
+export interface GeneratedImage extends PixelImage {
+  /** Encodes the file that `coordinator sample` writes. */
+  png(): Promise<Buffer>;
 }
 
 /** A previewer renders the samples that a run generates every so many steps. */

@@ -3,7 +3,7 @@ import { readPicture, readImageSize } from '@lockstep/data/core';
 import { type GenerateRequest, LockstepError } from '@lockstep/shared';
 import { slugifyStem } from '../common/file-names.ts';
 import { defaultStrength, type editingFlags } from '../common/flags.ts';
-import type { TrainedModel } from '../common/trained-model.ts';
+import type { RunDescription } from '../common/trained-model.ts';
 import type { TypedFlags } from '../common/output-kind.ts';
 import { imageLayout } from './layout.ts';
 
@@ -24,7 +24,7 @@ interface EditingPlan {
  * without that flag. Throws `usage`.
  */
 export async function planEditing(
-  model: TrainedModel,
+  model: RunDescription,
   flags: TypedFlags<typeof editingFlags>,
 ): Promise<EditingPlan | undefined> {
   const { from, mask, strength = mask === undefined ? defaultStrength : 1 } = flags;

@@ -1,9 +1,27 @@
 /** The files that `coordinator sample` writes of images. */
-import { gridColumns } from '@lockstep/shared';
+import { gridColumns, splitRows } from '@lockstep/shared';
 import { padIndex } from '../common/file-names.ts';
 import { encodeGrid } from '../common/grid.ts';
-import type { OutputFiles } from '../common/output-kind.ts';
+import type { GeneratedImage, OutputFiles } from '../common/output-kind.ts';
+import { toPixelByte } from '../common/pixel-byte.ts';
 import type { ImageLayout } from './layout.ts';
+
+/** Turns the values of each image into bytes. */
+export function splitImages(
+  images: Float32Array,
+  { count, shape, range }: ImageLayout,
+): GeneratedImage[] {
+  const [height, width, channels = 1] = shape;
+  const [black, white] = range;
+  return splitRows(images, count).map((image) => {
+    const pixels = new Uint8Array(image.length);
+    for (let index = 0; index < image.length; index += 1)
+      pixels[index] = toPixelByte((image[index]! - black) / (white - black));
+    const png = (): Promise<Buffer> =>
+      encodeGrid(image, { count: 1, shape, range, columns: 1, scale: 1, gutter: 0 });
+    return { width, height, channels, pixels, png };
+  });
+}
 
 /** Yields a PNG of each image as the model made it, a grid of all, and their values for NumPy. */
 export async function* imageFiles(

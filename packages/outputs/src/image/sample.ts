@@ -4,9 +4,9 @@ import { logClassesLeftOut } from '../common/class-coverage.ts';
 import { readCondition } from '../common/condition.ts';
 import { joinSuffix, slugify } from '../common/file-names.ts';
 import { checkSampleFlags } from '../common/flags.ts';
-import type { CommandContext, SamplingPlan, TypedFlags } from '../common/output-kind.ts';
+import type { SamplingContext, SamplingPlan, TypedFlags } from '../common/output-kind.ts';
 import { planEditing } from './editing.ts';
-import { imageFiles } from './files.ts';
+import { imageFiles, splitImages } from './files.ts';
 import { sampleFlags } from './flags.ts';
 import { imageLayout } from './layout.ts';
 import { planStyles } from './styles.ts';
@@ -16,7 +16,7 @@ const defaultCount = (classes: number): number =>
   Math.min(128, Math.max(64, classes * gridColumns));
 
 export async function planImages(
-  context: CommandContext,
+  context: SamplingContext,
   flags: TypedFlags<typeof sampleFlags>,
 ): Promise<SamplingPlan> {
   const { model, log } = context;
@@ -42,5 +42,6 @@ export async function planImages(
     request,
     suffix: joinSuffix(slugify(flags.prompt ?? flags.class ?? ''), styles?.suffix, editing?.suffix),
     files: (values) => (styles?.files ?? imageFiles)(values, layout),
+    images: (values) => splitImages(values, layout),
   };
 }

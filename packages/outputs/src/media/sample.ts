@@ -14,7 +14,7 @@ import { readCondition } from '../common/condition.ts';
 import { joinSuffix, padIndex, slugify, slugifyStem } from '../common/file-names.ts';
 import { classFlag, decodingFlags, editingFlags, refuseOtherFlags } from '../common/flags.ts';
 import type {
-  CommandContext,
+  SamplingContext,
   OutputFiles,
   SamplingPlan,
   TypedFlags,
@@ -31,7 +31,7 @@ const defaultSequences = 4;
 const mostInGrid = 256;
 
 export async function planMedia(
-  context: CommandContext,
+  context: SamplingContext,
   media: RecipeMedia,
   flags: Flags,
 ): Promise<SamplingPlan> {
@@ -50,6 +50,7 @@ export async function planMedia(
   async function* files(values: Float32Array): OutputFiles {
     const samples = media.samplesIn(values, request.count, prompt);
     yield* mediaFiles(samples, media);
+    if (context.isUnlogged === true) return;
     // The file of --from may be training data, so only what was generated after it is checked.
     if (start !== undefined && prompt === undefined) return;
     const generated = start === undefined ? samples : media.samplesIn(values, request.count);
@@ -160,7 +161,7 @@ function tokensRequest(
 }
 
 function levelsRequest(
-  model: CommandContext['model'],
+  model: SamplingContext['model'],
   flags: Flags,
   start: Start | undefined,
   log: Logger,

@@ -8,12 +8,12 @@ import {
   type Split,
 } from '@lockstep/data/core';
 import type { RecipeMedium, Sample } from '@lockstep/data/media';
-import type { TrainedModel } from '../common/trained-model.ts';
+import type { RunDescription } from '../common/trained-model.ts';
 import type { RecipeMedia, Samples } from './media-output.ts';
 
 /** Opens a split for `work`. Throws `data-invalid`. */
 export async function withSplit<T>(
-  { dataRequest }: TrainedModel,
+  { dataRequest }: RunDescription,
   split: Split,
   work: (dataset: Dataset) => T,
 ): Promise<T> {
@@ -56,7 +56,7 @@ export function readSpacedSamples(
 export async function findCopies(
   samples: readonly Sample[],
   media: RecipeMedia,
-  model: TrainedModel,
+  model: RunDescription,
 ): Promise<string | undefined> {
   const { warnOfCopies } = await media.output.loadScores();
   if (warnOfCopies === undefined) return undefined;

@@ -43,8 +43,12 @@ export interface LoadedNetworks {
   readonly dispose: () => void;
 }
 
-/** Takes averaged weights where a network has them. */
-export function openNetworks(tf: Tf, run: StoredRun): LoadedNetworks {
+/** Takes averaged weights where a network has them. `prepare` is called with each that is built. */
+export function openNetworks(
+  tf: Tf,
+  run: StoredRun,
+  prepare?: (model: LayersModel) => void,
+): LoadedNetworks {
   const { recipe, settings } = run;
   const specs: Readonly<Record<string, BaseSpec>> = recipe.bases ?? {};
   const baseNames = Object.keys(settings.bases ?? {}).filter(
@@ -59,6 +63,7 @@ export function openNetworks(tf: Tf, run: StoredRun): LoadedNetworks {
       return bases.set(name, plainBase(tf, weights)).get(name)!;
     }
     models.set(name, await buildNetwork(tf, run, name));
+    prepare?.(models.get(name)!);
     return applyOf(tf, models.get(name)!);
   }
   const onDemand = loadOnDemand([...Object.keys(recipe.networks), ...baseNames], load);

@@ -10,7 +10,7 @@ import {
 import { padIndex } from '../common/file-names.ts';
 import { anyText, checkSampleFlags, decodingFlags, promptFlag } from '../common/flags.ts';
 import type {
-  CommandContext,
+  SamplingContext,
   OutputFiles,
   SamplingPlan,
   TypedFlags,
@@ -31,7 +31,7 @@ export const sampleFlags = {
 type Flags = TypedFlags<typeof sampleFlags>;
 
 export async function planTexts(
-  { model, print }: CommandContext,
+  { model, onText }: SamplingContext,
   flags: Flags,
 ): Promise<SamplingPlan> {
   const { decode } = textGenerator(model.recipe)!;
@@ -42,35 +42,56 @@ export async function planTexts(
     (name) => name !== 'system' || noun === 'answers',
   );
   checkSampleFlags(flags, accepted, model.recipe, noun);
-  const { onToken, printUpTo } = createPrinter(format, print);
+  const { onToken, printUpTo } = createPrinter(format, onText);
   return {
     noun,
-    // A fine-tuned model is slow, so its first text is printed as the tokens arrive.
+    // The first text is passed on as its tokens arrive.
     request:
-      decode === undefined
+      onText === undefined
         ? { count, writing: format.writing }
         : { count, writing: { ...format.writing, streams: true }, onToken },
-    files(tokens) {
+    files: (tokens) => textFiles(format.texts(tokens)),
+    texts(tokens) {
       const texts = format.texts(tokens);
-      printUpTo(joinTexts(texts));
-      return textFiles(texts);
+      printUpTo(joinTexts(texts).slice(0, -1));
+      return texts;
     },
   };
 }
 
-async function chooseFormat(model: CommandContext['model'], flags: Flags): Promise<TextFormat> {
-  const { recipe, path, dataDecisions } = model;
+/** Reads a file of a run only once for each model, which may serve many requests. */
+function readingOnce<Content>(read: (path: string) => Promise<Content>) {
+  const contents = new WeakMap<object, Promise<Content>>();
+  return (model: SamplingContext['model']): Promise<Content> => {
+    if (!contents.has(model)) {
+      contents.set(model, read(model.path));
+      contents.get(model)!.catch(() => contents.delete(model));
+    }
+    return contents.get(model)!;
+  };
+}
+
+const tokenizerOf = readingOnce(readRunTokenizer);
+const chatFormatOf = readingOnce(readChatFormat);
+
+/** Reads the tokenizer now, after which requests no longer need the run's directory. */
+export async function prepareTexts(model: SamplingContext['model']): Promise<void> {
+  await (textGenerator(model.recipe)!.decode === undefined ? tokenizerOf : chatFormatOf)(model);
+}
+
+async function chooseFormat(model: SamplingContext['model'], flags: Flags): Promise<TextFormat> {
+  const { recipe, dataDecisions } = model;
   const { temperature, topK, topP, length } = { ...defaultsOf(decodingFlags), ...flags };
   const request = { prompt: flags.prompt ?? '', temperature, topK, topP, length };
   const { decode } = textGenerator(recipe)!;
-  if (decode === undefined) return textFormat(recipe, await readRunTokenizer(path), request);
+  if (decode === undefined) return textFormat(recipe, await tokenizerOf(model), request);
   // One answer in a chat is decoded greedily, unless a flag asks for randomness.
   const isRandom = (flags.temperature ?? flags.seed ?? flags.topP) !== undefined;
   const isGreedy = decode.isChat && (flags.count ?? 1) === 1 && !isRandom;
   const { system = knownChatsOf(dataDecisions).system } = flags;
   return answerFormat(
     recipe,
-    await readChatFormat(path),
+    await chatFormatOf(model),
     isGreedy ? { ...request, temperature: 0 } : request,
     system,
   );
@@ -82,11 +103,12 @@ interface Printer {
   printUpTo(text: string): void;
 }
 
-function createPrinter({ textOf }: TextFormat, print: CommandContext['print']): Printer {
+function createPrinter({ textOf }: TextFormat, onText: SamplingContext['onText']): Printer {
   const streamed: number[] = [];
   let printed = 0;
+  let decoded = 0;
   const printUpTo = (text: string): void => {
-    print(text.slice(printed));
+    if (text.length > printed) onText?.(text.slice(printed));
     printed = Math.max(printed, text.length);
   };
   return {
@@ -95,6 +117,9 @@ function createPrinter({ textOf }: TextFormat, print: CommandContext['print']): 
       // A worker that is restarted sends its tokens again.
       if (index !== streamed.length) return;
       streamed.push(token);
+      // The whole text is decoded each time, so a long one comes in longer pieces.
+      if (streamed.length - decoded < streamed.length / 512) return;
+      decoded = streamed.length;
       printUpTo(textOf(streamed));
     },
   };

@@ -27,6 +27,14 @@ export function allowCompiling(tf: Tf, isAllowed: boolean): void {
   else keptEager.add(tf);
 }
 
+const repaired = new WeakSet<Tf>();
+
+/** Gives `tf` the repairs for good. Adding them for each call takes longer than a small network. */
+export function keepRepairs(tf: Tf): void {
+  useRepairs(tf);
+  repaired.add(tf);
+}
+
 let hasJit: boolean | undefined;
 
 /** Whether `tf` computes on a CPU that runs generated code. */
@@ -43,6 +51,20 @@ export function mayCompile(tf: Tf): boolean {
 export async function prepareInference(tf: Tf): Promise<void> {
   await tf.ready();
   if (mayCompile(tf)) await startWasmBeside(tf);
+}
+
+/**
+ * Runs synchronous code with Lockstep's repairs, and leaves `tf` as it was. With `staysOnWasm`, its
+ * operations run where compiled functions do, so that no tensor moves between backends, and its bits
+ * do not depend on the backend of a CPU. Await `prepareInference` first.
+ */
+export function runEagerly<Result>(tf: Tf, run: () => Result, staysOnWasm = false): Result {
+  const restore = repaired.has(tf) ? undefined : useRepairs(tf);
+  try {
+    return staysOnWasm && mayCompile(tf) && hasWasm(tf) ? onWasm(tf, run) : run();
+  } finally {
+    restore?.();
+  }
 }
 
 /**
@@ -64,15 +86,9 @@ export function compileInference(
   const traces = new Map<string, TracedSample | string>();
   let trace: ReturnType<typeof openSampleTracer> | undefined;
 
-  const eager: BatchFunction = (inputs) => {
-    const restore = useRepairs(tf);
-    try {
-      // Clones, since a result may be an input or a weight.
-      return tf.tidy(() => compute(inputs).map((result) => tf.clone(result)));
-    } finally {
-      restore();
-    }
-  };
+  const eager: BatchFunction = (inputs) =>
+    // Clones, since a result may be an input or a weight.
+    runEagerly(tf, () => tf.tidy(() => compute(inputs).map((result) => tf.clone(result))));
 
   function traceOrExplain(inputs: Parameters<BatchFunction>[0]): TracedSample | string {
     const weights = listWeights();

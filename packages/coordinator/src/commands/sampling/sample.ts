@@ -1,24 +1,19 @@
 /** `coordinator sample`: writes what a model generates. The same seed gives the same files. */
 import { join } from 'node:path';
-import { refuseCommand } from '@lockstep/outputs';
+import { everyKindFlags, refuseCommand } from '@lockstep/outputs';
 import {
   LockstepError,
   makeDirectory,
   openResultFiles,
   type OptionTable,
   systemErrorCode,
-  whole,
   writeFileUnflushed,
 } from '@lockstep/shared';
 import { readCommandFlags, samplingTable, withTrained } from '../trained/with-trained.ts';
 
 const sampleTable = {
   ...samplingTable,
-  count: {
-    defaultDescription: '64 to 128 images, 1000 rows of numbers, one text, or some to play',
-    describe: 'Number of samples',
-    check: whole(1, 50_000),
-  },
+  count: everyKindFlags.count,
 } as const satisfies OptionTable;
 
 const usage = {
@@ -57,7 +52,7 @@ export async function sample(argv: readonly string[]): Promise<number> {
   return withTrained({ ...options, mayPrint: true }, async ({ kind, context, directoryIn }) => {
     const { model, seed, log } = context;
     if (kind === undefined) refuseCommand(model, undefined);
-    const { noun, request, suffix, files } = await kind.planSamples(context, flags);
+    const { noun, request, suffix, files, texts } = await kind.planSamples(context, flags);
     const { count } = request;
     log.info(
       `Sampling ${model.recipe.name} after step ${model.step}: count ${count}, seed ${seed}.`,
@@ -75,6 +70,7 @@ export async function sample(argv: readonly string[]): Promise<number> {
     const write =
       options.to === undefined ? writeFileUnflushed : openResultFiles({ flag: '--to', log }).write;
     const { values, backend } = await model.generate({ sampleSeed: seed, ...request });
+    if (texts?.(values) !== undefined) process.stdout.write('\n');
     for await (const [name, content] of files(values)) await write(join(directory, name), content);
     log.info(
       `${count === 1 ? 'A sample' : `${count} ${noun}`} in ${directory}, made by ${backend}.`,

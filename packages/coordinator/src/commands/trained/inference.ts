@@ -1,6 +1,7 @@
 /**
- * Computes with trained models on a local worker, which serves one call after the other. Only one
- * model has a worker at a time, since two would share a GPU's memory.
+ * Computes with trained models: in this process what `jit` generates, and else on a local worker,
+ * which serves one call after the other. Only one model has a worker at a time, since two would share
+ * a GPU's memory.
  */
 import type { PlanRequest } from '@lockstep/data/core';
 import type { GenerateResult } from '@lockstep/outputs';
@@ -15,6 +16,7 @@ import type { EvaluationLine } from '../../training/arithmetic/evaluation.ts';
 import { openHeldOut } from '../../training/data/held-out.ts';
 import type { EvaluationRequest, WorkerPool } from '../../training/worker-pool.ts';
 import { type LocalPoolOptions, openLocalPool } from './local-pool.ts';
+import { openOwnSampling, type OwnSampling } from './own-sampling.ts';
 import { createProgressLog } from './progress-log.ts';
 import type { TrainedRun } from './trained-run.ts';
 
@@ -33,10 +35,14 @@ export interface Inference {
   close(): Promise<void>;
 }
 
+/** So many texts are written together, and the first shows their progress as it is printed. */
+const fewTexts = 8;
+
 export function createInference(options: Omit<LocalPoolOptions, 'onJoin'>): Inference {
   const closed = new AbortController();
   let open: { readonly run: TrainedRun; readonly pool: WorkerPool } | undefined;
   let backend = '';
+  const own = new Map<TrainedRun, Promise<OwnSampling | undefined>>();
 
   async function poolFor(run: TrainedRun): Promise<WorkerPool> {
     if (open?.run === run) return open.pool;
@@ -78,10 +84,15 @@ export function createInference(options: Omit<LocalPoolOptions, 'onJoin'>): Infe
 
   return {
     async generate(run, request) {
-      // Text that is printed as it comes shows its own progress.
-      const onProgress = request.onToken
-        ? undefined
-        : createProgressLog(request.count, options.log, systemClock);
+      const onProgress =
+        request.onToken !== undefined && request.count <= fewTexts
+          ? undefined
+          : createProgressLog(request.count, options.log, systemClock);
+      if (request.input?.call !== 'describe' && request.input?.call !== 'predict') {
+        if (!own.has(run)) own.set(run, openOwnSampling(run, options.backend, closed.signal));
+        const generate = await own.get(run);
+        if (generate !== undefined) return generate(request, onProgress);
+      }
       const values = await (await poolFor(run)).infer({ ...request, onProgress });
       return { values, backend };
     },

@@ -2,6 +2,7 @@
 import { join, resolve } from 'node:path';
 import {
   type CommandContext,
+  everyKindFlags,
   findOutputKind,
   type OutputKind,
   outputKinds,
@@ -37,11 +38,7 @@ import {
 
 export const samplingTable = {
   ...trainedRunTable,
-  seed: {
-    default: 0,
-    describe: "Random seed. 0 gives the samples of the run's previews",
-    check: whole(0, 2 ** 32 - 1),
-  },
+  seed: everyKindFlags.seed,
   backend: {
     default: 'auto',
     defaultDescription: 'that of the run',
@@ -142,7 +139,7 @@ export async function withTrained(
     model,
     seed,
     log,
-    print: (text) => void process.stdout.write(forOutput(text)),
+    onText: (text) => void process.stdout.write(forOutput(text)),
     openModel: (runDir) => openModel({ runDir, step: undefined, recipe: undefined }),
   };
   const directoryIn = (folder: string, suffix?: string): string => {

@@ -1,8 +1,8 @@
 /** A worker's part of the evaluation `quality`: it generates images, and computes features. */
+import type { Rows } from '@lockstep/models/core';
 import { free, imageInput, type Tensor } from '@lockstep/shared';
 import type { ComputeContext } from '../compute-context.ts';
 import type { WeightsByNetwork } from '../recipe/recipe-functions.ts';
-import type { Rows } from '../inputs/tensors.ts';
 
 /**
  * Computes the features [2, count, features] of a shard: of its real images, then of those that are

@@ -2,6 +2,7 @@
  * The rows that a fingerprint is computed from. The constants are part of its definition
  * (`fingerprint.ts`).
  */
+import { drawInputs, type Rows } from '@lockstep/models/core';
 import type { DataInput, Recipe } from '@lockstep/shared';
 import {
   dataInputsOf,
@@ -11,8 +12,7 @@ import {
   stepName,
   streams,
 } from '@lockstep/shared';
-import type { Rows } from './tensors.ts';
-import { dataRows, drawInputs } from './rows.ts';
+import { dataRows } from './rows.ts';
 
 export const seed = 1;
 /**

@@ -1,21 +1,6 @@
 /** Inputs and results of a recipe's functions: from plain arrays to tensors, and back. */
-import {
-  type DataInput,
-  dataInputs,
-  type PhaseResult,
-  type Recipe,
-  type ShardOutcome,
-  stepName,
-  type Tensor,
-  type Tf,
-} from '@lockstep/shared';
+import { type DataInput, type PhaseResult, type ShardOutcome, type Tensor } from '@lockstep/shared';
 import type { Backend } from '@lockstep/tensorflow';
-
-/**
- * Values of the inputs of a recipe's function, by name; row-major, samples first. `step` is one
- * number.
- */
-export type Rows = Readonly<Record<string, Float32Array | Int32Array>>;
 
 /** Metrics of some samples, each a mean over them. */
 export interface Stats extends Pick<
@@ -42,26 +27,6 @@ export const divisorNames = (result: string): { count: string; floor: string } =
   count: `count of ${result}`,
   floor: `floor of ${result}`,
 });
-
-/**
- * Creates the function that turns values of a recipe's inputs, for `count` samples, into tensors.
- */
-export function createInputTensors(
-  tf: Tf,
-  recipe: Recipe,
-): (rows: Rows, count: number) => Record<string, Tensor> {
-  const specs = {
-    ...recipe.inputs,
-    ...Object.fromEntries(dataInputs(recipe).map(({ name, spec }) => [name, spec])),
-  };
-  return (rows, count) => {
-    const entries = Object.entries(rows).map(([input, values]) => {
-      const shape = input === stepName ? [] : [count, ...specs[input]!.shape];
-      return [input, tf.tensor(values, shape, values instanceof Int32Array ? 'int32' : 'float32')];
-    });
-    return Object.fromEntries(entries);
-  };
-}
 
 /**
  * Reads the values of tensors and disposes them. A GPU is waited for only once: all downloads are

@@ -3,6 +3,7 @@
  * `maxGradNorm`. Shards of a private run have any number of samples, and compiled phases one shape:
  * so samples are computed in micro-batches of one size, with padding, or one by one.
  */
+import { createInputTensors, type Rows } from '@lockstep/models/core';
 import {
   dataInputsOf,
   elementCount,
@@ -26,7 +27,7 @@ import {
   type WeightsByNetwork,
   whereIs,
 } from '../recipe/recipe-functions.ts';
-import { createInputTensors, statsOf, readAll, type Rows } from '../inputs/tensors.ts';
+import { statsOf, readAll } from '../inputs/tensors.ts';
 import { clippingPhase, findObstacle, maskName } from './clip-together.ts';
 
 /** `metrics.clipped` is the share of the samples whose gradient was longer than the bound. */

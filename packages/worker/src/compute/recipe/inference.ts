@@ -5,7 +5,7 @@
  */
 import { hasStashed } from '@lockstep/models/core';
 import type { Apply, Tensor } from '@lockstep/shared';
-import type { Backend, PhaseInputs, Replayed } from '@lockstep/tensorflow';
+import type { Accelerator, Backend, PhaseInputs, Replayed } from '@lockstep/tensorflow';
 import type { Network, Weights } from '../../networks/networks.ts';
 import { inferencePass } from '../../networks/pass.ts';
 import type { Networks, WeightsByNetwork } from './recipe-functions.ts';
@@ -23,25 +23,22 @@ export function createInference(backend: Backend, networks: Networks) {
   const all = Object.entries(networks).map(
     ([name, network]) => [name, inferenceOf(backend, network)] as const,
   );
-  const withWeights = (weights: WeightsByNetwork, batchFactor: number): Record<string, Apply> =>
-    Object.fromEntries(
-      all.map(([name, { withWeights }]) => [name, withWeights(weights[name]!, batchFactor)]),
-    );
+  const withWeights = (weights: WeightsByNetwork): Record<string, Apply> =>
+    Object.fromEntries(all.map(([name, { withWeights }]) => [name, withWeights(weights[name]!)]));
   const graphs = new Map<string, Replayed & { names: string[] }>();
   const inGraph = (
-    compile: NonNullable<Backend['replay']>,
+    compile: Accelerator['compile'],
     key: string,
     call: Call,
     given: PhaseInputs,
-    batchFactor: number,
   ): Tensors => {
     const graph = graphs.get(key) ?? {
       names: [],
       ...compile(({ weights, inputs }) => {
-        const results = call(withWeights(weights, batchFactor), inputs);
+        const results = call(withWeights(weights), inputs);
         graphs.get(key)!.names = Object.keys(results);
         return Object.values(results);
-      }, batchFactor),
+      }),
     };
     graphs.set(key, graph);
     return Object.fromEntries(
@@ -52,7 +49,6 @@ export function createInference(backend: Backend, networks: Networks) {
     /**
      * Calls a function with the networks, and reads its results. Calls with the same `key` must
      * compute the same from their tensors. `isRepeated`: whether many such calls follow.
-     * `batchFactor`: as in `Backend.replay`.
      */
     async run(
       key: string,
@@ -60,7 +56,6 @@ export function createInference(backend: Backend, networks: Networks) {
       inputsOf: () => Tensors,
       call: Call,
       isRepeated = false,
-      batchFactor = 1,
     ): Promise<Record<string, Float32Array>> {
       const compile =
         accelerator?.compile ?? (compiles(isRepeated) ? backend.compileEvaluation : undefined);
@@ -68,8 +63,8 @@ export function createInference(backend: Backend, networks: Networks) {
         const inputs = inputsOf();
         const found =
           compile === undefined
-            ? call(withWeights(weights, batchFactor), inputs)
-            : inGraph(compile, key, call, { weights, inputs }, batchFactor);
+            ? call(withWeights(weights), inputs)
+            : inGraph(compile, key, call, { weights, inputs });
         // Clones, since one of them may be a parameter, which is still needed.
         return Object.fromEntries(
           Object.entries(found).map(([name, each]) => [name, each.clone()]),
@@ -89,30 +84,27 @@ function inferenceOf({ tf, replay, compilingChangesBits }: Backend, network: Net
   // Recording a network that is called once would cost more than it saves.
   let staysEager = compilingChangesBits !== true;
   let hasSeveralOutputs = false;
-  const eager: Replayed['run'] = ({ weights, inputs }) => {
+  const replayed = replay?.(({ weights, inputs }) => {
     const outputs = network.withWeights(
       weights['network']!,
       inferencePass,
     )(...Object.values(inputs)) as Tensor | Tensor[];
     hasSeveralOutputs = Array.isArray(outputs);
     return [outputs].flat();
-  };
-  /** By their `batchFactor`. */
-  const replays = new Map<number, Replayed>();
+  });
   // A replayed network has no gradients, which a recipe may compute here too.
   const isDifferentiated = (): boolean =>
     (tf.engine() as unknown as { isTapeOn(): boolean }).isTapeOn();
   return {
-    withWeights(weights: Weights, batchFactor: number): Apply {
+    withWeights(weights: Weights): Apply {
       const apply = network.withWeights(weights, inferencePass);
-      if (replay === undefined || network.frozen !== undefined) return apply;
+      if (replayed === undefined || network.frozen !== undefined) return apply;
       const call = (...inputs: Tensor[]): unknown => {
         network.checkInputs(inputs);
         const isEager = staysEager || isDifferentiated() || network.layers?.some(hasStashed);
         staysEager = false;
         if (isEager) return apply(...inputs);
-        if (!replays.has(batchFactor)) replays.set(batchFactor, replay(eager, batchFactor));
-        const outputs = replays.get(batchFactor)!.run({
+        const outputs = replayed.run({
           weights: { network: weights },
           inputs: Object.fromEntries(inputs.entries()),
         });
@@ -123,6 +115,6 @@ function inferenceOf({ tf, replay, compilingChangesBits }: Backend, network: Net
         Object.getOwnPropertyDescriptors(apply),
       ) as unknown as Apply;
     },
-    dispose: () => replays.forEach(({ close }) => close()),
+    dispose: () => replayed?.close(),
   };
 }

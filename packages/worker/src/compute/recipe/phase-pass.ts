@@ -3,6 +3,7 @@
  * hidden input, since a compiled phase needs every number that changes as an input. Running the
  * loss once shows what its layers draw, in the order in which it calls them.
  */
+import type { Rows } from '@lockstep/models/core';
 import {
   elementCount,
   type InputSpec,
@@ -12,7 +13,6 @@ import {
 } from '@lockstep/shared';
 import type { Network } from '../../networks/networks.ts';
 import { type ForwardPass, plainPass } from '../../networks/pass.ts';
-import type { Rows } from '../inputs/tensors.ts';
 
 export interface LayerNoise {
   /** Shape and distribution of the noise for one sample of the batch, which may be several rows. */

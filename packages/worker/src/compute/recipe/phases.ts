@@ -1,6 +1,7 @@
 /**
  * The phases of a recipe as functions of plain arrays: the gradient, loss and metrics of one shard.
  */
+import { createInputTensors, type Rows } from '@lockstep/models/core';
 import { free, LockstepError, msg, type Phase, updatedNetworks } from '@lockstep/shared';
 import type {
   Backend,
@@ -32,15 +33,7 @@ import {
 } from './recipe-functions.ts';
 import { countNothing, type MeansOf } from './shard-means.ts';
 import { withoutComputing } from './without-computing.ts';
-import {
-  createInputTensors,
-  type Stats,
-  statsOf,
-  type Offer,
-  readAll,
-  type Rows,
-  weighed,
-} from '../inputs/tensors.ts';
+import { type Stats, statsOf, type Offer, readAll, weighed } from '../inputs/tensors.ts';
 
 export interface PhaseStats<Flat = Float32Array> extends Stats {
   /**

@@ -2,8 +2,6 @@
 import {
   type Apply,
   type EditSource,
-  elementCount,
-  imageInput,
   LockstepError,
   type Phase,
   type PhaseResult,
@@ -11,13 +9,11 @@ import {
   realName,
   type Recipe,
   type RunSettings,
-  sampleInput,
   stepName,
   type Tensor,
   type Tf,
 } from '@lockstep/shared';
 import type { PhaseInputs } from '@lockstep/tensorflow';
-import { describeTensor } from '@lockstep/models/core';
 import type { Network, Weights } from '../../networks/networks.ts';
 import type { ForwardPass } from '../../networks/pass.ts';
 import { subjectOf } from '../../networks/subjects.ts';
@@ -205,15 +201,15 @@ function checkStats(tf: Tf, metrics: object, weight: unknown, fail: Fail): void 
     fail("the 'weight' that it returns must be a float32 scalar, such as tf.sum(mask)");
 }
 
-export function runGenerate(
+/** Calls the recipe's `generate`, or with a `source` its `edit`. */
+export function callGenerate(
   model: Model,
   networks: Record<string, Apply>,
   inputs: Record<string, Tensor>,
-  count: number,
   source?: EditSource,
-): Tensor {
-  const { tf, recipe } = model;
-  const found: unknown = callWith(
+): unknown {
+  const { recipe } = model;
+  return callWith(
     model,
     'generate',
     networks,
@@ -222,17 +218,5 @@ export function runGenerate(
       ? pictureGenerator(recipe)!
       : (context: never) => recipe.edit!(context, source),
     'it gets only the noise, and the field that conditionedOn names',
-  );
-  const wanted = [count, ...sampleInput(recipe)!.spec.shape];
-  const fits =
-    found instanceof tf.Tensor &&
-    found.shape[0] === count &&
-    found.size === elementCount(wanted) &&
-    found.dtype === 'float32';
-  if (fits) return found;
-  const what = imageInput(recipe) === undefined ? 'numbers' : 'images';
-  throw new LockstepError(
-    'recipe-invalid',
-    `Recipe '${recipe.name}': ${source === undefined ? 'generate' : 'edit'} must return float32 ${what} of shape [${wanted.join(', ')}], not ${describeTensor(tf, found)}.`,
   );
 }

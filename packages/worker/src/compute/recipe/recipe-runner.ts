@@ -2,30 +2,24 @@
  * Runs a recipe's forward and backward passes on plain arrays: the gradients of its phases, the
  * metrics of its evaluations, and generated samples. Throws `recipe-invalid` for unusable results.
  */
-import { imageInput, realRows, type Recipe, type Tensor } from '@lockstep/shared';
+import { createInputTensors, generateFrom, type Rows, type Sampler } from '@lockstep/models/core';
+import type { Recipe, Tensor } from '@lockstep/shared';
 import type { Backend } from '@lockstep/tensorflow';
 import { createInference } from './inference.ts';
 import { createOutputs } from './outputs.ts';
 import { createPhases } from './phases.ts';
 import {
+  callGenerate,
   callLoss,
   callMetrics,
   type Model,
   type Networks,
-  runGenerate,
   type WeightsByNetwork,
 } from './recipe-functions.ts';
 import { countNothing, type MeansOf } from './shard-means.ts';
 import { divisorsOf, weighsEvaluation } from './weigh-by-counts.ts';
 import { createCountFinder } from '../means/find-counts.ts';
-import {
-  createInputTensors,
-  statsOf,
-  type Rows,
-  weighed,
-  weightName,
-  withWeight,
-} from '../inputs/tensors.ts';
+import { statsOf, weighed, weightName, withWeight } from '../inputs/tensors.ts';
 
 export type RecipeRunner = ReturnType<typeof createRecipeRunner>;
 
@@ -67,6 +61,12 @@ export function createRecipeRunner(
     batchSize,
     loss,
   );
+  const samplerWith = (weights: WeightsByNetwork): Sampler => ({
+    tf,
+    recipe,
+    infer: (key, inputs, call) => inference.run(key, weights, inputs, call),
+    callGenerate: (...given) => callGenerate(model, ...given),
+  });
   return {
     loss,
     /** The same for the metrics that a phase returns beside its loss. */
@@ -82,7 +82,10 @@ export function createRecipeRunner(
     remarks,
     infer: inference.run,
     outputs: outputs.run,
-    ...createSampling(model, inference, tensors),
+    samplerWith,
+    /** Generates samples [count, ...shape of `sampleInput`]. Only for a recipe that draws. */
+    generate: (count: number, weights: WeightsByNetwork, rows: Rows): Promise<Float32Array> =>
+      generateFrom(samplerWith(weights), count, rows),
     /** Returns the function that computes an evaluation's metrics. `isRepeated`: of a split. */
     evaluation(index: number, weights: WeightsByNetwork, isRepeated = false): MeansOf {
       const { inputs } = recipe.evaluations![index]!;
@@ -122,73 +125,4 @@ function callWeighedMetrics(...given: Parameters<typeof callMetrics>): Record<st
   } finally {
     finder.dispose();
   }
-}
-
-/** Creates the functions that run a recipe's `generate` and `edit`. */
-function createSampling(
-  model: Model,
-  inference: ReturnType<typeof createInference>,
-  tensors: ReturnType<typeof createInputTensors>,
-) {
-  const { tf, recipe } = model;
-  return {
-    /**
-     * Generates images [count, ...shape of `sampleInput`], with values in the range of that
-     * input. Only for a recipe that draws. `batchFactor`: as in `Backend.replay`.
-     */
-    async generate(
-      count: number,
-      weights: WeightsByNetwork,
-      rows: Rows,
-      batchFactor = 1,
-    ): Promise<Float32Array> {
-      const { samples } = await inference.run(
-        `generate ${count} x ${batchFactor} from ${Object.keys(rows).toSorted().join()}`,
-        weights,
-        () => tensors(rows, count),
-        (networks, inputs) => ({ samples: runGenerate(model, networks, inputs, count) }),
-        false,
-        batchFactor,
-      );
-      return samples!;
-    },
-    /**
-     * Generates images from a given one. `bytes`: its pixels, then a 0 or 1 for each of them.
-     * Only for a recipe with `edit`.
-     */
-    async edit(
-      count: number,
-      weights: WeightsByNetwork,
-      rows: Rows,
-      bytes: Uint8Array,
-      strength: number,
-      batchFactor: number,
-    ): Promise<Float32Array> {
-      const { spec, rowBytes } = imageInput(recipe)!;
-      const [height, width] = spec.shape as [number, number];
-      const marks = bytes.subarray(rowBytes, rowBytes + height * width);
-      const source = () => ({
-        'edited image': tf.tensor(realRows(spec, bytes.subarray(0, rowBytes)), [1, ...spec.shape]),
-        ...(marks.includes(0) && {
-          'edited mask': tf.tensor(Float32Array.from(marks), [1, height, width, 1]),
-        }),
-      });
-      const call: Parameters<typeof inference.run>[3] = (
-        networks,
-        { 'edited image': image, 'edited mask': mask, ...inputs },
-      ) => ({
-        samples: runGenerate(model, networks, inputs, count, { image: image!, mask, strength }),
-      });
-      const inputs = () => ({ ...tensors(rows, count), ...source() });
-      const { samples } = await inference.run(
-        `edit ${count} ${strength}`,
-        weights,
-        inputs,
-        call,
-        false,
-        batchFactor,
-      );
-      return samples!;
-    },
-  };
 }

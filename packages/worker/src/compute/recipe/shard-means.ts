@@ -5,6 +5,7 @@
  * counterexample where `../means` has no proof. They compute as outside of training, where samples do
  * not influence one another.
  */
+import type { Rows } from '@lockstep/models/core';
 import {
   type DataInput,
   dataInputsOf,
@@ -13,7 +14,7 @@ import {
   stepName,
 } from '@lockstep/shared';
 import type { Backend } from '@lockstep/tensorflow';
-import type { Stats, Rows } from '../inputs/tensors.ts';
+import type { Stats } from '../inputs/tensors.ts';
 import { fixedRows, fixedSamples, unitSamples } from '../inputs/fixed-rows.ts';
 
 /**

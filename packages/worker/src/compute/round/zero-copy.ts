@@ -2,11 +2,12 @@
  * The zero-copy passes of a round on `jit`. No tensor is made: kernels read the weights in shared memory
  * or in their message, and write the gradient into the answer. The interfaces call this "in place".
  */
+import type { Rows } from '@lockstep/models/core';
 import { childrenOf, free, type ShardOutcome, shardsUnder, type TreeNode } from '@lockstep/shared';
 import type { InPlacePass, InPlacePhase } from '@lockstep/tensorflow';
 import type { ComputeContext } from '../compute-context.ts';
 import { createDataRows, type DataRows } from '../inputs/rows.ts';
-import type { Offer, Rows } from '../inputs/tensors.ts';
+import type { Offer } from '../inputs/tensors.ts';
 import { finishPass } from '../recipe/finish-pass.ts';
 import { type HostSum, isLazy } from '../recipe/lazy-sum.ts';
 import { withNoise } from '../recipe/phase-pass.ts';

@@ -7,22 +7,20 @@ import {
   joinRows,
   streams,
 } from '@lockstep/shared';
-import type { ComputeContext } from '../compute-context.ts';
-import type { GenerateJob } from '../compute-interface.ts';
-import { drawInputs } from '../inputs/rows.ts';
-import type { WeightsByNetwork } from '../recipe/recipe-functions.ts';
+import { drawInputs } from './input-rows.ts';
+import { generateFrom, type SampleJob, type Sampler } from './sampler.ts';
 
 /**
  * Generates the frames of a path. Each call of the recipe gets the first row of a grid, so that all
  * frames have the same class, also if none was asked for.
  */
 export async function generateNoisePath(
-  { recipe, runner, run }: ComputeContext,
-  weights: WeightsByNetwork,
-  { sampleSeed = 0, pictureClass, onProgress }: GenerateJob,
+  sampler: Sampler,
+  { seed, sampleSeed = 0, pictureClass, onProgress }: SampleJob,
   frames: readonly Blend[],
 ): Promise<Float32Array> {
-  const place = { seed: run.seed, stream: streams.samples, round: sampleSeed, count: 1 };
+  const { recipe } = sampler;
+  const place = { seed, stream: streams.samples, round: sampleSeed, count: 1 };
   const draw = (name: string, image: number): Float32Array =>
     drawInputs(recipe, [name], { ...place, start: image })[name]!;
   const images: Float32Array[] = [];
@@ -41,7 +39,7 @@ export async function generateNoisePath(
     );
     const condition = conditionRows(recipe, 0, row.length, pictureClass);
     images.push(
-      await runner.generate(row.length, weights, { ...Object.fromEntries(noise), ...condition }),
+      await generateFrom(sampler, row.length, { ...Object.fromEntries(noise), ...condition }),
     );
     await onProgress?.((start + row.length) / frames.length);
   }

@@ -19,13 +19,10 @@ import {
   type Styling,
   unblended,
 } from '@lockstep/shared';
-import { checkedTensor } from '@lockstep/models/core';
-import type { GenerateJob } from '../compute-interface.ts';
-import type { ComputeContext } from '../compute-context.ts';
-import type { WeightsByNetwork } from '../recipe/recipe-functions.ts';
-import { drawInputs } from '../inputs/rows.ts';
-import { createInputTensors, type Rows } from '../inputs/tensors.ts';
+import { createInputTensors, drawInputs, type Rows } from './input-rows.ts';
 import { generateNoisePath } from './noise-path.ts';
+import { checkedTensor } from './recipe-logits.ts';
+import type { SampleJob, Sampler } from './sampler.ts';
 
 /** An image that others are blended from: its style after truncation, and its random inputs. */
 interface Source {
@@ -38,19 +35,18 @@ interface Source {
  * without styling.
  */
 export async function styledImages(
-  context: ComputeContext,
-  weights: WeightsByNetwork,
-  job: GenerateJob,
+  sampler: Sampler,
+  job: SampleJob,
   styling: Styling,
 ): Promise<Float32Array> {
-  const { recipe } = context;
+  const { recipe } = sampler;
   const { arrangement } = styling;
   const blends =
     arrangement === undefined
       ? Array.from({ length: job.count }, (_, image) => unblended(image))
       : blendsOf(arrangement);
-  if (recipe.styles === undefined) return generateNoisePath(context, weights, job, blends);
-  const sourceOf = createSources(context, weights, job, styling);
+  if (recipe.styles === undefined) return generateNoisePath(sampler, job, blends);
+  const sourceOf = createSources(sampler, job, styling);
   const length = elementCount(sampleInput(recipe)!.spec.shape);
   const all = new Float32Array(blends.length * length);
   const portion = gridPictures(recipe);
@@ -59,23 +55,18 @@ export async function styledImages(
     const sources = new Map<number, Source>();
     for (const image of new Set(some.flatMap(({ from, to }) => [from, to])))
       sources.set(image, await sourceOf(image));
-    all.set(await synthesize(context, weights, some, sources), start * length);
+    all.set(await synthesize(sampler, some, sources), start * length);
+    await job.onProgress?.((start + some.length) / blends.length);
   }
   return all;
 }
 
-function createSources(
-  context: ComputeContext,
-  weights: WeightsByNetwork,
-  job: GenerateJob,
-  { truncation, arrangement }: Styling,
-) {
-  const { backend, recipe, runner, run } = context;
-  const { tf } = backend;
+function createSources(sampler: Sampler, job: SampleJob, { truncation, arrangement }: Styling) {
+  const { tf, recipe, infer } = sampler;
   const tensors = createInputTensors(tf, recipe);
   const noiseOf = (round: number, start: number, count: number) =>
     drawInputs(recipe, Object.keys(recipe.inputs), {
-      seed: run.seed,
+      seed: job.seed,
       stream: streams.samples,
       round,
       start,
@@ -83,7 +74,7 @@ function createSources(
     });
   const map = async (count: number, rows: Rows): Promise<Float32Array[]> => {
     const inputs = () => tensors(rows, count);
-    const { styles } = await runner.infer(`map ${count}`, weights, inputs, (networks, given) => {
+    const { styles } = await infer(`map ${count}`, inputs, (networks, given) => {
       const found = recipe.styles!.map({ tf, networks, ...given } as never);
       return {
         styles: checkedTensor(tf, recipe, 'styles: map', found, [count, found?.shape?.[1] ?? 1]),
@@ -117,8 +108,7 @@ function createSources(
 }
 
 async function synthesize(
-  { backend: { tf }, recipe, runner }: ComputeContext,
-  weights: WeightsByNetwork,
+  { tf, recipe, infer }: Sampler,
   blends: readonly Blend[],
   sources: ReadonlyMap<number, Source>,
 ): Promise<Float32Array> {
@@ -142,19 +132,14 @@ async function synthesize(
     coarse: styles('coarse'),
     fine: styles('fine'),
   });
-  const { images } = await runner.infer(
-    `synthesize ${count}`,
-    weights,
-    inputs,
-    (networks, given) => {
-      const found = recipe.styles!.synthesize({ tf, networks, ...given } as never);
-      return {
-        images: checkedTensor(tf, recipe, 'styles: synthesize', found, [
-          count,
-          ...sampleInput(recipe)!.spec.shape,
-        ]),
-      };
-    },
-  );
+  const { images } = await infer(`synthesize ${count}`, inputs, (networks, given) => {
+    const found = recipe.styles!.synthesize({ tf, networks, ...given } as never);
+    return {
+      images: checkedTensor(tf, recipe, 'styles: synthesize', found, [
+        count,
+        ...sampleInput(recipe)!.spec.shape,
+      ]),
+    };
+  });
   return images!;
 }

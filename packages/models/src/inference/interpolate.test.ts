@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import { inputRows } from '@lockstep/shared';
-import { interpolate } from './generate.ts';
+import { interpolate } from './generate-samples.ts';
 
 describe('latent interpolation', () => {
   test('interpolates each grid row linearly between its own end points', () => {

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import test from 'node:test';
 import type { Recipe } from '@lockstep/shared';
-import { drawInputs } from './rows.ts';
+import { drawInputs } from './input-rows.ts';
 
 test("a random input's rows are independent of other inputs and of sharding", () => {
   const recipe = {
