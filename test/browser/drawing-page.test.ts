@@ -481,7 +481,7 @@ describe(
       const [{ prediction, probability }] = (await predictor.predict([
         join(folder, 'new.png'),
       ])) as [Prediction];
-      predictor.dispose();
+      await predictor.dispose();
       assert.equal(prediction, 'green');
 
       const { page, errors } = await openPage(t, browser, url);

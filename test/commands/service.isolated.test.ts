@@ -29,16 +29,18 @@ async function train(t: TestContext, ...args: string[]): Promise<string> {
   return (await trainBare(t, { args: ['--steps', '2', '--batch-size', '16', ...args] })).directory;
 }
 
-/** Asserts that a program gets the files of `coordinator sample`. */
+/** Asserts that a program gets the files of `coordinator sample`, and keeps no tensor. */
 async function assertSameFiles(t: TestContext, run: string, options: GenerateOptions) {
   const to = await temporaryDirectory(t);
   const flags = Object.entries(options).map(([name, value]) => `--${name}=${String(value)}`);
   const program = start(t, 'coordinator', ['sample', run, '--backend=jit', '--to', to, ...flags]);
   assert.equal((await program.exited).code, 0, program.output());
   assert.doesNotMatch(program.output(), /worker/);
+  const before = held();
   const generator = await loadGenerator(tf, run);
   const samples = await generator.generate(options);
   await generator.dispose();
+  assert.deepEqual(held(), before);
   const files = await samples.files();
   const names = (await readdir(to)).filter((name) => !name.startsWith('.'));
   assert.deepEqual([...files.keys()].toSorted(), names.toSorted());

@@ -192,9 +192,8 @@ describe('generated and predicted tables', () => {
         short,
       );
       const predictor = await loadPredictor((await wasm()).tf, directory);
-      const answers = await predictor
-        .predict([-1e6, 39, 100, 1e6].map((age) => ({ age })))
-        .finally(() => predictor.dispose());
+      const answers = await predictor.predict([-1e6, 39, 100, 1e6].map((age) => ({ age })));
+      await predictor.dispose();
       const prices = answers.map(({ prediction }) => Number(prediction));
       assert.equal(
         prices.every((price) => price > 0),

@@ -78,7 +78,7 @@ describe('training on tables', () => {
         predictor.predict([{ step: 1 }]),
         /index 0 lacks columns that the model reads: 'planted', 'soil'/,
       );
-      predictor.dispose();
+      await predictor.dispose();
       if (target === 'height') {
         const meanHeight = mean(training.map(({ height }) => height));
         close(

@@ -53,7 +53,8 @@ async function answers(
   samples: readonly (Readonly<Record<string, unknown>> | string)[],
 ): Promise<Prediction[]> {
   const predictor = await loadPredictor((await wasm()).tf, directory);
-  return predictor.predict(samples).finally(() => predictor.dispose());
+  const [predictions] = await Promise.all([predictor.predict(samples), predictor.dispose()]);
+  return predictions;
 }
 
 function assertNear(found: readonly number[], expected: readonly number[], what: string): void {

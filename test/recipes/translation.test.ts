@@ -121,7 +121,7 @@ describe('pix2pix', () => {
       const path = join(folder, 'new/odd.png');
       const predictor = await loadPredictor((await wasm()).tf, directory);
       const [prediction] = await predictor.predict([path]);
-      predictor.dispose();
+      await predictor.dispose();
       const { data } = await readPng(await predictImages(t, directory, path), 'odd.png');
       assert.deepEqual(
         [...prediction!.image!.pixels],

@@ -6,6 +6,7 @@ import {
   applyOf,
   disposeModel,
   loadOnDemand,
+  type NetworkBuilder,
   plainBase,
   readBaseWeights,
   whereIn,
@@ -56,13 +57,15 @@ export function openNetworks(
   );
   const models = new Map<string, LayersModel>();
   const bases = new Map<string, ReturnType<typeof plainBase>>();
+  /** What the networks' functions have made beside weights, such as constants for their layers. */
+  const made: Tensor[] = [];
   async function load(name: string): Promise<Apply | Base> {
     await prepareInference(tf);
     if (baseNames.includes(name)) {
       const weights = await readBaseWeights(name, settings.bases![name]!, specs[name]);
       return bases.set(name, plainBase(tf, weights)).get(name)!;
     }
-    models.set(name, await buildNetwork(tf, run, name));
+    models.set(name, await buildNetwork(tf, run, name, made));
     prepare?.(models.get(name)!);
     return applyOf(tf, models.get(name)!);
   }
@@ -84,18 +87,27 @@ export function openNetworks(
     dispose() {
       for (const each of [...compiled, ...bases.values()]) each.dispose();
       for (const model of models.values()) disposeModel(model);
+      tf.dispose(made);
     },
   };
 }
 
 async function buildNetwork(
   tf: Tf,
-  { recipe, layersModels }: StoredRun,
+  { recipe, recipeFile, layersModels }: StoredRun,
   name: string,
+  made: Tensor[],
 ): Promise<LayersModel> {
   const files = (layersModels.get(`${name}-average`) ?? layersModels.get(name)!)();
+  const builds: Tensor[][] = [];
+  const build: NetworkBuilder = (given) =>
+    notingTensors(tf, builds, () => recipe.networks[name]!(given));
   try {
-    return await modelFrom(tf, async (file) => files.get(file)!, recipe.networks[name]);
+    const model = await modelFrom(tf, async (file) => files.get(file)!, build);
+    // A recipe's file may make a constant only once, and keep it for the next model too.
+    const isAlwaysMade = recipeFile === undefined || builds[0]!.length === builds[1]?.length;
+    for (const tensor of builds.slice(isAlwaysMade ? 0 : 1).flat()) made.push(tensor);
+    return model;
   } catch (cause) {
     if (cause instanceof LockstepError) throw cause;
     const why = (cause instanceof Error ? cause.message : String(cause)).replace(/\.$/, '');
@@ -104,5 +116,17 @@ async function buildNetwork(
       `Recipe '${recipe.name}', network '${name}' cannot be built again${whereIn(cause)}: ${why}. Its function must build the same network in every process.`,
       { cause },
     );
+  }
+}
+
+/** Appends to `lists` one of the tensors that `tf.tidy` would dispose. */
+function notingTensors<Result>(tf: Tf, lists: Tensor[][], run: () => Result): Result {
+  const engine = tf.engine();
+  engine.startScope();
+  try {
+    return run();
+  } finally {
+    lists.push(engine.state.activeScope.track.splice(0));
+    engine.endScope();
   }
 }

@@ -13,7 +13,7 @@ import type { StoredRun } from '../common/stored-run.ts';
 import { type LoadedNetworks, type Networks, openNetworks } from './load-networks.ts';
 import { openWriting } from './writing.ts';
 
-export interface Sampling {
+interface Sampling {
   /** Returns what a worker does. Calls may overlap. Throws `recipe-invalid`, and what `onProgress` does. */
   readonly generate: (job: Omit<SampleJob, 'seed'>) => Promise<Float32Array>;
   readonly dispose: () => void;

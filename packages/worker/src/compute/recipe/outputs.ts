@@ -2,10 +2,11 @@
  * Computes the outputs of a script's model, for `predict`. No sample's result depends on the others
  * of its batch: `jit` compiles the model for one sample, and other backends always get a full batch.
  */
+import { createInputTensors, type Rows } from '@lockstep/models/core';
 import { type Apply, LockstepError, type ShardOutcome, type Tensor } from '@lockstep/shared';
 import { type Backend, compileInference } from '@lockstep/tensorflow';
 import { inferencePass } from '../../networks/pass.ts';
-import { createInputTensors, readAll, type Rows } from '../inputs/tensors.ts';
+import { readAll } from '../inputs/tensors.ts';
 import type { createInference } from './inference.ts';
 import { applyAll, type Model, type WeightsByNetwork } from './recipe-functions.ts';
 
