@@ -119,6 +119,7 @@ describe('bench command', () => {
       [['--backends', 'cuda'], /--backends takes jit, wasm, tensorflow, tensorflow-eager/],
       [['--carriers', 'pigeon'], /--carriers takes shm, inline-ipc, inline-tcp/],
       [['--processor-time'], /--processor-time needs the name main-job/],
+      [['--sizes', 'huge'], /--sizes takes small, large, or both/],
       [['--fast'], /--fast/],
     ] as const) {
       assert.throws(() => parseOptions(args, []), { exitCode: 2, message: sentence });

@@ -8,6 +8,7 @@
 import { readFile, writeFile } from 'node:fs/promises';
 import { runProgram } from '@lockstep/shared';
 import { calls } from './calls.ts';
+import { commands } from './commands.ts';
 import { hasBlock, replaceBlock } from './document.ts';
 import { firstStep } from './first-step.ts';
 import { fit } from './fit.ts';
@@ -58,6 +59,10 @@ const benchmarks: Readonly<Record<string, { readonly about: string; readonly run
   },
   privacy: { about: 'images/s of DP-SGD (--epsilon) in Lockstep and in Opacus', run: privacy },
   fit: { about: "samples/s of a script with Lockstep's fit and with model.fit", run: fit },
+  commands: {
+    about: 'predict, sample, evaluate, export, reading data and the functions, beside their peers',
+    run: commands,
+  },
   synchronisation: {
     about: "one round's gather, sum and scatter, against Gloo's all_reduce",
     run: synchronisation,
@@ -97,7 +102,9 @@ ${Object.entries(benchmarks)
   --slowdown F       gpu predicts for a host that is so many times as fast as this one [1]
   --speeds N,N,...   megabits a second of the links [100,1000]
   --rows NAMES       rows of links [star,star-fp8,mesh,mesh-bf16,mesh-fp8,zeromq,gloo,computing,ddp,ddp-16] or
-                     large [star,checkpoints,mesh], or the models of models, recipes, calls, layers, first-step, gpu and fit
+                     large [star,checkpoints,mesh], or the models of models, recipes, calls, layers, first-step, gpu and fit,
+                     or the rows of commands, such as predict-rows,load-generator
+  --sizes NAMES      the inputs of commands [small,large; with --quick, small]
   --recipe NAME      what training and calls train: conv-gan, gan-seed, dcgan, pictures-32, captions-32,
                      pictures-64, stylegan, gpt or llama [conv-gan]
   --backends NAMES   Lockstep's backends to measure; tensorflow-eager is tensorflow with --execution eager,
@@ -106,7 +113,7 @@ ${Object.entries(benchmarks)
   --python PATH      an interpreter that has PyTorch [python3]
   --no-torch-compile leave out PyTorch's own compiler
   --processor-time   main-job, training and models count processor time, and do not wait for an idle machine;
-                     first-step always counts it
+                     first-step and commands always count it
   --avx2             leave AVX-512 unused, in jit and in PyTorch
   --json FILE        write every sample
   --markdown FILE    put the tables between the markers of this file

@@ -28,8 +28,10 @@ export interface Options {
   readonly slowdown: number;
   /** Speeds of the links that `links` measures, in megabits a second. */
   readonly speeds: readonly number[];
-  /** Names of the rows that `links`, `large`, `models`, `fit` and `gpu` measure; undefined: all. */
+  /** Names of the rows that `links`, `large`, `models`, `fit`, `gpu` and `commands` measure; undefined: all. */
   readonly rows: readonly string[] | undefined;
+  /** The inputs on which `commands` measures. */
+  readonly sizes: readonly SizeName[];
   /** Name of the network that the benchmark `training` trains. */
   readonly recipe: SubjectName;
   /** Lockstep's backends to measure: keys of `backendArgs`. */
@@ -62,6 +64,9 @@ export const backendArgs = {
 } as const satisfies Readonly<Record<string, readonly string[]>>;
 export type BackendChoice = keyof typeof backendArgs;
 
+export const sizeNames = ['small', 'large'] as const;
+type SizeName = (typeof sizeNames)[number];
+
 const maximum = {
   repeats: 100,
   workers: 256,
@@ -85,11 +90,11 @@ export function parseOptions(args: readonly string[], known: readonly string[]):
     );
   const processorTime = values['processor-time'] ?? false;
   const countsProcessorTime = (name: string): boolean =>
-    ['main-job', 'models', 'first-step'].includes(name) ||
+    ['main-job', 'models', 'first-step', 'commands'].includes(name) ||
     (name === 'training' && values.recipe !== 'llama');
   if (processorTime && !(positionals.length > 0 && positionals.every(countsProcessorTime)))
     throw usage(
-      '--processor-time needs the name main-job, models or first-step, or training without --recipe llama.',
+      '--processor-time needs the name main-job, models, first-step or commands, or training without --recipe llama.',
     );
   if (processorTime && !system.isLinux) throw usage('--processor-time needs Linux.');
   const quick = values.quick ?? false;
@@ -106,6 +111,7 @@ export function parseOptions(args: readonly string[], known: readonly string[]):
       .split(',')
       .map((each) => whole('--speeds', each, maximum.speed)),
     rows: values.rows?.split(','),
+    sizes: values.sizes?.split(',').map(size) ?? (quick ? ['small'] : sizeNames),
     recipe: recipeNamed(values.recipe ?? 'conv-gan'),
     backends: (values.backends ?? 'jit').split(',').map(backend),
     carriers: values.carriers?.split(',').map(carrier) ?? carriers,
@@ -132,6 +138,7 @@ function parse(args: readonly string[]) {
     slowdown: text,
     speeds: text,
     rows: text,
+    sizes: text,
     recipe: text,
     backends: text,
     carriers: text,
@@ -166,6 +173,12 @@ export function recipeNamed(name: string): SubjectName {
   throw usage(
     `--recipe takes ${Object.keys(subjects).join(', ')}, which the PyTorch peer has too, not '${name}'.`,
   );
+}
+
+function size(name: string): SizeName {
+  const found = sizeNames.find((each) => each === name);
+  if (found !== undefined) return found;
+  throw usage(`--sizes takes small, large, or both with a comma, not '${name}'.`);
 }
 
 function backend(name: string): BackendChoice {

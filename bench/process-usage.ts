@@ -12,7 +12,7 @@ const ticksPerSecond = 100;
 
 /** Seconds of processor time, user and system, of these processes so far. */
 export async function processorSeconds(pids: readonly number[]): Promise<number | undefined> {
-  const each = await Promise.all(pids.map(ticksOf));
+  const each = await Promise.all(pids.map((pid) => ticksOf(pid)));
   if (each.some((ticks) => ticks === undefined)) return undefined;
   return each.reduce((sum: number, ticks) => sum + ticks!, 0) / ticksPerSecond;
 }
@@ -23,11 +23,20 @@ export async function mainThreadSeconds(pid: number): Promise<number | undefined
   return ticks && ticks / ticksPerSecond;
 }
 
-async function ticksOf(pid: number | string): Promise<number | undefined> {
+/**
+ * Seconds of processor time of this process's children that have ended, with the children that they
+ * waited for.
+ */
+export async function endedChildrenSeconds(): Promise<number> {
+  return ((await ticksOf('self', 16)) ?? NaN) / ticksPerSecond;
+}
+
+/** Adds the user time in a field of proc(5)'s `stat`, and the system time in the next. */
+async function ticksOf(pid: number | string, field = 14): Promise<number | undefined> {
   const text = await readFile(`/proc/${pid}/stat`, 'utf8').catch(() => undefined);
-  // proc(5): fields 14 and 15, counted from the state (field 3) that follows the name in brackets.
+  // The state, which follows the name in brackets, is field 3.
   const fields = text?.slice(text.lastIndexOf(')') + 2).split(' ');
-  return fields === undefined ? undefined : Number(fields[11]) + Number(fields[12]);
+  return fields === undefined ? undefined : Number(fields[field - 3]) + Number(fields[field - 2]);
 }
 
 /** Bytes of memory that a process holds now (resident), and the most that it ever held. */

@@ -1,0 +1,159 @@
+/**
+ * `commands`: what users call besides training, each beside its peer, on the clock and in processor
+ * time. `command-rows.ts` lists them. Linux only.
+ */
+import { join } from 'node:path';
+import { LockstepError } from '@lockstep/shared';
+import { type Inputs, openInputs } from './command-inputs.ts';
+import { type CommandRow, commandRows } from './command-rows.ts';
+import { build, temporaryDirectory } from './coordinator.ts';
+import { type Options, sizeNames } from './options.ts';
+import { endedChildrenSeconds } from './process-usage.ts';
+import { run } from './processes.ts';
+import { findPyTorch, peer } from './pytorch.ts';
+import type { Report, Table } from './report.ts';
+import { median, spreadOf, whole, withRange } from './statistics.ts';
+import { type Contestant, type Skip, skipNotes, takeTurns } from './turns.ts';
+
+interface Usage {
+  readonly clockSeconds: number;
+  readonly processorSeconds: number;
+}
+
+interface Result {
+  readonly name: string;
+  readonly size: number;
+  readonly ours: readonly Usage[];
+  /** Empty if the peer was skipped. */
+  readonly theirs: readonly Usage[];
+}
+
+/** The Python packages that make the inputs, and that most peers need. */
+const commonPackages = ['numpy', 'pandas', 'pillow', 'onnxruntime'];
+const timeoutMs = 900_000;
+
+export async function commands(options: Options, logLine: (line: string) => void): Promise<Report> {
+  const known = Object.keys(commandRows);
+  const names = options.rows ?? known;
+  if (!names.every((name) => known.includes(name)))
+    throw new LockstepError('usage', `--rows takes these commands: ${known.join(', ')}.`);
+  const about = {
+    name: 'commands',
+    title:
+      'A command is timed from its start to its end, with an empty cache. A function is timed for one call, after it has warmed up. All may use every core.',
+  };
+  const skip = (fault: string): Report => ({
+    ...about,
+    tables: [],
+    notes: [`Skipped. ${fault}`],
+    results: [],
+  });
+  if (process.platform !== 'linux') return skip('It reads /proc, which only Linux has.');
+  const { python } = options;
+  const pyTorch = await findPyTorch(python);
+  if (typeof pyTorch === 'string') return skip(pyTorch);
+  const versions = await findVersions(python);
+  const packageFault = (packages: readonly string[]): string | undefined => {
+    const missing = packages.filter((name) => !versions.has(name));
+    if (missing.length === 0) return undefined;
+    return `Python lacks packages (--python). Install them with its pip: pip install ${missing.join(' ')}`;
+  };
+  const fault = packageFault(commonPackages);
+  if (fault !== undefined) return skip(fault);
+
+  await build();
+  const inputs = await openInputs(python, logLine);
+  const results: Result[] = [];
+  const skipped: Skip[] = [];
+  for (const name of names)
+    for (const sizeName of options.sizes) {
+      const row = commandRows[name]!;
+      const size = row.sizes[sizeNames.indexOf(sizeName)]!;
+      const [ours, theirs] = await commandLines(name, size, inputs);
+      // Making the inputs has warmed up both sides.
+      const contestants: Contestant<Usage>[] = [
+        {
+          name: `${name} ${size}`,
+          workers: 1,
+          burnIn: async () => undefined,
+          measure: () => measure(row, ours),
+        },
+        {
+          name: `the peer of ${name}`,
+          workers: 1,
+          burnIn: async () => packageFault(row.packages ?? []),
+          measure: () => measure(row, theirs),
+        },
+      ];
+      const turns = await takeTurns(contestants, options.repeats, logLine);
+      const [own, other] = turns.measured;
+      results.push({ name, size, ours: own!.samples, theirs: other?.samples ?? [] });
+      skipped.push(...turns.skipped);
+    }
+
+  const tables = [
+    tableOf('Milliseconds on the clock', results, 'clockSeconds'),
+    tableOf('Milliseconds of processor time, in all processes', results, 'processorSeconds'),
+  ];
+  const notes = [
+    `PyTorch ${pyTorch.version}, ${commonPackages.map((name) => `${name} ${versions.get(name)}`).join(', ')}. ONNX Runtime runs Lockstep's export.`,
+    ...(options.avx2 ? ['ONNX Runtime has no setting that leaves AVX-512 unused.'] : []),
+    ...(options.processorTime ? ['Other programs may have been running.'] : []),
+    ...skipNotes(skipped),
+  ];
+  return { ...about, tables, notes, results };
+}
+
+/** Returns the version of each package that a Python interpreter has, by its name in lower case. */
+async function findVersions(python: string): Promise<Map<string, string>> {
+  const probe =
+    'import importlib.metadata as m, json; print(json.dumps([[d.name.lower(), d.version] for d in m.distributions()]))';
+  return new Map(JSON.parse(await run(python, ['-c', probe])) as [string, string][]);
+}
+
+/** A program and its arguments, given a path at which it may write. */
+type CommandLine = (output: string) => readonly string[];
+
+/** Makes the inputs of a row, and returns the command lines of Lockstep and of its peer. */
+async function commandLines(
+  name: string,
+  size: number,
+  inputs: Inputs,
+): Promise<[CommandLine, CommandLine]> {
+  const { ours, theirs } = await commandRows[name]!.prepare(inputs, size);
+  return [
+    ours,
+    (output) => [inputs.python, peer('command_peers.py'), name, output, String(size), ...theirs],
+  ];
+}
+
+async function measure(row: CommandRow, commandLine: CommandLine): Promise<Usage> {
+  const directory = await temporaryDirectory();
+  try {
+    const [program, ...args] = commandLine(join(directory.path, 'output'));
+    const environment = { XDG_CACHE_HOME: join(directory.path, 'cache') };
+    const secondsBefore = await endedChildrenSeconds();
+    const startMs = performance.now();
+    const printed = await run(program!, args, { environment, timeoutMs });
+    if (row.isFunction === true) return JSON.parse(printed.trim().split('\n').at(-1)!) as Usage;
+    return {
+      clockSeconds: (performance.now() - startMs) / 1000,
+      processorSeconds: (await endedChildrenSeconds()) - secondsBefore,
+    };
+  } finally {
+    await directory.remove();
+  }
+}
+
+function tableOf(caption: string, results: readonly Result[], time: keyof Usage): Table {
+  const rows = results.map(({ name, size, ours, theirs }) => {
+    const { unit, peerName } = commandRows[name]!;
+    const [own, other] = [ours, theirs].map((usages) => usages.map((each) => 1000 * each[time]));
+    const cell = (ms: number[]): string => withRange(spreadOf(ms), median(ms) < 10 ? 3 : 0);
+    const comparison =
+      theirs.length === 0 ? ['', ''] : [cell(other!), (median(own!) / median(other!)).toFixed(2)];
+    return [name, `${unit}: ${whole(size)}`, peerName, cell(own!), ...comparison];
+  });
+  const columns = ['row', 'size', 'the peer is', 'Lockstep', 'peer', 'Lockstep / peer'];
+  return { caption: `${caption}: median (range)`, columns, rows };
+}
