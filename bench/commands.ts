@@ -4,9 +4,9 @@
  */
 import { join } from 'node:path';
 import { LockstepError } from '@lockstep/shared';
-import { type Inputs, openInputs } from './command-inputs.ts';
-import { type CommandRow, commandRows } from './command-rows.ts';
-import { build, temporaryDirectory } from './coordinator.ts';
+import { openInputs } from './command-inputs.ts';
+import { type CommandLine, type CommandRow, commandRows } from './command-rows.ts';
+import { temporaryDirectory } from './coordinator.ts';
 import { type Options, sizeNames } from './options.ts';
 import { endedChildrenSeconds } from './process-usage.ts';
 import { run } from './processes.ts';
@@ -61,28 +61,39 @@ export async function commands(options: Options, logLine: (line: string) => void
   const fault = packageFault(commonPackages);
   if (fault !== undefined) return skip(fault);
 
-  await build();
   const inputs = await openInputs(python, logLine);
+  // Python compiles its modules at their first import, in the burn-in. Where it may not store them,
+  // it would do so in every measurement.
+  const environment = {
+    PYTHONDONTWRITEBYTECODE: '',
+    PYTHONPYCACHEPREFIX: (await temporaryDirectory()).path,
+  };
   const results: Result[] = [];
   const skipped: Skip[] = [];
   for (const name of names)
     for (const sizeName of options.sizes) {
       const row = commandRows[name]!;
       const size = row.sizes[sizeNames.indexOf(sizeName)]!;
-      const [ours, theirs] = await commandLines(name, size, inputs);
-      // Making the inputs has warmed up both sides.
+      const prepared = await row.prepare(inputs, size);
+      const ours = (): Promise<Usage> => measure(row, prepared.ours, environment);
+      const peerLine: CommandLine = (output) => [python, peer('command_peers.py'), name, output, String(size), ...prepared.theirs];
+      const theirs = (): Promise<Usage> => measure(row, peerLine, environment);
       const contestants: Contestant<Usage>[] = [
         {
           name: `${name} ${size}`,
           workers: 1,
           burnIn: async () => undefined,
-          measure: () => measure(row, ours),
+          measure: ours,
         },
         {
           name: `the peer of ${name}`,
           workers: 1,
-          burnIn: async () => packageFault(row.packages ?? []),
-          measure: () => measure(row, theirs),
+          async burnIn() {
+            const reason = packageFault(row.packages ?? []);
+            if (reason === undefined && sizeName === options.sizes[0]) await theirs();
+            return reason;
+          },
+          measure: theirs,
         },
       ];
       const turns = await takeTurns(contestants, options.repeats, logLine);
@@ -111,27 +122,11 @@ async function findVersions(python: string): Promise<Map<string, string>> {
   return new Map(JSON.parse(await run(python, ['-c', probe])) as [string, string][]);
 }
 
-/** A program and its arguments, given a path at which it may write. */
-type CommandLine = (output: string) => readonly string[];
-
-/** Makes the inputs of a row, and returns the command lines of Lockstep and of its peer. */
-async function commandLines(
-  name: string,
-  size: number,
-  inputs: Inputs,
-): Promise<[CommandLine, CommandLine]> {
-  const { ours, theirs } = await commandRows[name]!.prepare(inputs, size);
-  return [
-    ours,
-    (output) => [inputs.python, peer('command_peers.py'), name, output, String(size), ...theirs],
-  ];
-}
-
-async function measure(row: CommandRow, commandLine: CommandLine): Promise<Usage> {
+async function measure(row: CommandRow, commandLine: CommandLine, variables: NodeJS.ProcessEnv): Promise<Usage> {
   const directory = await temporaryDirectory();
   try {
     const [program, ...args] = commandLine(join(directory.path, 'output'));
-    const environment = { XDG_CACHE_HOME: join(directory.path, 'cache') };
+    const environment = { ...variables, XDG_CACHE_HOME: join(directory.path, 'cache') };
     const secondsBefore = await endedChildrenSeconds();
     const startMs = performance.now();
     const printed = await run(program!, args, { environment, timeoutMs });

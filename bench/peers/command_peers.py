@@ -184,7 +184,7 @@ def evaluate_digits(_, count, exported, mnist):
     for batch in real[: 1000 + count].split(1000):
         (-torch.cdist(batch, made) ** 2).logsumexp(1)
     torch.cdist(made[:200], real).min(1)
-    made, real = (torch.cat([features_of(batch) for batch in digits[:count].split(20)]) for digits in (made, real))
+    made, real = (torch.cat([features_of(batch) for batch in digits[:1000].split(20)]) for digits in (made, real))
     for x, y in (made, real), (real[::2], real[1::2]):
         torch.linalg.eigvals(x.T.cov() @ y.T.cov())
         for left, right in (x, x), (y, y), (x, y):
@@ -223,14 +223,15 @@ def train_photos(_output, _size, data):
 
 
 def inspect_chats(_output, _size, model, data):
-    """What `apply_chat_template` of transformers does, without its long import."""
+    """What `apply_chat_template` of transformers does, without its long import. Needs tokenizers 1."""
     import jinja2
     import tokenizers
 
     with open(f"{model}/tokenizer_config.json") as config, open(data) as chats:
         template = jinja2.Template(json.load(config)["chat_template"])
         texts = [template.render(json.loads(line)) for line in chats]
-    print(sum(map(len, tokenizers.Tokenizer.from_file(f"{model}/tokenizer.json").encode_batch(texts))))
+    tokenizer = tokenizers.Tokenizer.from_file(f"{model}/tokenizer.json").compile()
+    print(sum(map(len, tokenizer.encode_batch(texts))))
 
 
 def exported_predict(_output, _size, exported, data):
