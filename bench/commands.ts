@@ -76,7 +76,14 @@ export async function commands(options: Options, logLine: (line: string) => void
       const size = row.sizes[sizeNames.indexOf(sizeName)]!;
       const prepared = await row.prepare(inputs, size);
       const ours = (): Promise<Usage> => measure(row, prepared.ours, environment);
-      const peerLine: CommandLine = (output) => [python, peer('command_peers.py'), name, output, String(size), ...prepared.theirs];
+      const peerLine: CommandLine = (output) => [
+        python,
+        peer('command_peers.py'),
+        name,
+        output,
+        String(size),
+        ...prepared.theirs,
+      ];
       const theirs = (): Promise<Usage> => measure(row, peerLine, environment);
       const contestants: Contestant<Usage>[] = [
         {
@@ -122,7 +129,11 @@ async function findVersions(python: string): Promise<Map<string, string>> {
   return new Map(JSON.parse(await run(python, ['-c', probe])) as [string, string][]);
 }
 
-async function measure(row: CommandRow, commandLine: CommandLine, variables: NodeJS.ProcessEnv): Promise<Usage> {
+async function measure(
+  row: CommandRow,
+  commandLine: CommandLine,
+  variables: NodeJS.ProcessEnv,
+): Promise<Usage> {
   const directory = await temporaryDirectory();
   try {
     const [program, ...args] = commandLine(join(directory.path, 'output'));
