@@ -21,7 +21,12 @@ async function sequenceTask(count) {
   });
   model.compile({ optimizer: 'adam', loss: 'categoricalCrossentropy' });
   const args = { lockstep: { bind: 'tcp://127.0.0.1:0', metricsPort: 0 } };
-  return { model, x: tf.randomUniform([count, ...inputShape]), y: tf.fill([count, 10], 0.1), args };
+  return {
+    model,
+    x: tf.randomUniform([count, ...inputShape]),
+    y: tf.ones([count, 10]).div(10),
+    args,
+  };
 }
 
 /** Each loads what it needs, and returns the call that is timed. */
