@@ -18,6 +18,7 @@ const blending = /Conv|MatMul|^(Sigmoid|Tanh|Exp|Softmax|Softplus|ArgMax|ArgMin)
 interface Attributes {
   readonly dtype?: string;
   readonly clipValueMax?: number;
+  readonly axis?: number | readonly number[];
 }
 
 /**
@@ -39,7 +40,26 @@ function jumps(
 const isSquare = ({ name, inputs: [left, right] }: Operation<TracedCall>): boolean =>
   name.startsWith('Square') || (name === 'Multiply' && left!.slot === right!.slot);
 
-export function findCountingConvolutions({ steps }: Recording<TracedCall>): ReadonlySet<object> {
+/** Returns the steps that average the result of a ReLU over all pixels, as a ResNet does at its end. */
+export function findFeaturePooling({ steps }: Recording<TracedCall>): ReadonlySet<object> {
+  const operations = steps.filter((step) => 'call' in step);
+  const activations = new Set(
+    operations.flatMap(({ name, results }) => (name === 'Relu' ? results : [])),
+  );
+  return new Set(
+    operations.filter(({ name, call, inputs: [x] }) => {
+      const { axis }: Attributes = call.attributes;
+      const isOverPixels = name === 'Mean' && x!.shape.length === 4 && String(axis) === '1,2';
+      return isOverPixels && activations.has(x!.slot);
+    }),
+  );
+}
+
+/** Single zeros in the input of a step in `pooling` do not matter to a root or a division after it. */
+export function findCountingConvolutions(
+  { steps }: Recording<TracedCall>,
+  pooling: ReadonlySet<object> = new Set(),
+): ReadonlySet<object> {
   const constants = new Map<number, number>();
   for (const step of steps) if (!('call' in step)) constants.set(step.slot, step.values[0]!);
   // The walk goes backwards, from a kernel that jumps or is steep to all that feeds it.
@@ -61,7 +81,8 @@ export function findCountingConvolutions({ steps }: Recording<TracedCall>): Read
     if (blending.test(name)) continue;
     if (isCompared || jumps(step, constants)) for (const slot of slots) compared.add(slot);
     // Normalization divides by a root of a mean of squares, for which single zeros do not matter.
-    if (isDivisor && !isSquare(step)) for (const slot of slots) divisors.add(slot);
+    if (isDivisor && !isSquare(step) && !pooling.has(step))
+      for (const slot of slots) divisors.add(slot);
     if (steep.test(name)) divisors.add(slots.at(-1)!);
   }
   return counting;

@@ -8,6 +8,7 @@ import { elementCount, type Tensor, type Tf } from '@lockstep/shared';
 import type { TensorInfo } from '@tensorflow/tfjs';
 import type { Recorder } from '../recording/compile.ts';
 import { record, type Recording, requireEqual } from '../recording/recording.ts';
+import { findCountingConvolutions, findFeaturePooling } from './counting.ts';
 import { readDebugging } from './debug.ts';
 import { type Heap, openHeap } from './heap.ts';
 import { createKernelTranslator } from './kernels/index.ts';
@@ -64,7 +65,9 @@ export function openSampleTracer(tf: Tf, threads: number) {
     requireEqual(recording, recordOnce());
     if (recording.outputs.some(({ shape }) => shape[0] !== 1 || shape.includes(0)))
       throw new Error('a result has no row for each sample');
-    const translation = translate(recording, joiningSlices(translateKernel));
+    // Training keeps direct convolutions before such pooling, since others would change its bits.
+    const counting = findCountingConvolutions(recording, findFeaturePooling(recording));
+    const translation = translate(recording, joiningSlices(translateKernel), counting);
     const weightCount = weights.reduce((sum, { size }) => sum + size, 0);
     const { run, close } = openBatches(engine, translation, names.length, weightCount);
     const inOrder = (inputs: typeof example): Tensor[] => names.map((name) => inputs[name]!);

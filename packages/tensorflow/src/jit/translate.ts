@@ -47,6 +47,7 @@ function describeCall({ name, inputs, call }: Operation<TracedCall>): string {
 export function translate(
   recording: Recording<TracedCall>,
   translateKernel: TranslateKernel,
+  counting = findCountingConvolutions(recording),
 ): Translation {
   const nodes = new Map<number, Node>();
   const uncovered: Uncovered[] = [];
@@ -57,7 +58,6 @@ export function translate(
   const absent = new Set<number>();
   /** A ReLU's result has the sign of its input, which the backward pass then need not keep. */
   const activated = new Map<Node, Node>();
-  const counting = findCountingConvolutions(recording);
 
   function typed({ slot, shape, dtype }: Use): Typed {
     const isMade = slot >= recording.inputCount && !shape.includes(0);

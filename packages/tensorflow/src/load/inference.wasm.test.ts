@@ -44,6 +44,22 @@ describe('compileInference', () => {
     assert.ok(all.every((value, index) => Math.abs(value - wanted[index]!) < 1e-3));
   });
 
+  test("a root of pooled features keeps Winograd's algorithm, and a root of pixels does not", async (t) => {
+    const tf = await start(t);
+    const filter = draw(tf, [3, 3, 64, 64], 2) as Tensor4D;
+    const x = draw(tf, [1, 16, 16, 64]);
+    const mapsBefore = (rootAxes?: number[]) => {
+      const compute: BatchFunction = ({ x }) => {
+        const maps = tf.relu(tf.conv2d(x as Tensor4D, filter, 1, 'same'));
+        return rootAxes === undefined ? [maps] : [maps, tf.sqrt(tf.mean(maps, rootAxes))];
+      };
+      return compile(t, tf, compute, [filter])(x);
+    };
+    const winograd = mapsBefore();
+    assert.deepEqual(mapsBefore([1, 2]), winograd);
+    assert.notDeepEqual(mapsBefore([3]), winograd);
+  });
+
   test('a function that mixes samples sees each alone', async (t) => {
     const tf = await start(t);
     const run = compile(t, tf, ({ x }) => [tf.add(x!, tf.sum(x!, 0, true))]);
