@@ -77,6 +77,31 @@ const twice = `export default {
   optimizers: { net: { kind: 'adam', learningRate: 1e-3 } },
 };`;
 
+/** A generator with a layer that leaves a tensor for `generate`, or else centres its batch. */
+const ownLayers = (isStashing: boolean): string => `let kept;
+export default {
+  batchSize: 16,
+  epochs: 1,
+  data: { points: { shape: [2], dtype: 'float32' } },
+  inputs: { noise: { shape: [2], distribution: 'normal' } },
+  networks: {
+    net(tf) {
+      class Own extends tf.layers.Layer {
+        static className = 'Own';
+        call(inputs) {
+          const [x] = [inputs].flat();
+          kept = this;
+          return ${isStashing ? 'tf.neg(this.doubled = tf.mul(x, 2))' : 'tf.sub(x, tf.mean(x, 0, true))'};
+        }
+      }
+      return tf.sequential({ layers: [tf.layers.dense({ inputShape: [2], units: 2 }), new Own({})] });
+    },
+  },
+  phases: [{ loss: ({ tf, networks, noise, points }) => tf.losses.meanSquaredError(points, networks.net(noise)) }],
+  generate: ({ tf, networks, noise }) => ${isStashing ? 'networks.net(noise).add(kept.doubled).add(1)' : 'networks.net(noise)'},
+  optimizers: { net: { kind: 'adam', learningRate: 1e-3 } },
+};`;
+
 describe('a service', { concurrency: 1 }, () => {
   test("draws the images of sample by seed and class, as in the manual's example", async (t) => {
     const run = await train(t, '--recipe', 'conv-gan', '--set', 'width=8');
@@ -111,6 +136,20 @@ describe('a service', { concurrency: 1 }, () => {
     await writeFile(table, `x,y\n${rows.join('')}`);
     await assertSameFiles(t, await train(t, '--recipe', 'points', '--data', table), { count: 5 });
   });
+
+  for (const isStashing of [true, false])
+    test(`generates if a layer ${isStashing ? 'keeps a tensor' : 'combines samples'}`, async (t) => {
+      const recipe = join(await temporaryDirectory(t), 'own.mjs');
+      await writeFile(recipe, ownLayers(isStashing));
+      const data = join(root, 'examples/points.npy');
+      const run = await train(t, '--recipe', recipe, '--data', data, '--shards', '1');
+      const generator = await loadGenerator(tf, run);
+      const { values } = await generator.generate({ count: 2 });
+      await generator.dispose();
+      if (isStashing) return assert.deepEqual([...values], [1, 1, 1, 1]);
+      // Alone, each row would be zero.
+      assert.ok(Math.abs(values[0]!) > 1e-4 && Math.abs(values[0]! + values[2]!) < 1e-5);
+    });
 
   test('writes the text of sample in pieces, until it is stopped', async (t) => {
     const [recipe, data] = ['tiny-text.mjs', 'tiny-text-data.mjs'].map((name) =>

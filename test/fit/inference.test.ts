@@ -133,6 +133,13 @@ describe('predict and evaluate', () => {
     assert.deepEqual(plain(await predict(model, x)), plain(model.predict(x)));
   });
 
+  test('refuse integers that float32 would round', async () => {
+    const model = withLayer((input) =>
+      tf.add(tf.argMax(input, 1), tf.scalar(2 ** 24 + 1, 'int32')),
+    );
+    await assert.rejects(predict(model, x), /integer of 16777216 or more/);
+  });
+
   test('send a large constant that a layer reads', async () => {
     const table = normal([4, 100_000], 6);
     const model = withLayer((input) => tf.max(tf.matMul(input, table), 1, true));
@@ -159,6 +166,9 @@ describe('predict and evaluate', () => {
   test('refuse layers that combine samples or draw noise', async () => {
     const centering = withLayer((input) => tf.sub(input, tf.mean(input, 0)));
     await assert.rejects(predict(centering, x), /Use model\.predict/);
+    const padded = tf.concat([tf.zeros([4, 3]), x]);
+    const another = withLayer((input) => tf.sub(input, tf.max(input, 0)));
+    await assert.rejects(predict(another, padded), /Use model\.predict/);
     const noisy = withLayer((input) => tf.add(input, tf.randomNormal(input.shape)));
     await assert.rejects(predict(noisy, x), /random numbers/);
   });
@@ -168,5 +178,6 @@ describe('predict and evaluate', () => {
     await assert.rejects(predict(model, y), /expected .* to have shape/);
     await assert.rejects(predict(model, x, { batchSize: 0 }), /batchSize must be/);
     await assert.rejects(evaluate(model, x, y, { steps: 2 }), /no steps/);
+    await assert.rejects(evaluate(model, x, y, { sampleWeight: y }), /no sampleWeight/);
   });
 });

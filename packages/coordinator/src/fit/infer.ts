@@ -62,7 +62,7 @@ export async function evaluate<Model extends AnyModel>(
 function begin(
   model: AnyModel,
   method: Method,
-  args: (LockstepArgs & { batchSize?: number; steps?: number }) | undefined,
+  args: (LockstepArgs & { batchSize?: number; steps?: number; sampleWeight?: unknown }) | undefined,
 ) {
   const options = args?.lockstep ?? {};
   const batchSize = args?.batchSize ?? defaultBatchSize;
@@ -72,6 +72,11 @@ function begin(
     throw new LockstepError(
       'usage',
       'evaluate takes no steps, nor does model.evaluate. Slice x and y.',
+    );
+  if (method === 'evaluate' && (args?.sampleWeight ?? undefined) !== undefined)
+    throw new LockstepError(
+      'usage',
+      'evaluate takes no sampleWeight, which model.evaluate ignores. Leave it out, or weigh the errors of predict(model, x) yourself.',
     );
   options.signal?.throwIfAborted();
   const tf = tensorFlowOf(model as LayersModel);

@@ -33,7 +33,6 @@ type Output = ShardOutputs['forms'][number] & { readonly values: Float32Array };
 
 /** The kinds of models whose results have agreed with the script's, for a batch of several samples. */
 const checked = new WeakSet<ModelSource>();
-const checkedSamples = 3;
 
 /** Returns a tensor for each output, on the script's backend. */
 export async function predictRows(call: InferenceCall): Promise<Tensor[]> {
@@ -57,12 +56,27 @@ export async function predictRows(call: InferenceCall): Promise<Tensor[]> {
       async (first) => {
         const own = inScript(tf, () => predictInScript(tf, model, first).outputs);
         if (own === undefined) return undefined;
-        return own.every((values, index) => agree(turn, values, outputs[index]!.values));
+        return own.every((values, index) => agree(turn, values, valuesOf(outputs[index]!, first)));
       },
       'Workers predict other values for the first samples than the model does in the script. Does a layer draw random numbers, combine the samples of a batch, or depend on a change to TensorFlow.js? Use model.predict for such a model.',
     );
   });
+  if (outputs.some(isRounded))
+    refuse(
+      `An output of the model has an integer of ${exactIntegers} or more, which workers would round to float32. Use model.predict.`,
+    );
   return outputs.map(({ values, shape, dtype }) => tf.tensor(values, [count, ...shape], dtype));
+}
+
+/** Outputs travel as float32, which holds the integers below this. */
+const exactIntegers = 2 ** 24;
+
+const isRounded = ({ dtype, values }: Output): boolean =>
+  dtype === 'int32' && values.some((value) => Math.abs(value) >= exactIntegers);
+
+function valuesOf({ shape, values }: Output, { ids }: Rows): number[] {
+  const size = elementCount(shape);
+  return [...ids].flatMap((id) => [...values.subarray(id * size, (id + 1) * size)]);
 }
 
 /** Returns the loss and the metrics, in the order of `metricsNames`. */
@@ -122,8 +136,8 @@ async function inTurn<Result>(
 }
 
 /**
- * Refuses a model with code of the script unless `compare` agrees: for the first samples, or for a
- * whole batch if the script cannot compute fewer, for which `compare` returns undefined.
+ * Refuses a model with code of the script unless `compare` agrees: for three samples of the first
+ * batch, or for all of it if the script cannot compute fewer, for which `compare` returns undefined.
  */
 async function checkOnce(
   { tf, model, source, batchSize }: Turn,
@@ -136,7 +150,11 @@ async function checkOnce(
   if (!hasScriptCode && findPatches(tf, classes.values(), false).length === 0)
     return void checked.add(source);
   const batch = sliceRows(rows, 0, batchSize);
-  const agrees = (await compare(sliceRows(batch, 0, checkedSamples))) ?? (await compare(batch));
+  const { ids } = batch;
+  // Neighbours may be equal, as in sorted or padded data, and would then hide that samples are combined.
+  const apart = new Set([ids[0]!, ids[ids.length >> 1]!, ids.at(-1)!]);
+  const agrees =
+    (await compare({ ...batch, ids: Uint32Array.from(apart) })) ?? (await compare(batch));
   if (agrees === false) refuse(refusal);
   if (batch.ids.length > 1) checked.add(source);
 }
@@ -153,7 +171,7 @@ function inScript(tf: Tf, compute: () => readonly Tensor[]): number[][] | undefi
   }
 }
 
-/** Whether the workers' values begin with the script's, but for rounding. */
+/** Whether the workers' values are the script's, but for rounding. */
 function agree(turn: Turn, own: readonly number[], theirs: ArrayLike<number>): boolean {
   const largest = own
     .filter(Number.isFinite)

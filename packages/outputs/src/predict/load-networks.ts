@@ -79,7 +79,9 @@ export function openNetworks(
   return {
     withNetworks: (use) => onDemand((all) => use((networks = all))),
     compile(compute) {
-      const inference = compileInference(tf, (inputs) => compute(networks, inputs), listWeights);
+      const inference = compileInference(tf, (inputs) => compute(networks, inputs), listWeights, {
+        mayMixSamples: run.recipeFile !== undefined,
+      });
       compiled.push(inference);
       return inference.run;
     },

@@ -1,7 +1,17 @@
 /** Carries out requests for samples in this process: for `loadGenerator`, `sample` and `evaluate`. */
-import { generateSamples, type SampleJob, type Sampler, whereIn } from '@lockstep/models/core';
+import {
+  allLayers,
+  generateSamples,
+  hasStashed,
+  isOwnClass,
+  keepingStashed,
+  type SampleJob,
+  type Sampler,
+  whereIn,
+} from '@lockstep/models/core';
 import {
   type Apply,
+  type LayersModel,
   LockstepError,
   pictureGenerator,
   type Tensor,
@@ -81,16 +91,21 @@ function compileEach(tf: Tf, { compile, models }: LoadedNetworks, networks: Netw
   // A compiled network has no gradients, which a recipe may compute here too.
   const isDifferentiated = (): boolean =>
     (tf.engine() as unknown as { isTapeOn(): boolean }).isTapeOn();
-  function compileOne(network: Apply): Apply {
+  function compileOne(network: Apply, model: LayersModel): Apply {
+    const own = allLayers(model).filter((layer) => isOwnClass(layer.constructor));
+    const eager = (inputs: Tensor[]): Tensor | Tensor[] =>
+      keepingStashed(tf, own, () => network(...inputs));
     let hasSeveralOutputs = false;
     const run = compile((_, inputs) => {
-      const outputs = network(...Object.values(inputs)) as Tensor | Tensor[];
+      const outputs = eager(Object.values(inputs));
       hasSeveralOutputs = Array.isArray(outputs);
       return [outputs].flat();
     });
     const call = (...inputs: Tensor[]): unknown => {
-      if (isDifferentiated()) return network(...inputs);
+      if (isDifferentiated() || own.some(hasStashed)) return eager(inputs);
       const outputs = run(Object.fromEntries(inputs.entries()));
+      // Its trace has shown that a layer leaves a tensor in a field, which `generate` may read.
+      if (own.some(hasStashed)) return eager(inputs);
       return hasSeveralOutputs ? outputs : outputs[0];
     };
     return Object.assign(call, network);
@@ -101,7 +116,7 @@ function compileEach(tf: Tf, { compile, models }: LoadedNetworks, networks: Netw
     function get(): Networks[string] {
       // Reading one that is not loaded throws, and `withNetworks` then loads it.
       const network = networks[name]!;
-      return (own ??= models.has(name) ? compileOne(network as Apply) : network);
+      return (own ??= models.has(name) ? compileOne(network as Apply, models.get(name)!) : network);
     }
     Object.defineProperty(all, name, { get, enumerable: true });
   }

@@ -4,6 +4,7 @@ import { refuseIfCompilingIsRequired } from '../jit/debug.ts';
 import { type BatchFunction, openSampleTracer, type TracedSample } from '../jit/per-sample.ts';
 import { whyNoJit } from '../jit/runtime/processor.ts';
 import { hasWasm, onWasm, startWasmBeside } from '../wasm/beside.ts';
+import { isMixingSamples } from './mixing-samples.ts';
 import { useRepairs } from './use-repairs.ts';
 
 export interface Inference {
@@ -11,6 +12,15 @@ export interface Inference {
   readonly run: BatchFunction;
   /** Frees the machine code and its memory. The weights are the caller's. */
   readonly dispose: () => void;
+}
+
+interface InferenceOptions {
+  readonly threads?: number;
+  /**
+   * For a user's code, in which a sample's result may depend on the others or on its place, as with
+   * the statistics of a batch. A trace of one sample would miss that, so such a function runs eagerly.
+   */
+  readonly mayMixSamples?: boolean;
 }
 
 /** The most shapes of a sample whose code is kept, such as sizes of images. */
@@ -80,11 +90,14 @@ export function compileInference(
   tf: Tf,
   compute: BatchFunction,
   listWeights: () => readonly Tensor[],
-  threads = usableCores(),
+  { threads = usableCores(), mayMixSamples = false }: InferenceOptions = {},
 ): Inference {
   /** By the shapes of a sample, from the least recently used on. A text says why it has no trace. */
   const traces = new Map<string, TracedSample | string>();
   let trace: ReturnType<typeof openSampleTracer> | undefined;
+  /** The traces that have given the eager results of two samples. */
+  const checked = new WeakSet<TracedSample>();
+  let mixesSamples = false;
 
   const eager: BatchFunction = (inputs) =>
     // Clones, since a result may be an input or a weight.
@@ -117,14 +130,23 @@ export function compileInference(
 
   return {
     run(inputs) {
-      if (!mayCompile(tf) || !hasWasm(tf) || !isBatch(Object.values(inputs))) return eager(inputs);
+      if (mixesSamples || !mayCompile(tf) || !hasWasm(tf) || !isBatch(Object.values(inputs)))
+        return eager(inputs);
       const key = Object.entries(inputs)
         .map(([name, { dtype, shape }]) => `${name} ${dtype} ${shape.slice(1).join()}`)
         .join(';');
       const traced = traces.get(key) ?? traceOrExplain(inputs);
       if (typeof traced === 'object') {
         remember(key, traced);
-        return onWasm(tf, () => traced.run(inputs, listWeights()));
+        const found = onWasm(tf, () => traced.run(inputs, listWeights()));
+        if (!mayMixSamples || checked.has(traced)) return found;
+        const isMixing = onWasm(tf, () => isMixingSamples(tf, eager, inputs, found));
+        if (isMixing === false) checked.add(traced);
+        if (isMixing !== true) return found;
+        mixesSamples = true;
+        tf.dispose(found);
+        forget(key);
+        return eager(inputs);
       }
       const results = eager(inputs);
       // A function that fails eagerly too is traced again: it may have lacked a network.

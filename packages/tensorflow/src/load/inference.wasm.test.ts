@@ -66,6 +66,30 @@ describe('compileInference', () => {
     assert.deepEqual(run(tf.tensor([[1], [2], [3]])), [2, 4, 6]);
   });
 
+  test("a user's function that depends on its batch runs eagerly, and no other", async (t) => {
+    const tf = await start(t);
+    const x = tf.tensor([[1], [1], [4], [1]]);
+    const cases: [(all: Tensor) => Tensor, boolean][] = [
+      [(all) => tf.sub(all, tf.mean(all, 0, true)), true],
+      [(all) => tf.div(all, tf.max(all)), true],
+      [(all) => tf.div(all, all.shape[0]), true],
+      [(all) => tf.add(all, draw(tf, all.shape)), true],
+      [(all) => tf.square(all), false],
+    ];
+    for (const [compute, isEager] of cases) {
+      let calls = 0;
+      const counted: BatchFunction = (inputs) => ((calls += 1), [compute(inputs['x']!)]);
+      const { run, dispose } = compileInference(tf, counted, () => [], { mayMixSamples: true });
+      t.after(dispose);
+      // Neither one sample nor equal ones settle it.
+      for (const count of [1, 2]) run({ x: tf.ones([count, 1]) });
+      assert.deepEqual(run({ x })[0]!.arraySync(), compute(x).arraySync());
+      calls = 0;
+      run({ x });
+      assert.equal(calls, isEager ? 1 : 0);
+    }
+  });
+
   test('weights are read at each call, and traced only once', async (t) => {
     const tf = await start(t);
     const weight = tf.variable(tf.tensor([2, 3]));
