@@ -169,6 +169,8 @@ describe('predict and evaluate', () => {
     const padded = tf.concat([tf.zeros([4, 3]), x]);
     const another = withLayer((input) => tf.sub(input, tf.max(input, 0)));
     await assert.rejects(predict(another, padded), /Use model\.predict/);
+    const branched = withLayer((input) => (input.shape[0] > 8 ? tf.neg(input) : tf.abs(input)));
+    await assert.rejects(predict(branched, x), /depend on their number/);
     const noisy = withLayer((input) => tf.add(input, tf.randomNormal(input.shape)));
     await assert.rejects(predict(noisy, x), /random numbers/);
   });

@@ -9,6 +9,7 @@ import {
 } from '@lockstep/shared';
 import { withCompiledKernels } from '@lockstep/tensorflow';
 import type { ShardOutputs } from '../training/data/held-out.ts';
+import { affordableSamples, countActivations } from './check-budget.ts';
 import { predictInScript, toleranceOf } from './compare-losses.ts';
 import { findPatches } from './library-code.ts';
 import { describeModel, enlargeRoom, modelKey, writeModel } from './model-recipe.ts';
@@ -58,7 +59,7 @@ export async function predictRows(call: InferenceCall): Promise<Tensor[]> {
         if (own === undefined) return undefined;
         return own.every((values, index) => agree(turn, values, valuesOf(outputs[index]!, first)));
       },
-      'Workers predict other values for the first samples than the model does in the script. Does a layer draw random numbers, combine the samples of a batch, or depend on a change to TensorFlow.js? Use model.predict for such a model.',
+      'Workers predict other values for the first samples than the model does in the script. Does a layer draw random numbers, combine the samples of a batch, or depend on their number or on a change to TensorFlow.js? Use model.predict for such a model.',
     );
   });
   if (outputs.some(isRounded))
@@ -136,8 +137,9 @@ async function inTurn<Result>(
 }
 
 /**
- * Refuses a model with code of the script unless `compare` agrees: for three samples of the first
- * batch, or for all of it if the script cannot compute fewer, for which `compare` returns undefined.
+ * Refuses a model with code of the script unless `compare` agrees for three samples of the first batch.
+ * It also gets all of a small batch, and of one of which the script cannot compute fewer, for which
+ * `compare` returns undefined.
  */
 async function checkOnce(
   { tf, model, source, batchSize }: Turn,
@@ -153,8 +155,11 @@ async function checkOnce(
   const { ids } = batch;
   // Neighbours may be equal, as in sorted or padded data, and would then hide that samples are combined.
   const apart = new Set([ids[0]!, ids[ids.length >> 1]!, ids.at(-1)!]);
-  const agrees =
-    (await compare({ ...batch, ids: Uint32Array.from(apart) })) ?? (await compare(batch));
+  let agrees = await compare({ ...batch, ids: Uint32Array.from(apart) });
+  // Code may also depend on the size of its batch.
+  const affordable = affordableSamples(countActivations(model, rows.fields), 0, ids.length);
+  if (agrees === undefined || (agrees && affordable === ids.length && ids.length > apart.size))
+    agrees = await compare(batch);
   if (agrees === false) refuse(refusal);
   if (batch.ids.length > 1) checked.add(source);
 }
