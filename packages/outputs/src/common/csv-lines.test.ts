@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
-import { csvLine } from './csv-lines.ts';
+import fc from 'fast-check';
+import { createLineWriter, csvLine } from './csv-lines.ts';
 
 describe('CSV output', () => {
   test('escapes text that a spreadsheet would run as a formula, but not numbers', () => {
@@ -10,6 +11,17 @@ describe('CSV output', () => {
     assert.equal(
       csvLine(['a;=1', ' =1', 'say "no"\n', 'a|b'], '|'),
       `"a;=1"|' =1|"say ""no""\n"|"a|b"\n`,
+    );
+  });
+
+  test('the writer of many rows gives the lines of csvLine', () => {
+    const cell = fc.string({ unit: fc.constantFrom(...'1a.-=,;|\t\n" '.split('')), maxLength: 3 });
+    const separators = fc.constantFrom(',', ';', '|', '\t', '.', ']');
+    fc.assert(
+      fc.property(fc.array(cell, { minLength: 1, maxLength: 3 }), separators, (cells, separator) =>
+        assert.equal(createLineWriter(cells.length, separator)(cells), csvLine(cells, separator)),
+      ),
+      { numRuns: 2000, seed: 1 },
     );
   });
 });

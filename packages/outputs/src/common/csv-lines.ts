@@ -21,6 +21,21 @@ export function csvLine(cells: readonly string[], separator: string): string {
   return `${written.join(separator)}\n`;
 }
 
+/** Like `csvLine`, and faster, for many rows of `width` cells. */
+export function createLineWriter(
+  width: number,
+  separator: string,
+): (cells: readonly string[]) => string {
+  if (!/^[,;|\t]$/.test(separator)) return (cells) => csvLine(cells, separator);
+  // Most rows have only cells like these, which need neither an apostrophe nor quotes.
+  const cell = String.raw`(?:-[\d.]+|[\w.]*)`;
+  const plainLine = new RegExp(`^${cell}(?:[${separator}]${cell}){${width - 1}}$`);
+  return (cells) => {
+    const line = cells.join(separator);
+    return plainLine.test(line) ? `${line}\n` : csvLine(cells, separator);
+  };
+}
+
 /** Python's `print_row`, which writes a row to standard output as `coordinator predict` does. */
 export const printRowInPython = String.raw`sys.stdout.reconfigure(encoding="utf-8", errors="surrogateescape")
 is_terminal = sys.stdout.isatty()

@@ -1,7 +1,7 @@
 /** The output of `coordinator predict`: the user's table, with columns for the predictions. */
 import type { NewSamples } from '@lockstep/data/core';
 import { LockstepError, type Logger } from '@lockstep/shared';
-import { csvLine } from '../common/csv-lines.ts';
+import { createLineWriter } from '../common/csv-lines.ts';
 import { answerOf, batchesOf, type BatchPredictor, type Task } from './predictor.ts';
 
 /** The most images that the log names as unread. */
@@ -24,16 +24,16 @@ export async function* predictAsCsv(
     unusedName(name, table.names),
   );
   const numberOf = (value: number): string =>
-    String(Number(value.toPrecision(7))).replace('.', table.hasDecimalComma ? ',' : '.');
+    table.hasDecimalComma ? sevenDigits(value).replace('.', ',') : sevenDigits(value);
   const cellsOf = (numbers: Float32Array): string[] => {
     const { prediction, probability } = answerOf(task.target, numbers);
     return typeof prediction === 'number'
       ? [numberOf(prediction)]
       : [prediction, numberOf(probability!)];
   };
+  const lineOf = createLineWriter(table.names.length + added.length, separator);
   // Without a byte-order mark, Excel does not read the file as UTF-8.
-  let header =
-    (table.isFromSpreadsheet ? '\ufeff' : '') + csvLine([...table.names, ...added], separator);
+  let header = (table.isFromSpreadsheet ? '\ufeff' : '') + lineOf([...table.names, ...added]);
 
   let answered = 0;
   let failed = 0;
@@ -46,10 +46,10 @@ export async function* predictAsCsv(
     const lines = batch.flatMap(({ rows, sample }) => {
       if (sample instanceof LockstepError) {
         if ((failed += 1) <= mostWarnings) log.warn(sample.message);
-        return csvLine([...rows[0]!, ...added.map(() => '')], separator);
+        return lineOf([...rows[0]!, ...added.map(() => '')]);
       }
       answered += rows.length;
-      return rows.map((cells) => csvLine([...cells, ...cellsOf(answers.next().value!)], separator));
+      return rows.map((cells) => lineOf(cells.concat(cellsOf(answers.next().value!))));
     });
     yield header + lines.join('');
     header = '';
@@ -64,6 +64,12 @@ export async function* predictAsCsv(
   log.info(
     `Predicted '${task.name}' for ${answered} ${answered === 1 ? 'sample' : 'samples'}, with ${recipe.name} after step ${task.run.step}.`,
   );
+}
+
+/** The shortest text of a number that is rounded to seven digits. */
+function sevenDigits(value: number): string {
+  const text = value.toPrecision(7);
+  return text.endsWith('0') || text.includes('e') ? String(Number(text)) : text;
 }
 
 function unusedName(name: string, taken: readonly string[]): string {
