@@ -120,7 +120,7 @@ const refused: Record<string, [model: () => LayersModel, says: RegExp, args?: Fi
   ],
   'a loss that is not finite': [
     () => dense(() => tf.train.sgd(1e30)),
-    /^The loss or its gradient is not finite/,
+    /^The (loss is \S+|gradient is not finite)\. It begins with .* The weights have grown .*: lower the learning rate\.$/,
     { batchSize: 4 },
   ],
 };

@@ -351,7 +351,7 @@ describe('faults', { concurrency: 2, skip: needsProc }, () => {
     const steps = (await run.losses()).length;
     assert.ok(steps >= 2 && steps < 50, `${steps} good steps`);
     const sentence = new RegExp(
-      `^coordinator: The (loss|gradient) of step ${steps + 1}, phase run is .*Lower --learning-rate or check the recipe's loss\\. .* --on-nonfinite skip$`,
+      `^coordinator: The (loss|gradient) of step ${steps + 1}, phase run is .*The weights .*lower --learning-rate\\. .* --on-nonfinite skip$`,
       'm',
     );
     assert.match(run.output(), sentence);

@@ -28,9 +28,9 @@ export const scriptSyntax: OptionSyntax = {
 /** Rewords an error of a pool for a script. */
 export function rewordForScript(error: unknown): unknown {
   if (!(error instanceof LockstepError)) return error;
-  const sentence =
-    error.code === 'diverged'
-      ? 'The loss or its gradient is not finite. Lower the learning rate, or look for NaN in the data, or for an epsilon so small that it counts as zero.'
-      : error.structured.print(scriptSyntax);
+  // A script knows neither the pool's count of steps, nor phases.
+  const sentence = error.structured
+    .print(scriptSyntax)
+    .replace(/^(The (?:loss|gradient)) of step \d+, phase \S+/, '$1');
   return new LockstepError(error.code, sentence, { cause: error });
 }

@@ -33,6 +33,12 @@ export const sliceRows = ({ fields, ids }: Rows, start: number, end?: number): R
   ids: ids.subarray(start, end),
 });
 
+/** Undefined if the fields have just these samples in this order, as for a batch of a dataset. */
+export function indicesInData({ fields: [field], ids }: Rows): Uint32Array | undefined {
+  const count = field!.values.length / elementCount(field!.shape);
+  return count > ids.length || ids.some((id, at) => id !== at % count) ? ids : undefined;
+}
+
 export const withoutClassWeights = (fields: readonly Field[]): Field[] =>
   fields.filter(({ name }) => !name.startsWith('w'));
 

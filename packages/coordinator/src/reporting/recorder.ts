@@ -56,8 +56,8 @@ export function createRecorder(
       stats.beginRound();
       throughput.begin(cursor.step);
     },
-    measure({ counts, computeSeconds }) {
-      if (counts) stats.workerComputed(computeSeconds);
+    measure({ task, counts, computeSeconds }) {
+      if (counts && task !== 'replay') stats.workerComputed(computeSeconds);
     },
     'spend-time': ({ part, seconds }) => stats.spent(part, seconds),
     'apply-round': ({ round, busy }) =>

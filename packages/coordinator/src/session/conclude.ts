@@ -62,7 +62,7 @@ export async function conclude(
   const { error: checkpointError, path } = await saveLastCheckpoint(ended, checkpoints!);
   const reason =
     ending.code === 'diverged'
-      ? `${ending.reason} ${divergenceAdvice(planned.dataset.flaw())}${await skipAdvice(ended)}`
+      ? `${ending.reason}${describeFlaw(planned.dataset.flaw())}${await skipAdvice(ended)}`
       : ending.reason;
   session.record({
     event: 'coordinator-ended',
@@ -133,14 +133,9 @@ async function saveLastCheckpoint(
   };
 }
 
-/**
- * Advice for a run whose losses are no longer finite. `flaw`: what in the data is not finite, in a
- * sentence.
- */
-function divergenceAdvice(flaw: string | undefined): string {
-  return flaw === undefined
-    ? "Lower --learning-rate or check the recipe's loss."
-    : `The data is not finite itself: ${flaw}`;
+/** `flaw`: what in the data is not finite, in a sentence. */
+function describeFlaw(flaw: string | undefined): string {
+  return flaw === undefined ? '' : ` The data is not finite itself: ${flaw}`;
 }
 
 /** The command that goes on without the round that was not finite, for a run that can. */

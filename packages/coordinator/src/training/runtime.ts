@@ -33,6 +33,7 @@ import { type CommittedRound, withoutMetrics } from './arithmetic/round.ts';
 import { createTrainer, type Trainer, type TrainerOptions } from './arithmetic/trainer.ts';
 import { advance } from './core/cursor.ts';
 import type { Do, Effect, Event, Verdict } from './core/events.ts';
+import { wouldSkip } from './core/nonfinite.ts';
 import { type Start, State } from './core/state.ts';
 import { nextDeadlineMs, step } from './core/step.ts';
 import { joinableRounds } from './data/batches.ts';
@@ -304,7 +305,7 @@ export class Runtime {
 
   /** Waits until the samples that the core needs after this event have been loaded. */
   private *withSamples(event: Event): Turns<Event> {
-    const { cursor, repeatedRound, evaluation, plan } = this.state;
+    const { cursor, evaluation, plan } = this.state;
     const { nowMs } = this.options.clock;
     const startMs = nowMs();
     if (event.type === 'tallied') {
@@ -313,7 +314,7 @@ export class Runtime {
     } else if (
       event.type === 'loan-ended' ||
       event.type === 'committed' ||
-      (event.type === 'diverged' && repeatedRound === cursor.round)
+      (event.type === 'diverged' && wouldSkip(this.state))
     ) {
       const reading = this.trainer.until(
         event.type === 'loan-ended' ? cursor : advance(plan, cursor),
@@ -399,12 +400,17 @@ export class Runtime {
         giveUpCheckpoint?.();
         break;
       case 'finish':
-        this.end(effect);
+        this.end(this.explained(effect));
         break;
       default:
         events.emit(effect);
     }
     return undefined;
+  }
+
+  private explained(end: Do<'finish'>): Ending {
+    if (end.code !== 'diverged') return end;
+    return { ...end, reason: `${end.reason} ${this.trainer.explain(end.replay)}` };
   }
 
   private select({ index, isNew }: Do<'select'>): void {

@@ -17,12 +17,14 @@ import {
   roundsAhead,
   whole,
 } from './message-fields.ts';
+import { replay } from './replay.ts';
 import { maximumShards } from './setting-table.ts';
 
 /**
  * The tasks that a worker can be given. `return`: its replica of the model, at the end of a loan.
+ * `replay`: the whole batch of a round, eagerly, to see what happens in it.
  */
-export const tasks = ['gradient', 'generate', 'evaluate', 'return'] as const;
+export const tasks = ['gradient', 'generate', 'evaluate', 'return', 'replay'] as const;
 
 /**
  * Number of a WORK message, since the coordinator's start: an answer counts for exactly the WORK it
@@ -171,6 +173,7 @@ export type WorkTimes = Readonly<z.infer<typeof workTimes>>;
  * - `evaluate`: nothing, or for `quality` the features of each of `outcomes`. If those have
  *   `outputs`, one array with their values: shard by shard, and within each, output by output.
  * - `return`: nothing. The RESULT follows the last MODEL.
+ * - `replay`: nothing. The findings are in the field `replay`.
  */
 export const result = z.object({
   type: z.literal('result'),
@@ -183,6 +186,7 @@ export const result = z.object({
   /** How long the worker has compiled since its last answer. Absent if it has not. */
   compileSeconds: z.number().min(0).exactOptional(),
   times: workTimes.exactOptional(),
+  replay: replay.exactOptional(),
   payload,
 });
 export type Result = z.infer<typeof result>;

@@ -3,6 +3,7 @@ import type {
   GenerateRequest,
   Manifests,
   Reason,
+  Replay,
   Rounded,
   ShardOutcome,
   Split,
@@ -31,6 +32,9 @@ export interface EvaluationJob extends ShardsJob {
   readonly rows: NonNullable<Work['rows']>;
   readonly averages?: Averages;
 }
+
+/** A round whose shards are all computed again. */
+export type ReplayJob = Pick<GradientJob, 'phase' | 'round' | 'batchSize' | 'samples'>;
 
 export interface EvaluatedShard extends ShardOutcome {
   /** The result of the evaluation `quality`, in place of metrics (`FeaturesOf`). */
@@ -63,6 +67,8 @@ export interface Compute {
    * when the backend fails.
    */
   gradient(job: GradientJob, memory?: SumMemory): Promise<GradientAnswer>;
+  /** Computes a batch eagerly, and reports what happens in it (`replay/replay-batch.ts`). */
+  replay(job: ReplayJob): Promise<Replay>;
   /** Whether this device needs norms of gradients summed block by block. */
   readonly isNormInBlocks?: boolean;
   /**

@@ -301,7 +301,7 @@ async function carryOut(tools: Tools, order: Order, receivedMs: number): Promise
 }
 
 type AnswerContent = Partial<
-  Pick<Answer, 'nodes' | 'outcomes' | 'flats' | 'rounded' | 'compileSeconds'>
+  Pick<Answer, 'nodes' | 'outcomes' | 'flats' | 'rounded' | 'compileSeconds' | 'replay'>
 >;
 
 /** Returns the function that tells the coordinator of each further percent of a WORK. */
@@ -336,6 +336,10 @@ async function computed(
     if (copied !== undefined) observer.copied(copied);
     const rounded = compute.rounded[order.phase]!;
     return { nodes, outcomes, flats, rounded, ...(compileSeconds && { compileSeconds }) };
+  }
+  if (order.task === 'replay') {
+    const { phase, round, batchSize } = order;
+    return { replay: await compute.replay({ phase, round, ...(batchSize && { batchSize }), samples }) };
   }
   // The model has already been sent in MODEL messages, so the answer is empty.
   if (order.task === 'return') return {};

@@ -9,7 +9,7 @@ import { findMissingIndex, noteTable } from './table-lookups.ts';
 type Shape = readonly (number | null)[];
 type Apply = (this: Layer, inputs: unknown, ...rest: unknown[]) => unknown;
 
-interface TapeNode {
+export interface TapeNode {
   readonly kernelName: string;
   readonly inputs: Readonly<Record<string, Tensor>>;
   gradient?: (dys: Tensor[]) => Record<string, () => Tensor>;
@@ -18,6 +18,21 @@ interface TapeNode {
 /** Errors and tape nodes that have their layer. The innermost layer sees them first. */
 const attributed = new WeakSet<object>();
 const patched = new WeakSet<object>();
+/** The layers whose forward or backward pass is running, the innermost last. */
+const running: Layer[] = [];
+let onResult: ((layer: Layer, result: unknown) => void) | undefined;
+
+export const currentLayer = (): Layer | undefined => running.at(-1);
+
+/** Runs a function, and tells a watcher the result of each layer that it calls. */
+export function watchLayers<Result>(watcher: typeof onResult, run: () => Result): Result {
+  onResult = watcher;
+  try {
+    return run();
+  } finally {
+    onResult = undefined;
+  }
+}
 
 export function nameLayersInErrors(tf: Tf): void {
   const prototype = tf.layers.Layer.prototype as unknown as { apply: Apply };
@@ -26,9 +41,24 @@ export function nameLayersInErrors(tf: Tf): void {
   const { apply } = prototype;
   prototype.apply = function (inputs, ...rest) {
     const run = (): unknown => apply.call(this, inputs, ...rest);
-    const isModel = this instanceof tf.LayersModel;
-    return isModel ? run() : within(tf, this, inputs, run);
+    if (this instanceof tf.LayersModel) return run();
+    const result = within(tf, this, inputs, run);
+    onResult?.(this, result);
+    return result;
   };
+}
+
+/** Has all that computes the gradient of a node run inside `around`. */
+export function aroundGradient(node: TapeNode, around: <Result>(run: () => Result) => Result): void {
+  const { gradient } = node;
+  if (gradient === undefined) return;
+  node.gradient = (dys) =>
+    Object.fromEntries(
+      Object.entries(around(() => gradient(dys))).map(([input, compute]) => [
+        input,
+        () => around(compute),
+      ]),
+    );
 }
 
 /** Calls `run`, and rewrites its errors and those of the gradients of its operations. */
@@ -36,21 +66,15 @@ function within<Result>(tf: Tf, layer: Layer, inputs: unknown, run: () => Result
   const { state } = tf.engine();
   const tape = (state.gradientDepth > 0 ? state.activeTape : []) as TapeNode[];
   const start = tape.length;
+  running.push(layer);
   try {
     const result = run();
     for (const node of tape.slice(start)) {
-      const { gradient } = node;
-      if (gradient === undefined || attributed.has(node)) continue;
+      if (node.gradient === undefined || attributed.has(node)) continue;
       attributed.add(node);
       const { x, params = x } = node.inputs;
       if (['GatherV2', 'GatherNd'].includes(node.kernelName)) noteTable(layer, params!.shape);
-      node.gradient = (dys) =>
-        Object.fromEntries(
-          Object.entries(within(tf, layer, inputs, () => gradient(dys))).map(([input, compute]) => [
-            input,
-            () => within(tf, layer, inputs, compute),
-          ]),
-        );
+      aroundGradient(node, (compute) => within(tf, layer, inputs, compute));
     }
     return result;
   } catch (thrown) {
@@ -61,6 +85,8 @@ function within<Result>(tf: Tf, layer: Layer, inputs: unknown, run: () => Result
         explainMissingIndex(error.message, [layer]) ?? explain(layer, inputs, error.message);
     }
     throw error;
+  } finally {
+    running.pop();
   }
 }
 
@@ -73,7 +99,7 @@ function mayBeOfLayer(error: unknown): error is Error {
 /** Whether an error has come out of a layer, and names it. */
 export const isOfLayer = (error: unknown): boolean => attributed.has(error as object);
 
-function nameOf(layer: Layer): string {
+export function nameOf(layer: Layer): string {
   const className = layer.getClassName();
   // TF.js numbers its names by process, so they would tell the user nothing.
   return isAutomaticName(layer.name, className)

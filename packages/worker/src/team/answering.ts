@@ -115,6 +115,10 @@ async function computeTask(
   )!;
   for (const [index, network] of cargo.sends.entries())
     setWeights(network, cargo.versions[network]!, weights[index]!, states[network]);
+  if (task.task === 'replay') {
+    const replay = await compute.replay({ ...task, samples });
+    return { nodes: [], outcomes: [], replay, ...atOnce(sharing.carrier().pack([])) };
+  }
   const run = compute[task.task] as (
     job: object,
   ) => Promise<GradientAnswer | GradientAnswer['outcomes'] | Float32Array>;

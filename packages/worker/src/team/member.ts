@@ -13,6 +13,7 @@ import {
   LockstepError,
   type Logger,
   type Manifest,
+  type Replay,
   movedLength,
   type RegionOffer,
 } from '@lockstep/shared';
@@ -128,7 +129,7 @@ export function createMember(options: MemberOptions) {
      * be written into, until the process is asked for something else. Rejects with `ProcessEnded`
      * if the process ended before it answered.
      */
-    async compute(task: Task, inputs: Inputs): Promise<GradientAnswer> {
+    async compute(task: Task, inputs: Inputs): Promise<GradientAnswer & { replay?: Replay }> {
       const life = current();
       if (life === undefined) throw new ProcessEnded('before the request was sent');
       const missing = [...inputs.weights].filter(

@@ -18,12 +18,13 @@ import {
   type Payload,
   type Reason,
   type RegionOffer,
+  type Replay,
   type Rounded,
   type Split,
   type Work,
 } from '@lockstep/shared';
 import type { Skipped } from '@lockstep/tensorflow';
-import type { DescribeJob, EvaluationJob } from '../compute/compute-interface.ts';
+import type { DescribeJob, EvaluationJob, ReplayJob } from '../compute/compute-interface.ts';
 import type { ReplicaCheck, Update, NetworkUpdate } from '../compute/replica/replica.ts';
 import type { GradientAnswer, GradientJob } from '../compute/gradient-job.ts';
 import type { Run } from '../core/events.ts';
@@ -33,6 +34,7 @@ type JobSettings<Job> = Omit<Job, 'samples' | 'averages' | 'shardDone'>;
 export type Task =
   | ({ readonly task: 'gradient' } & JobSettings<GradientJob>)
   | ({ readonly task: 'evaluate' } & JobSettings<EvaluationJob>)
+  | ({ readonly task: 'replay' } & JobSettings<ReplayJob>)
   | ({ readonly task: 'generate' } & GenerateFields)
   | ({ readonly task: 'describe' } & JobSettings<DescribeJob>);
 
@@ -114,7 +116,7 @@ export interface Answers {
    * Answer to a job: one array for each node of the summation tree, or a single one with all
    * images or descriptions.
    */
-  readonly compute: Omit<GradientAnswer, 'flats' | 'pending'> & Tensors;
+  readonly compute: Omit<GradientAnswer, 'flats' | 'pending'> & Tensors & { readonly replay?: Replay };
   readonly borrow: { readonly contact: Contact };
   /** `isBroken`: another process sent nothing. */
   readonly resume: { readonly isBroken: boolean };

@@ -14,6 +14,7 @@ import {
   createThreads,
   createTreeSum,
   evaluationShardSizes,
+  failedReplay,
   LockstepError,
   type Logger,
   notRounded,
@@ -165,6 +166,11 @@ function createTeamCompute(team: PreparedTeam): Compute {
       );
       shards.forEach(() => shardDone?.());
       return outcomes;
+    },
+    async replay({ samples, ...job }) {
+      const [member] = await readyMembers(members);
+      const asking = member!.compute({ task: 'replay', ...job }, inputsOf({ samples }));
+      return (await asking.catch(undefinedIfEnded))?.replay ?? failedReplay('its process has ended');
     },
     generate(request) {
       // A team sends no tokens ahead of its answer.

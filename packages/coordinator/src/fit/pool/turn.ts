@@ -8,7 +8,7 @@ import { infersOf } from '../script-tf.ts';
 import type { Sharding } from '../sharding.ts';
 import type { ModelSource } from '../model-source.ts';
 import type { FitOptions } from '../options.ts';
-import { gather, joinRows, type Rows, sampleBytesOf, sliceRows } from '../rows.ts';
+import { gather, indicesInData, joinRows, type Rows, sampleBytesOf, sliceRows } from '../rows.ts';
 import { computeMetrics } from '../script-metrics.ts';
 import type { WeightSync } from '../weight-sync.ts';
 import { unwatched } from '../weight-watch.ts';
@@ -53,6 +53,7 @@ function batchOf(rows: Rows, { batchSize }: Turn): Batch {
   return {
     size: rows.ids.length === batchSize ? undefined : rows.ids.length,
     gather: (ranges, memory) => gather(rows, ranges, memory),
+    ids: () => indicesInData(rows),
   };
 }
 

@@ -115,6 +115,7 @@ export function beginRound(options: RoundOptions, cursor: Cursor) {
     takesSparse: rounded.count === 0 && poisson === undefined,
     /** The number of samples in the batch, if it is not the usual one. */
     batchSize: batch?.size,
+    ids: () => batch?.ids?.(),
     /** The facts about a private run's batch that workers get. */
     poisson: poisson && { samples: poisson.ids.length, seed: poisson.seed },
     /**

@@ -15,6 +15,7 @@ import {
   oneThread,
   type Chunked,
   type Recipe,
+  type Replay,
   type Threads,
 } from '@lockstep/shared';
 import { changeRates } from './lower-rates.ts';
@@ -24,6 +25,7 @@ import type { Plan } from '../core/plan.ts';
 import type { Batches } from '../data/batches.ts';
 import type { HeldOut } from '../data/held-out.ts';
 import { createEvaluation, type EvaluationLine } from './evaluation.ts';
+import { explainNonfinite, sizeOfWeights } from './explain-nonfinite.ts';
 import { generatedLength, inputSamplesOf, previewRequestOf } from './generation.ts';
 import { segmentsOfModel, takeBack } from './lent-model.ts';
 import type { Model } from './model.ts';
@@ -62,7 +64,7 @@ export function createTrainer(options: TrainerOptions) {
   const { plan, recipe, batches, heldOut, threads = oneThread, clock } = options;
   let model = options.restored;
   const evaluation = heldOut && createEvaluation(recipe, heldOut, plan);
-  /** The training round under way. Undefined for other tasks than `gradient`, and in a loan. */
+  /** The training round under way. Undefined for tasks without a batch, and in a loan. */
   let round: Round | undefined;
   let pool: FlatPool | undefined;
   const makeDense = createMakeDense();
@@ -71,6 +73,7 @@ export function createTrainer(options: TrainerOptions) {
   const sampleMemory = new Uint8Array(Math.max(batches.bytes, heldOut?.bytes ?? 0));
   /** What the task under way generates, if it is a `generate`. */
   let request = previewRequestOf(plan);
+  let firstSize: number | undefined;
   const commit = createCommit(clock);
   const join = createJoin();
 
@@ -84,7 +87,8 @@ export function createTrainer(options: TrainerOptions) {
       round = undefined;
       request = (effect.request as GenerateRequest | undefined) ?? previewRequestOf(plan);
       if (effect.evaluation !== undefined) evaluation!.begin(effect.evaluation);
-      if (effect.task !== 'gradient' || effect.isLent) return;
+      if (effect.task === 'gradient') firstSize ??= sizeOfWeights(model!);
+      if ((effect.task !== 'gradient' && effect.task !== 'replay') || effect.isLent) return;
       changeRates(model!, plan.changes, effect.cursor.step);
       pool ??= createSumPool(plan, model!);
       round = beginRound(
@@ -102,6 +106,14 @@ export function createTrainer(options: TrainerOptions) {
         effect.cursor,
       );
     },
+    /** Says why the round under way is not finite, and what to do. */
+    explain: (replay: Replay | undefined): string =>
+      explainNonfinite({
+        replay,
+        ids: round!.ids(),
+        weights: { first: firstSize!, last: sizeOfWeights(model!) },
+        isFromScript: recipe.isFromScript === true,
+      }),
     sampleMemory,
     request: (): GenerateRequest => request,
     batchSize: () => round?.batchSize,
@@ -111,6 +123,7 @@ export function createTrainer(options: TrainerOptions) {
     samplesOf({ task, shards, hasData }: Do<'assign'>): Uint8Array {
       if (task === 'return' || hasData) return noSamples;
       if (task === 'evaluate') return evaluation!.samples(shards, sampleMemory);
+      if (task === 'replay') return round!.samples([...Array(plan.run.shardCount).keys()]);
       return round?.samples(shards) ?? inputSamplesOf(request);
     },
     /** The samples of these shards of rounds that are handed out in a loan, once `batches` has them. */
@@ -135,7 +148,7 @@ export function createTrainer(options: TrainerOptions) {
     answerLengths(task: TaskKind, nodes: number, outcomes: Do<'accept'>['outcomes']): number[] {
       if (task === 'gradient') return Array<number>(nodes).fill(round!.length);
       if (task === 'evaluate') return evaluation?.answerLengths(outcomes) ?? [];
-      if (task === 'return') return [];
+      if (task === 'return' || task === 'replay') return [];
       return [generatedLength(recipe, request)];
     },
     /**

@@ -20,10 +20,12 @@ import {
 import type { HandedOut, State, Worker } from './state.ts';
 
 /** Whether training pauses after the step of this cursor, since the coordinator needs the model. */
-export function pausesAfterStep({ plan, idleAtStep }: State, cursor: Cursor): boolean {
+export function pausesAfterStep(state: State, cursor: Cursor): boolean {
+  const { plan, idleAtStep, replaySteps } = state;
   const after: Cursor = { ...cursor, step: cursor.step + 1, phase: 0, repetition: 0 };
   return (
     after.step === idleAtStep ||
+    replaySteps.has(after.step) ||
     isDue(plan, after, plan.checkpointEverySteps) ||
     changesRateAfter(plan.changes, after.step) ||
     isGridDue(plan, after) ||

@@ -111,6 +111,7 @@ export function takeResult(state: State, event: Result): void {
   measureAndRelease(state, worker, event);
   const { nodes, outcomes, payload } = event;
   if (task.kind === 'generate') task.generated = payload;
+  else if (task.kind === 'replay') task.replay = event.replay;
   else if (task.kind === 'return')
     state.loan!.returned = { payload, worker, replica: worker.replica! };
   else state.effects.push({ do: 'accept', nodes, outcomes, payload });
@@ -190,11 +191,12 @@ function measureAndRelease(
  * shards that were assigned, each once.
  */
 function faultOf(
-  { task, nodes, outcomes }: Result,
+  { task, nodes, outcomes, replay }: Result,
   shards: readonly number[],
   shardCount: number,
 ): string | undefined {
   if (task === 'generate' || task === 'return') return undefined;
+  if (task === 'replay') return replay === undefined ? 'it has no findings' : undefined;
   if (task === 'gradient') {
     if (!nodes.every((node) => isNode(node, shardCount)))
       return 'it names subtrees that do not exist';

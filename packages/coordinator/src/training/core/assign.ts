@@ -5,12 +5,13 @@ import { beginAudit, endAuditsOfOne, shardsToAudit } from './audit.ts';
 import type { TaskKind } from './events.ts';
 import { idleWorkers, lateAfterMs, lateShards } from './pace.ts';
 import { rebalance } from './rebalance.ts';
+import { isReplayDue } from './replay.ts';
 import { readyWorkers, type ShardState, type State, type Worker } from './state.ts';
 import { versionsOfTask } from './versions.ts';
 
 /**
  * Begins the next task. An evaluation's next batch comes first, then samples that are due or
- * requested, then the next training round.
+ * requested, then the next training round, or its replay.
  */
 export function beginTask(state: State): void {
   const { evaluation, gridDue, requestedGeneration: request, cursor, plan } = state;
@@ -18,6 +19,7 @@ export function beginTask(state: State): void {
   if (evaluation !== undefined)
     createTask(state, 'evaluate', evaluationShardSizes(evaluation, plan.run).length);
   else if (gridDue || request !== undefined) createTask(state, 'generate', 1);
+  else if (isReplayDue(state)) createTask(state, 'replay', 1);
   else {
     createTask(state, 'gradient', shardCount);
     rebalance(state, readyWorkers(state), cursor.phase);
@@ -43,7 +45,7 @@ export function beginReturn(state: State): void {
 function createTask(state: State, kind: TaskKind, shardCount: number): void {
   const shards: ShardState[] = Array.from({ length: shardCount }, () => 'waiting');
   const times = { largest: 0, heldSinceMs: undefined, lateAfterMs: undefined };
-  state.task = { kind, shards, audits: [], ...times, generated: undefined };
+  state.task = { kind, sinceMs: state.nowMs, shards, audits: [], ...times, generated: undefined };
 }
 
 /**
@@ -121,12 +123,13 @@ function answerTimeoutMs({ plan, task }: State): number {
 }
 
 /**
- * Returns the key under which this task's timings are kept. Each phase, each evaluation, generation
- * and the return of the model have their own.
+ * Returns the key under which this task's timings are kept. Each phase, each evaluation, generation,
+ * the return of the model and replays have their own.
  */
 function paceKind({ plan, cursor, evaluation, task }: State): number {
   if (task!.kind === 'gradient') return cursor.phase;
-  if (task!.kind === 'return')
-    return plan.phases.length + 1 + (plan.evaluate?.evaluations.length ?? 0);
+  const afterEvaluations = plan.phases.length + 1 + (plan.evaluate?.evaluations.length ?? 0);
+  if (task!.kind === 'return') return afterEvaluations;
+  if (task!.kind === 'replay') return afterEvaluations + 1 + cursor.phase;
   return plan.phases.length + (task!.kind === 'generate' ? 0 : 1 + evaluation!.evaluation);
 }

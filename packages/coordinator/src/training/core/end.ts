@@ -4,6 +4,7 @@ import {
   type ErrorCode,
   type ErrorEntry,
   errorTable,
+  type Replay,
   type Split,
   toReason,
   consentInRecipe,
@@ -15,6 +16,7 @@ import type { State } from './state.ts';
 
 interface End extends Pick<Do<'finish'>, 'outcome' | 'reason' | 'parts'> {
   readonly code?: ErrorCode | undefined;
+  readonly replay?: Replay | undefined;
   /** Whether the run was stopped in order to be resumed. */
   readonly isPause?: true | undefined;
 }
@@ -36,7 +38,7 @@ export function checkpoint(state: State, isLast = true): void {
  * coordinator.
  */
 export function finish(state: State, end: End): void {
-  const { outcome, reason, parts, code } = end;
+  const { outcome, reason, parts, code, replay } = end;
   state.stage = 'ended';
   state.isPaused = state.plan.isOneJob !== true && isToGoOn(end);
   state.task = undefined;
@@ -49,6 +51,7 @@ export function finish(state: State, end: End): void {
     reason,
     ...(parts && { parts }),
     ...(code && { code }),
+    ...(replay && { replay }),
   });
 }
 

@@ -31,6 +31,7 @@ import type {
   Recall,
   Received,
   Refuse,
+  Replay,
   Result,
   RoundReport,
   RunSettings,
@@ -167,6 +168,8 @@ export type Event =
   | { readonly type: 'checkpoint-taken' }
   /** A user asks for a checkpoint. */
   | { readonly type: 'checkpoint-requested' }
+  /** Has the rounds of a step replayed before they are computed. Answered by `report-replay`. */
+  | { readonly type: 'replay-requested'; readonly step: number }
   /** The checkpoint under way is written, or has failed. */
   | { readonly type: 'checkpoint-settled' }
   /** An effect has failed, and those after it were not tried. No `code`: a bug of Lockstep. */
@@ -391,6 +394,8 @@ export type Effect =
       readonly parts?: Failure['parts'];
       /** The code of the error that ended the run, if one did. Absent for a bug of Lockstep. */
       readonly code?: ErrorCode;
+      /** For the code `diverged`: the replay of the round. A private run has none. */
+      readonly replay?: Replay;
       /** The kind of device for which the run is to be planned again (`Plan.guessedDevices`). */
       readonly replanFor?: DeviceKind;
       /** The fingerprint for which a private run needs a new key (`Plan.keyFingerprint`). */

@@ -54,6 +54,7 @@ export function mayLend(state: State): boolean {
   const { plan, cursor, nowMs, effects, starUntil } = state;
   if (plan.lending === undefined || state.evaluation !== undefined) return false;
   if (state.gridDue || state.requestedGeneration !== undefined) return false;
+  if (state.replaySteps.has(cursor.step)) return false;
   // A loan begins only between steps, since a lost one is recomputed from there. It also waits for
   // the best step's checkpoint, which must have that step's weights.
   if (!isStepBoundary(state.plan, cursor) || state.bestDue) return false;

@@ -5,6 +5,7 @@ import {
   type Failure,
   fromReason,
   hasThreads,
+  failedReplay,
   isErrorCode,
   isRunError,
   maximumSentence,
@@ -501,7 +502,8 @@ export function removeWorker(
   const shards = shardsOwed(worker);
   if (shards.length === 0 || isOwed(state, shards)) return;
   unassign(state, shards);
-  if (task!.kind === 'return') return;
+  if (task!.kind === 'replay') task!.replay = failedReplay('its worker was lost');
+  if (task!.kind === 'return' || task!.kind === 'replay') return;
   effects.push({
     do: 'record',
     entry: { event: 'shards-reassigned', worker: name, shards, round },

@@ -1,13 +1,20 @@
 /** Training rounds whose loss or gradient is not finite. */
 import { valuesAfter } from '../../options/changes.ts';
-import { checkpoint, finish } from './end.ts';
+import { beginTask } from './assign.ts';
 import type { Event } from './events.ts';
+import { endAsDiverged } from './replay.ts';
 import { endRound } from './rounds.ts';
 import type { State } from './state.ts';
 
+/** Whether the round under way is left out if it turns out not to be finite now. */
+export function wouldSkip({ plan, cursor, repeatedRound }: State): boolean {
+  const policy = valuesAfter(plan.changes ?? [], cursor.step).onNonfinite ?? plan.run.onNonfinite;
+  return repeatedRound === cursor.round && policy === 'skip';
+}
+
 /**
  * Recomputes the round once, since a worker may be to blame. If it fails again, `--on-nonfinite`
- * decides.
+ * decides. Before the run ends, a replay looks for the cause.
  */
 export function repeatOrSkip(
   state: State,
@@ -29,11 +36,10 @@ export function repeatOrSkip(
     });
     return;
   }
-  const { changes = [], run } = state.plan;
-  if ((valuesAfter(changes, cursor.step).onNonfinite ?? run.onNonfinite) !== 'skip') {
-    // A checkpoint may be overdue, because the previous one was still being written.
-    if (state.checkpointDue) checkpoint(state);
-    return finish(state, { outcome: 'failed', reason, code: 'diverged' });
+  if (!wouldSkip(state)) {
+    if (state.plan.run.privacy !== undefined) return endAsDiverged(state, reason);
+    state.divergence = reason;
+    return beginTask(state);
   }
   state.skippedRounds += 1;
   effects.push({ do: 'skip', stats });

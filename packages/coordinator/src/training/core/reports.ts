@@ -6,6 +6,7 @@ import {
   type CarrierName,
   type ErrorCode,
   type Reason,
+  type Replay,
   type Result,
   toReason,
   type UserMessage,
@@ -39,6 +40,8 @@ export type Report =
     }
   | { readonly do: 'count-reassigned' | 'count-copied' | 'count-audited'; readonly shards: number }
   | { readonly do: 'count-nonfinite'; readonly cursor: Cursor }
+  /** A round that is about to be computed has been replayed, as was requested. */
+  | { readonly do: 'report-replay'; readonly cursor: Cursor; readonly replay: Replay }
   | { readonly do: 'count-dropped'; readonly reason: DropReason }
   /** Count tensors that arrived damaged: they did not match their checksums. */
   | { readonly do: 'count-damaged'; readonly direction: 'sent' | 'received' };

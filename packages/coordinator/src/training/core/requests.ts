@@ -49,6 +49,7 @@ export function takeRequest(state: State, request: PoolRequest): void {
 function moveTo(state: State, round: number): void {
   state.cursor = { ...state.cursor, round };
   state.repeatedRound = undefined;
+  state.replayedRound = undefined;
   state.starUntil = { ...state.starUntil, round: 0 };
   for (const worker of state.workers.values()) {
     worker.handedOut = undefined;

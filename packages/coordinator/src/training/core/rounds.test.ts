@@ -305,13 +305,36 @@ describe('a round with a non-finite result', () => {
       'accept',
       'commit',
     ]);
-    const effects = step(state, diverged, 0);
-    assert.deepEqual(effects.at(-1), {
-      do: 'finish',
-      outcome: 'failed',
-      reason: 'The loss is NaN.',
-      code: 'diverged',
+    assert.deepEqual(assignedIn(step(state, diverged, 0)), { a: [0] });
+    const replay = { weights: [], layers: [] };
+    const effects = step(state, { ...result(state, 'a', [0], {}, 'replay'), replay } as Event, 0);
+    assert.deepEqual(effects.at(-1), { ...ending, replay });
+  });
+
+  const ending = { do: 'finish', outcome: 'failed', reason: 'The loss is NaN.', code: 'diverged' };
+
+  function divergeTwice(plan: Parameters<typeof create>[0] = {}) {
+    const state = create({ workersWanted: 1, workerTimeoutMs: 600_000, ...plan });
+    join(state, 'a');
+    step(state, result(state, 'a', all), 0);
+    step(state, diverged, 0);
+    step(state, result(state, 'a', all), 0);
+    return { state, effects: step(state, diverged, 0) };
+  }
+
+  for (const [event, failure] of [
+    [{ type: 'down', peer: 'a' }, 'its worker was lost'],
+    [{ type: 'tick' }, 'it took more than 45 s'],
+    [{ type: 'stop', reason: 'SIGINT' }, 'the run was stopped'],
+  ] as const)
+    test(`keeps its error if the replay fails since ${failure}`, () => {
+      const effects = step(divergeTwice().state, event, 45_000);
+      assert.deepEqual(effects.at(-1), { ...ending, replay: { failure, weights: [], layers: [] } });
     });
+
+  test('is not replayed in a private run', () => {
+    const run = { ...create().plan.run, privacy: {} as never };
+    assert.deepEqual(divergeTwice({ run }).effects.at(-1), ending);
   });
 
   test('is committed if the retry is finite, and a later one gets its own retry', () => {
@@ -456,4 +479,21 @@ describe('training loop', () => {
     assert.deepEqual(kinds(effects), ['checkpoint', 'bye', 'finish']);
     assert.match(JSON.stringify(effects.at(-1)), /failed.*no evaluation has it.*usage/);
   });
+});
+
+test('a requested replay comes before each round of the first step that has not begun', () => {
+  const state = create({ workersWanted: 1, totalSteps: 3 });
+  join(state, 'a');
+  step(state, { type: 'replay-requested', step: 0 }, 0);
+  const tasks: string[] = [];
+  while (state.cursor.step < 2) {
+    const { kind, shards } = state.task!;
+    tasks.push(kind);
+    const answer = result(state, 'a', [...shards.keys()], {}, kind);
+    const replay = { weights: [], layers: [] };
+    const effects = kinds(step(state, { ...answer, replay } as Event, 0));
+    assert.equal(effects.includes('report-replay'), kind === 'replay');
+    if (kind === 'gradient') step(state, { type: 'committed' }, 0);
+  }
+  assert.deepEqual(tasks, ['gradient', 'gradient', 'replay', 'gradient', 'replay', 'gradient']);
 });

@@ -44,6 +44,7 @@ import { repeatOrSkip } from './nonfinite.ts';
 import { idleIfDone, takeRequest } from './requests.ts';
 import { nextLateMs } from './pace.ts';
 import { takeProbed } from './probes.ts';
+import { replayDeadlineMs, requestReplay, settleReplay } from './replay.ts';
 import {
   beginCheckpoint,
   commitOrWait,
@@ -111,6 +112,8 @@ function handle(state: State, event: Event): void {
       if (isWaiting(state) && state.loan === undefined && state.fingerprint !== undefined)
         beginCheckpoint(state);
       return;
+    case 'replay-requested':
+      return requestReplay(state, event.step);
     case 'checkpoint-settled':
       state.checkpointUnderway = false;
       // The best step can still be saved, since no round has been committed after it.
@@ -198,6 +201,7 @@ export function nextDeadlineMs(state: State): number | undefined {
     state.stopping?.deadlineMs,
     state.loan?.comparesUntilMs,
     state.probesUntilMs,
+    replayDeadlineMs(state),
     nextLendingCheckMs(state),
   ])
     if (untilMs !== undefined && untilMs > state.nowMs) deadlines.push(untilMs);
@@ -220,6 +224,7 @@ function isWaiting({ stage }: State): boolean {
  * task whose shards are done.
  */
 function proceed(state: State): void {
+  settleReplay(state);
   if (state.stage === 'ended') return;
   if (state.loan !== undefined) return proceedWithLoan(state, state.loan);
   if (state.stopping !== undefined) {
@@ -270,6 +275,7 @@ function completeTask(state: State): void {
       });
       return;
     case 'return':
+    case 'replay':
       return;
     case 'generate':
       state.effects.push(

@@ -15,7 +15,7 @@ export function weightFormat(
   { wire }: Pick<RunSettings, 'wire'>,
   task: TaskKind,
 ): ShortFormat | undefined {
-  return task === 'gradient' ? formatsOf(wire).weight : undefined;
+  return task === 'gradient' || task === 'replay' ? formatsOf(wire).weight : undefined;
 }
 
 /**

@@ -30,6 +30,8 @@ export interface Batch {
    * or as a view of the batch.
    */
   gather(ranges: readonly Rows[], memory: Uint8Array): Uint8Array;
+  /** The index of each sample in the training data, for an error. Absent if that is not known. */
+  readonly ids?: (() => ArrayLike<number> | undefined) | undefined;
   /** Which samples the batch of a private run has. Their number changes from round to round. */
   readonly poisson?: PoissonBatch | undefined;
 }
@@ -119,6 +121,7 @@ export function createResidentBatches(
       let random = poisson?.random;
       return {
         poisson,
+        ids: () => ids ?? stream.idsAt(samplePosition, batchSize),
         gather(ranges, memory) {
           ids ??= stream.idsAt(samplePosition, batchSize);
           random ??= stream.randomAt(samplePosition, batchSize);

@@ -4,6 +4,7 @@
 import { extname } from 'node:path';
 import { Worker } from 'node:worker_threads';
 import {
+  createIdStream,
   type DataInput,
   dataInputsOf,
   LockstepError,
@@ -271,7 +272,17 @@ async function openInThread(
   return {
     ...infoOf(dataset, sha256, inputs.flat()),
     flaw,
-    batches: (plan, sampler) => createReadAhead(inputs, plan, memories, read, sampler),
+    batches(plan, sampler) {
+      const batches = createReadAhead(inputs, plan, memories, read, sampler);
+      const { seed, batchSize } = reading;
+      const at: Batches['at'] = (cursor) => {
+        const batch = batches.at(cursor);
+        const ids = (): Uint32Array =>
+          createIdStream(seed, dataset.count).idsAt(cursor.samplePosition, batchSize);
+        return batch && { ...batch, ids };
+      };
+      return { ...batches, at };
+    },
     close: thread.close,
   };
 }

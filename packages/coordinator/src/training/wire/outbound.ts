@@ -50,7 +50,7 @@ export function* load(
   const model = trainer.model()!;
   const sent = sends.map((name) => model.get(name)!);
   const states = sent.flatMap((network) => stateToSend(network, effect) ?? []);
-  const isTraining = task === 'gradient' || task === 'return';
+  const isTraining = task !== 'generate' && task !== 'evaluate';
   const averages = isTraining
     ? []
     : [...model.values()].filter(({ optimizer }) => optimizer.average !== undefined);

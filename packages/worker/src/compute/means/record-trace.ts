@@ -1,6 +1,6 @@
 /** Records the kernels that a function calls on samples and weights. In a dry run, nothing is computed. */
 import type { Tensor, Tf } from '@lockstep/shared';
-import { type CustomCall, type KernelCall, watchKernels } from '../privacy/watch-kernels.ts';
+import { type CustomCall, type KernelCall, reshaping, watchKernels } from '../privacy/watch-kernels.ts';
 import { withoutPlaces } from './own-rows.ts';
 import type { Step, Trace, Use } from './trace.ts';
 
@@ -18,8 +18,6 @@ export interface TraceOptions extends Pick<Trace, 'count' | 'isDifferentiated'> 
   /** Called after each step is recorded, from within the function's own call of it. */
   readonly onStep?: (index: number) => void;
 }
-
-const reshaping: ReadonlySet<string> = new Set(['Reshape', 'ExpandDims', 'Identity']);
 
 export function recordTrace(
   tf: Tf,

@@ -11,6 +11,9 @@ export interface KernelCall {
   readonly outputs: readonly Tensor[];
 }
 
+/** The kernels whose output has the elements of their input, in the same order. */
+export const reshaping: ReadonlySet<string> = new Set(['Reshape', 'ExpandDims', 'Identity']);
+
 /** One call of an operation with a gradient of its own, from `tf.customGrad`. */
 export interface CustomCall {
   readonly inputs: KernelCall['inputs'];

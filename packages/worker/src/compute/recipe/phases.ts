@@ -13,6 +13,7 @@ import type {
   StageOptions,
 } from '@lockstep/tensorflow';
 import type { ForwardPass } from '../../networks/pass.ts';
+import { type KernelCall, watchKernels } from '../privacy/watch-kernels.ts';
 import { eagerPhase } from './differentiate.ts';
 import { finishPass } from './finish-pass.ts';
 import { holdGradient, type HostSum, isLazy, toFlat } from './lazy-sum.ts';
@@ -169,6 +170,20 @@ function createPhaseCache(
 ) {
   const { tf, recipe, networks } = model;
   const drawsNoise = Object.values(networks).some((network) => network.drawsNoise);
+  const withOneHot = new Set<Phase>();
+
+  /** Notes in its first call whether a phase of a user's recipe calls `oneHot`. */
+  function noteOneHot(phase: Phase, eager: PhaseFunction): PhaseFunction {
+    let isKnown = recipe.isPure === true;
+    const ran = ({ name }: KernelCall): void => {
+      if (name === 'OneHot') withOneHot.add(phase);
+    };
+    return (given) => {
+      if (isKnown) return eager(given);
+      isKnown = true;
+      return watchKernels(tf, { ran }, () => eager(given));
+    };
+  }
 
   const compile = (phase: Phase, count: number, first: PhaseInputs) => {
     const where = whereIs(recipe, 'phase', phase);
@@ -178,7 +193,7 @@ function createPhaseCache(
       });
     const noise = drawsNoise ? withoutComputing(backend, networks, first, noiseFor) : [];
     const compiled = backend.compile(
-      eagerPhase(model, phase, count, batchSize, backend.readInto !== undefined),
+      noteOneHot(phase, eagerPhase(model, phase, count, batchSize, backend.readInto !== undefined)),
     );
     const withZeroNoise = (): PhaseInputs['inputs'] => ({
       ...first.inputs,
@@ -234,6 +249,8 @@ function createPhaseCache(
     /** Returns a phase that has been compiled already. Unlike `compiledFor`, it needs no tensors. */
     findCompiled: (phase: number, count: number): ReturnType<typeof compile> | undefined =>
       phases.get(`${phase}/${count}`),
+    /** Known once the phase has been computed, as it is for the fingerprint. */
+    callsOneHot: (phase: number): boolean => withOneHot.has(recipe.phases[phase]!),
     /** A sentence for each phase that has turned out to be far slower than it could be. */
     remarks: (): string[] => [
       ...new Set([...phases.values()].flatMap(({ remark }) => remark() ?? [])),

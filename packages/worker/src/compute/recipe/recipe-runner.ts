@@ -55,7 +55,7 @@ export function createRecipeRunner(
       const found = callLoss(model, recipe.phases[phase]!, networks, inputs);
       return withWeight({ loss: found.loss }, found.weight);
     });
-  const { gradient, lazyGradient, compiledFor, findCompiled, remarks, dispose } = createPhases(
+  const { dispose, ...phases } = createPhases(
     backend,
     model,
     batchSize,
@@ -75,11 +75,7 @@ export function createRecipeRunner(
         const { metrics, weight } = callLoss(model, recipe.phases[phase]!, networks, inputs);
         return withWeight(metrics, weight);
       }),
-    gradient,
-    lazyGradient,
-    compiledFor,
-    findCompiled,
-    remarks,
+    ...phases,
     infer: inference.run,
     outputs: outputs.run,
     samplerWith,

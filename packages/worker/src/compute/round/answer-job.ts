@@ -4,6 +4,7 @@
  */
 import type { ComputeContext } from '../compute-context.ts';
 import type { GradientAnswer, GradientJob } from '../gradient-job.ts';
+import { checkIndices, checksIndices } from '../replay/check-indices.ts';
 import type { ReadJob } from './read-job.ts';
 import type { Buckets, Round } from './round-device.ts';
 import type { StageCache } from './stage-cache.ts';
@@ -18,10 +19,11 @@ interface Computed<Sums> {
 type Details = Omit<GradientAnswer, 'flats' | 'outcomes'>;
 
 export function createAnswering(
-  { backend, recipe, held, device }: ComputeContext,
+  context: ComputeContext,
   stages: StageCache,
   readJob: ReadJob,
 ) {
+  const { backend, recipe, held, device } = context;
   const { copied } = backend;
   /** The bytes of the weights that were copied to the GPU since the last job. */
   let weightBytes = 0;
@@ -50,6 +52,7 @@ export function createAnswering(
         const fromDevice = copied?.fromDevice ?? 0;
         weightBytes = 0;
         const round = readJob(job);
+        if (checksIndices(context, round)) await checkIndices(context, round);
         const { sums, pending, hasBuckets = false } = await compute(round);
         const overlap = { share: 1 / round.shards.length, hidesCopies: device !== undefined };
         const compileSeconds = stages.takeCompileSeconds();
