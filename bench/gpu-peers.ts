@@ -176,6 +176,7 @@ function computeOf(run: RunSettings): Compute {
     generate: unused,
     evaluate: unused,
     describe: unused,
+    replay: unused,
     fingerprint: async () => '0'.repeat(64),
     dispose: () => {},
   };

@@ -60,6 +60,9 @@ function computeNothing({ shardCount }: RunSettings, length: number): Compute {
     evaluate: async () => {
       throw new Error('the recipe has no evaluations');
     },
+    replay: async () => {
+      throw new Error('nothing is replayed');
+    },
     describe: async () => {
       throw new Error('the recipe describes nothing');
     },

@@ -48,7 +48,10 @@ describe('a recipe whose loss is infinite in some rounds', { concurrency: 2 }, (
     const { code } = await within(run, 'its end', run.exited);
     assert.equal(code, errorTable.diverged.exitCode, run.output());
     assert.equal((await eventsNamed(run, 'round-repeated')).length, 1);
-    assert.match(run.output(), /The loss of step \d+, phase generator is Infinity\. It begins with div in \S+:\d+, which makes Infinity from \S+ and 0\. Keep the divisor away from 0/);
+    assert.match(
+      run.output(),
+      /The loss of step \d+, phase generator is Infinity\. It begins with div in \S+:\d+, which makes Infinity from \S+ and 0\. Keep the divisor away from 0/,
+    );
     assert.doesNotMatch(run.output(), /lower --learning-rate/);
   });
 

@@ -47,6 +47,7 @@ const activities = {
   evaluate: 'evaluating on',
   generate: 'generating on',
   return: 'fetching the model from',
+  replay: 'looking into a batch on',
 } as const;
 
 /**

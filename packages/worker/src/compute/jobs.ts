@@ -339,7 +339,9 @@ async function computed(
   }
   if (order.task === 'replay') {
     const { phase, round, batchSize } = order;
-    return { replay: await compute.replay({ phase, round, ...(batchSize && { batchSize }), samples }) };
+    return {
+      replay: await compute.replay({ phase, round, ...(batchSize && { batchSize }), samples }),
+    };
   }
   // The model has already been sent in MODEL messages, so the answer is empty.
   if (order.task === 'return') return {};

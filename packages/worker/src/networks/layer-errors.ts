@@ -49,7 +49,10 @@ export function nameLayersInErrors(tf: Tf): void {
 }
 
 /** Has all that computes the gradient of a node run inside `around`. */
-export function aroundGradient(node: TapeNode, around: <Result>(run: () => Result) => Result): void {
+export function aroundGradient(
+  node: TapeNode,
+  around: <Result>(run: () => Result) => Result,
+): void {
   const { gradient } = node;
   if (gradient === undefined) return;
   node.gradient = (dys) =>

@@ -116,7 +116,8 @@ export interface Answers {
    * Answer to a job: one array for each node of the summation tree, or a single one with all
    * images or descriptions.
    */
-  readonly compute: Omit<GradientAnswer, 'flats' | 'pending'> & Tensors & { readonly replay?: Replay };
+  readonly compute: Omit<GradientAnswer, 'flats' | 'pending'> &
+    Tensors & { readonly replay?: Replay };
   readonly borrow: { readonly contact: Contact };
   /** `isBroken`: another process sent nothing. */
   readonly resume: { readonly isBroken: boolean };

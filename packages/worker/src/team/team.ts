@@ -170,7 +170,9 @@ function createTeamCompute(team: PreparedTeam): Compute {
     async replay({ samples, ...job }) {
       const [member] = await readyMembers(members);
       const asking = member!.compute({ task: 'replay', ...job }, inputsOf({ samples }));
-      return (await asking.catch(undefinedIfEnded))?.replay ?? failedReplay('its process has ended');
+      return (
+        (await asking.catch(undefinedIfEnded))?.replay ?? failedReplay('its process has ended')
+      );
     },
     generate(request) {
       // A team sends no tokens ahead of its answer.

@@ -89,7 +89,9 @@ function describeSamples({ samples, sampleCount }: Cause, ids: Evidence['ids']):
 function advise({ replay, weights: { first, last }, isFromScript }: Evidence): string[] {
   const { source, kernel = '', largestInput = 0, operands = [], value } = replay?.cause ?? {};
   if (source?.kind === 'input')
-    return ['Correct the data, or replace such values with tf.where before anything else reads them.'];
+    return [
+      'Correct the data, or replace such values with tf.where before anything else reads them.',
+    ];
   const hasGrown = !(last < Math.min(leastGrowth * Math.max(first, usualWeight), hugeWeight));
   const lowerRate = isFromScript ? 'lower the learning rate' : 'lower --learning-rate';
   const remedy = source === undefined && Object.hasOwn(remedies, kernel) && remedies[kernel]!;
@@ -100,6 +102,8 @@ function advise({ replay, weights: { first, last }, isFromScript }: Evidence): s
     hasGrown &&
       last !== first &&
       `The weights have grown from about ${shown(first)} to ${shown(last)}: ${lowerRate}.`,
-    hasGrown && last === first && `The weights are about ${shown(last)}: start again, and ${lowerRate}.`,
+    hasGrown &&
+      last === first &&
+      `The weights are about ${shown(last)}: start again, and ${lowerRate}.`,
   ].filter((sentence) => sentence !== false);
 }

@@ -91,20 +91,9 @@ export function createTrainer(options: TrainerOptions) {
       if ((effect.task !== 'gradient' && effect.task !== 'replay') || effect.isLent) return;
       changeRates(model!, plan.changes, effect.cursor.step);
       pool ??= createSumPool(plan, model!);
-      round = beginRound(
-        {
-          recipe,
-          batches,
-          run: plan.run,
-          model: model!,
-          sampleMemory,
-          pool,
-          makeDense,
-          threads,
-          nowMs: clock.nowMs,
-        },
-        effect.cursor,
-      );
+      const memory = { sampleMemory, pool, makeDense };
+      const parts = { recipe, batches, run: plan.run, model: model!, threads, nowMs: clock.nowMs };
+      round = beginRound({ ...parts, ...memory }, effect.cursor);
     },
     /** Says why the round under way is not finite, and what to do. */
     explain: (replay: Replay | undefined): string =>

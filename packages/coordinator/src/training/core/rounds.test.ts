@@ -255,7 +255,11 @@ describe('training loop', () => {
     const diverge = (): string[] => {
       const diverging = structuredClone(state);
       diverging.repeatedRound = diverging.cursor.round;
-      return kinds(step(diverging, { type: 'diverged', reason: 'NaN', stats: 'stats' }, 0));
+      step(diverging, result(diverging, 'a', [0, 1, 2, 3]), 0);
+      step(diverging, { type: 'diverged', reason: 'NaN', stats: 'stats' }, 0);
+      const answer = result(diverging, 'a', [0], {}, 'replay');
+      const replay = { weights: [], layers: [] };
+      return kinds(step(diverging, { ...answer, replay } as Event, 0)).slice(1);
     };
     assert.deepEqual(diverge(), ['bye', 'finish']);
     steps(1);

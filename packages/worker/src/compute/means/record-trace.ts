@@ -1,6 +1,11 @@
 /** Records the kernels that a function calls on samples and weights. In a dry run, nothing is computed. */
 import type { Tensor, Tf } from '@lockstep/shared';
-import { type CustomCall, type KernelCall, reshaping, watchKernels } from '../privacy/watch-kernels.ts';
+import {
+  type CustomCall,
+  type KernelCall,
+  reshaping,
+  watchKernels,
+} from '../privacy/watch-kernels.ts';
 import { withoutPlaces } from './own-rows.ts';
 import type { Step, Trace, Use } from './trace.ts';
 

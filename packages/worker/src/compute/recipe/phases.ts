@@ -172,19 +172,6 @@ function createPhaseCache(
   const drawsNoise = Object.values(networks).some((network) => network.drawsNoise);
   const withOneHot = new Set<Phase>();
 
-  /** Notes in its first call whether a phase of a user's recipe calls `oneHot`. */
-  function noteOneHot(phase: Phase, eager: PhaseFunction): PhaseFunction {
-    let isKnown = recipe.isPure === true;
-    const ran = ({ name }: KernelCall): void => {
-      if (name === 'OneHot') withOneHot.add(phase);
-    };
-    return (given) => {
-      if (isKnown) return eager(given);
-      isKnown = true;
-      return watchKernels(tf, { ran }, () => eager(given));
-    };
-  }
-
   const compile = (phase: Phase, count: number, first: PhaseInputs) => {
     const where = whereIs(recipe, 'phase', phase);
     const noiseFor = ({ weights, inputs }: PhaseInputs): LayerNoise[] =>
@@ -192,9 +179,8 @@ function createPhaseCache(
         callLoss(model, phase, applyAll(networks, weights, pass), inputs);
       });
     const noise = drawsNoise ? withoutComputing(backend, networks, first, noiseFor) : [];
-    const compiled = backend.compile(
-      noteOneHot(phase, eagerPhase(model, phase, count, batchSize, backend.readInto !== undefined)),
-    );
+    const eager = eagerPhase(model, phase, count, batchSize, backend.readInto !== undefined);
+    const compiled = backend.compile(noticingOneHot(model, eager, () => withOneHot.add(phase)));
     const withZeroNoise = (): PhaseInputs['inputs'] => ({
       ...first.inputs,
       ...Object.fromEntries(
@@ -256,6 +242,23 @@ function createPhaseCache(
       ...new Set([...phases.values()].flatMap(({ remark }) => remark() ?? [])),
     ],
     dispose: (): void => phases.forEach(({ close }) => close?.()),
+  };
+}
+
+/** Has the first call of a phase of a user's recipe tell whether it calls `oneHot`. */
+function noticingOneHot(
+  { tf, recipe }: Model,
+  eager: PhaseFunction,
+  notice: () => void,
+): PhaseFunction {
+  let isKnown = recipe.isPure === true;
+  const ran = ({ name }: KernelCall): void => {
+    if (name === 'OneHot') notice();
+  };
+  return (given) => {
+    if (isKnown) return eager(given);
+    isKnown = true;
+    return watchKernels(tf, { ran }, () => eager(given));
   };
 }
 

@@ -55,12 +55,7 @@ export function createRecipeRunner(
       const found = callLoss(model, recipe.phases[phase]!, networks, inputs);
       return withWeight({ loss: found.loss }, found.weight);
     });
-  const { dispose, ...phases } = createPhases(
-    backend,
-    model,
-    batchSize,
-    loss,
-  );
+  const { dispose, ...phases } = createPhases(backend, model, batchSize, loss);
   const samplerWith = (weights: WeightsByNetwork): Sampler => ({
     tf,
     recipe,

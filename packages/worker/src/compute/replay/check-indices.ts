@@ -80,10 +80,12 @@ function collectOneHots(
       calls.push({ site: findSite(tf, name), indices, depth: attributes['depth'] as number });
     }
   }
-  const noise = (_: unknown, shape: readonly number[]): Tensor => tf.fill([...shape], 0.5);
+  const noise = (_: unknown, shape: readonly number[]): Tensor => tf.mul(tf.ones([...shape]), 0.5);
   const applied = (): ReturnType<typeof applyAll> =>
     applyAll(networks, weights, { ...plainPass, noise });
   watchKernels(tf, { ran }, () =>
-    tf.tidy(() => void callLoss({ tf, recipe, networks }, recipe.phases[phase]!, applied(), inputs)),
+    tf.tidy(
+      () => void callLoss({ tf, recipe, networks }, recipe.phases[phase]!, applied(), inputs),
+    ),
   );
 }

@@ -94,7 +94,8 @@ async function describe(
     numbers.forEach((each, at) => {
       if (Object.is(each, worst)) samples.add(Math.floor(at / (numbers.length / count)));
     });
-  const isCalledItself = value.operation === operation && !isInGradient && site.functions.length < 2;
+  const isCalledItself =
+    value.operation === operation && !isInGradient && site.functions.length < 2;
   const at = numbers.findIndex((each) => Object.is(each, worst));
   const operands = isCalledItself ? await operandsAt(operation, numbers.length, at) : undefined;
   let largestInput = 0;

@@ -146,8 +146,7 @@ function keepsSamples(
   const [rows] = input.shape;
   if (rows === undefined || rows % count !== 0 || output.shape[0] !== rows) return false;
   if (name === 'Transpose') return (attributes['perm'] as number[] | undefined)?.[0] === 0;
-  if (name.endsWith('MatMul'))
-    return input === inputs['a'] && attributes['transposeA'] !== true;
+  if (name.endsWith('MatMul')) return input === inputs['a'] && attributes['transposeA'] !== true;
   return !['axis', 'reductionIndices'].some(
     (key) => name !== 'GatherV2' && [attributes[key]].flat().includes(0),
   );

@@ -45,7 +45,10 @@ const jobOf = (numbers = oneToTen, round = 0) => ({
   samples: new Uint8Array(Float32Array.from(numbers).buffer),
 });
 
-async function replayOf(loss: Parameters<typeof recipeWith>[0], numbers?: number[]): Promise<Replay> {
+async function replayOf(
+  loss: Parameters<typeof recipeWith>[0],
+  numbers?: number[],
+): Promise<Replay> {
   const compute = await ready({ recipe: recipeWith(loss) });
   const before = compute.tensorCount();
   const replay = await compute.replay(jobOf(numbers));

@@ -57,7 +57,13 @@ export async function replayBatch(
     const outcomes: ShardOutcome[] = [];
     let sum: Float32Array | undefined;
     for (const shard of shards) {
-      const { flat, cause, ...stats } = await replayShard(context, round, shard, activity, checkTime);
+      const { flat, cause, ...stats } = await replayShard(
+        context,
+        round,
+        shard,
+        activity,
+        checkTime,
+      );
       if (cause !== undefined) causes.push(cause);
       outcomes.push({ shard, ...stats });
       sum ??= new Float32Array(flat.length);
@@ -110,7 +116,10 @@ async function replayShard(
     const cause =
       stats.weight === 0 ? undefined : await findCause(recipe, results, recording.inputs, count);
     const start = startsOf(sizes)[shard]!;
-    return { ...stats, cause: cause && { ...cause, samples: cause.samples.map((at) => start + at) } };
+    return {
+      ...stats,
+      cause: cause && { ...cause, samples: cause.samples.map((at) => start + at) },
+    };
   } finally {
     recording.dispose();
     runner.dispose();
@@ -173,7 +182,11 @@ async function measureWeights(
       const { name, offset, shape } = parameter;
       const isTrained = index < networks[network]!.manifest.parameters.length;
       if (!isTrained && !('frozen' in parameter)) continue;
-      const weight = { network, name, norm: normOf(await tensors[network]![index]!.data()) };
+      const weight = {
+        network,
+        name,
+        norm: normOf(await tensors[network]![index]!.data<'float32'>()),
+      };
       const own =
         isTrained && start !== undefined
           ? gradient.subarray(start + offset, start + offset + elementCount(shape))

@@ -18,11 +18,7 @@ interface Computed<Sums> {
 
 type Details = Omit<GradientAnswer, 'flats' | 'outcomes'>;
 
-export function createAnswering(
-  context: ComputeContext,
-  stages: StageCache,
-  readJob: ReadJob,
-) {
+export function createAnswering(context: ComputeContext, stages: StageCache, readJob: ReadJob) {
   const { backend, recipe, held, device } = context;
   const { copied } = backend;
   /** The bytes of the weights that were copied to the GPU since the last job. */
