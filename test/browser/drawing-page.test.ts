@@ -3,7 +3,7 @@
  * and can be used by everybody.
  */
 import assert from 'node:assert/strict';
-import { mkdir, readdir, readFile, writeFile } from 'node:fs/promises';
+import { mkdir, readdir, readFile, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { after, before, describe, test, type TestContext } from 'node:test';
 import { loadPredictor, loadTensorFlow, type Prediction } from '@lockstep/coordinator';
@@ -208,9 +208,29 @@ describe(
       await page.locator('#other-class').selectOption('7');
       await page.locator('#coarse').fill('1');
       assertSame(await pixels(page), seven, 'morphed');
-      await page.locator('#coarse').fill('0');
+      await page.locator('#truncation').fill('0.5');
+      await state(
+        page,
+        'Image 0 of class 0, with truncation 0.5, mixed with the styles of another image of class 7.',
+      );
+      await page.locator('#reset').click();
+      await state(page, 'Image 0 of class 0.');
+      assert.deepEqual(await pixels(page), zero);
       await page.locator('#class').selectOption('7');
       assertSame(await pixels(page), seven, 'chosen');
+      for (const [width, height] of [
+        [390, 664],
+        [960, 500],
+      ] as const) {
+        await page.setViewportSize({ width, height });
+        await page.locator('#play').click();
+        const image = (await page.locator('#image').boundingBox())!;
+        assert.ok(image.y >= 0 && image.y + image.height <= height, `in sight at ${width} pixels`);
+        await state(page, 'mixed with');
+        await page.locator('#new').click();
+        assert.match((await page.locator('#state').textContent())!, /^Image [12] of class 7\.$/);
+        assert.equal(await page.locator('#play').getAttribute('aria-pressed'), 'false');
+      }
       assert.deepEqual(errors, []);
     });
 
@@ -259,7 +279,7 @@ describe(
       assert.deepEqual(errors, []);
     });
 
-    test('is accessible by keyboard, in both themes and on a phone', async (t) => {
+    test('is accessible by keyboard, in both themes and on a phone, and names a missing file', async (t) => {
       const { url, directory } = await trainAndExport(t, []);
       await state(
         (await openPage(t, browser, `file://${directory}/index.html`)).page,
@@ -304,6 +324,11 @@ describe(
       await page.keyboard.press('Enter');
       await state(page, 'Image 0.');
       assert.deepEqual(errors, []);
+      for (const file of ['model/generator/weights.bin', 'export.json']) {
+        await rm(join(directory, file));
+        await page.reload();
+        await state(page, `${file} cannot be loaded (HTTP status 404). Put all files`);
+      }
     });
 
     test("lists the data's class names and matches coordinator sample --class", async (t) => {

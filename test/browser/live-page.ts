@@ -1,6 +1,8 @@
 /** What the tests of the live page share: flags of their runs, and questions to a page. */
 import assert from 'node:assert/strict';
+import type { TestContext } from 'node:test';
 import type { Page } from 'playwright-core';
+import { eventually, start } from '../support/harness.ts';
 
 export const length = [
   '--shards',
@@ -15,6 +17,21 @@ export const length = [
 /** Longest wait for something to appear in the browser. */
 export const timeLimit = { timeout: 60_000 };
 
+/** Starts `coordinator watch`, and waits for its address. */
+export async function startWatch(t: TestContext, args: readonly string[]) {
+  const watch = start(t, 'coordinator', ['watch', ...args]);
+  const url = await eventually(
+    watch,
+    'an address',
+    () => /Live page at (\S+)/.exec(watch.output())?.[1],
+  );
+  return { watch, url };
+}
+
+export const numberIn = (text: string | null): number => Number(text!.replaceAll(',', ''));
+/** The speed in the page's header. */
+export const speedOf = async (page: Page): Promise<number> =>
+  numberIn(await page.locator('#figures dt:has-text("per second") + dd').textContent());
 export const stepOf = async (page: Page): Promise<number> =>
   Number(
     (await page.locator('#figures dd').first().textContent())!.split(' ')[0]!.replaceAll(',', ''),

@@ -1,6 +1,7 @@
 /** The live page in a real browser, on a real run. page.test.ts has its other states. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import type { Status } from '../../packages/coordinator/src/reporting/status.ts';
 import {
   afterwards,
   endless,
@@ -14,7 +15,17 @@ import {
 } from '../support/harness.ts';
 import { spawnOne, spawnTwo } from '../support/scenarios.ts';
 import { noChromium, openPage, startBrowser } from '../support/browser.ts';
-import { hasImage, isDrawn, length, timeLimit, shows, stepOf, until } from './live-page.ts';
+import {
+  hasImage,
+  isDrawn,
+  length,
+  numberIn,
+  timeLimit,
+  shows,
+  speedOf,
+  stepOf,
+  until,
+} from './live-page.ts';
 
 /** Workers rest between shards, which leaves the cores to the browser. */
 const slowly = { [pauseVariable]: '45' };
@@ -50,9 +61,18 @@ test(
       );
     assert.deepEqual(errors, []);
 
+    const { workers } = (await (await fetch(`${url}/status`)).json()) as Status;
+    const { name, pid } = workers.each[0]!;
+    process.kill(pid, 'SIGKILL');
+    await page.locator('#trouble', { hasText: `Worker ${name} is gone` }).waitFor(timeLimit);
+    await page.locator('#events .bad', { hasText: `Worker ${name} is gone` }).waitFor(timeLimit);
+
     run.child.kill('SIGKILL');
     await within(run, 'its death', run.exited);
     await shows(page, 'Connection lost, retrying');
+    assert.match(await page.title(), /^No sign of life/);
+    assert.doesNotMatch(await page.locator('#figures').innerText(), /per second|Remaining|Workers/);
+    assert.doesNotMatch(await page.locator('#workers').innerText(), /computing|ready/);
     // Without checkpoints, whose events would push those of the first life off the page.
     const again = ['--resume', '--run-dir', directory, ...spawnOne, '--checkpoint-every', '0'];
     const resumed = start(
@@ -70,6 +90,9 @@ test(
     const first = await stepOf(page);
     assert.ok(first >= 4, `begins again at step ${first}`);
     await until(page, 'later steps', async () => (await stepOf(page)) > first + 5);
+    const speed = page.locator('.chart', { hasText: 'Images per second' });
+    assert.match((await speed.getByRole('img').getAttribute('aria-label'))!, /from step [1-4] on/);
+    assert.equal(await page.locator('#trouble').isVisible(), false);
     // Nobody answered meanwhile, which browsers tell the console.
     assert.deepEqual(
       errors.filter(
@@ -81,6 +104,15 @@ test(
 
     resumed.child.kill('SIGTERM');
     await within(resumed, 'its end', resumed.exited);
-    if (!needsSignals) await shows(page, 'Stopped: stopped by SIGTERM');
+    if (needsSignals) return;
+    await page.locator('#exited').waitFor(timeLimit);
+    assert.equal(await page.locator('#state').textContent(), 'Stopped by SIGTERM');
+    assert.match(await page.locator('#workers').innerText(), /took part/);
+    assert.doesNotMatch(await page.locator('#figures').innerText(), /Workers/);
+    const charted = numberIn(await speed.locator('.value').textContent());
+    assert.ok(
+      Math.abs(charted - (await speedOf(page))) <= 1 + charted / 20,
+      `the chart ends at ${charted}`,
+    );
   },
 );

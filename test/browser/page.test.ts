@@ -31,7 +31,16 @@ import {
   startBrowser,
   violations,
 } from '../support/browser.ts';
-import { hasImage, isDrawn, length, timeLimit, shows, until } from './live-page.ts';
+import {
+  hasImage,
+  isDrawn,
+  length,
+  timeLimit,
+  shows,
+  speedOf,
+  startWatch,
+  until,
+} from './live-page.ts';
 
 const stepShown = (address: string | null): number => Number(/step-(\d+)/.exec(address!)![1]);
 
@@ -66,12 +75,7 @@ describe('live page', { skip: noChromium, concurrency: false, timeout: 300_000 }
 
   test('draws a curve of a single point', async (t) => {
     const { directory } = await trainHere(t, { args: [...length, '--steps', '1'] });
-    const watch = start(t, 'coordinator', ['watch', '--run-dir', directory]);
-    const url = await eventually(
-      watch,
-      'its address',
-      () => /http:\/\/[\d.:]+\//.exec(watch.output())?.[0],
-    );
+    const { url } = await startWatch(t, ['--run-dir', directory]);
     const { page, errors } = await openPage(t, browser, url);
     await page.locator('.chart canvas').first().waitFor(timeLimit);
     await until(page, 'a point', () => isDrawn(page));
@@ -85,7 +89,8 @@ describe('live page', { skip: noChromium, concurrency: false, timeout: 300_000 }
       args: ['--recipe', recipe, '--steps', '100', '--shards', '1', '--workers', '1'],
     });
     const { page } = await openPage(t, browser, await run.metricsUrl());
-    await shows(page, 'Waiting: Waiting for 1 of 1 workers');
+    await shows(page, 'Waiting for 1 of 1 workers');
+    assert.match((await page.locator('#state').textContent())!, /^Waiting for/);
     await startWorker(t, run, ['--recipe', recipe]);
     await shows(page, 'Failed: The loss of step');
     assert.match((await page.locator('#state').textContent())!, /--learning-rate/);
@@ -106,12 +111,14 @@ describe('live page', { skip: noChromium, concurrency: false, timeout: 300_000 }
     await page.evaluate(
       'void (globalThis.requestAnimationFrame = (draw) => (globalThis.drawLater = draw))',
     );
-    await run.completed();
+    const { imagesPerSecond } = await run.completed();
+    assert.match(run.output(), /To see its curves: .* watch --run-dir /);
     assert.notEqual(await page.getAttribute('#images img', 'src').then(stepShown), 60);
     await page.evaluate('drawLater()');
     assert.equal(await page.getAttribute('#images img', 'src').then(stepShown), 60);
     await until(page, 'the last images', () => hasImage(page));
     await shows(page, 'Finished: All 60 steps are done.');
+    assert.equal(await speedOf(page), Math.round(imagesPerSecond!));
   });
 
   // What the page is told of them is in test/lifecycle/stragglers.test.ts too.
@@ -160,14 +167,9 @@ describe('live page', { skip: noChromium, concurrency: false, timeout: 300_000 }
       [[directory], 1],
       [[directory, directory], 2],
     ] as const) {
-      const watching = start(t, 'coordinator', ['watch', '--run-dir', ...runs]);
-      const url = await eventually(
-        watching,
-        'an address',
-        () => /Live page at (\S+)/.exec(watching.output())?.[1],
-      );
+      const { watch, url } = await startWatch(t, ['--run-dir', ...runs]);
       await (count === 1 ? oneRun : severalRuns)(t, browser, url);
-      await stopWith(watching, 'SIGTERM', 0);
+      await stopWith(watch, 'SIGTERM', 0);
     }
   });
 });

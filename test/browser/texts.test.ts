@@ -11,6 +11,7 @@ import { eventually, root, start } from '../support/harness.ts';
 import { trainHere } from '../support/here.ts';
 import { noChromium, openPage, serve, startBrowser, violations } from '../support/browser.ts';
 import { wasm } from '../support/numerics.ts';
+import { startWatch } from './live-page.ts';
 
 const training = '--steps 20 --grid-every 10'.split(' ');
 const recipe = [
@@ -34,16 +35,11 @@ describe('texts in a browser', { skip: noChromium, concurrency: false, timeout: 
         readFile(join(run.directory, `texts/step-0000${step}.txt`), 'utf8'),
       ),
     );
-    const watching = start(t, 'coordinator', ['watch', '--run-dir', run.directory]);
-    const url = await eventually(
-      watching,
-      'an address',
-      () => /Live page at (\S+)/.exec(watching.output())?.[1],
-    );
+    const { watch, url } = await startWatch(t, ['--run-dir', run.directory]);
     const { page, errors } = await openPage(t, browser, url);
     const shows = (text: string): Promise<unknown> =>
       eventually(
-        watching,
+        watch,
         'the text',
         async () => (await page.locator('#images pre').textContent(timeLimit)) === text,
       );

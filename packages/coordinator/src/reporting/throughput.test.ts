@@ -105,6 +105,18 @@ describe('throughput estimate', () => {
       assert.equal(runFor(steps, slowStart).totals().imagesPerSecond, rate);
   });
 
+  test('a short run has the speed of its summary', () => {
+    const run = runFor(200, (step) => (step === 1 ? 400 : 1));
+    assert.equal(run.at(0).imagesPerSecond, 100_000);
+    assert.equal(run.totals().imagesPerSecond, 100_000);
+  });
+
+  test('steps that are reported at once make no spike', () => {
+    const stepMs = (step: number): number => (step % 4 === 1 ? 39.97 : 0.01);
+    for (let steps = 1; steps < 400; steps += 1)
+      assert.ok(runFor(steps, stepMs).at(0).imagesPerSecond! < 13_000, `after ${steps} steps`);
+  });
+
   test("rates are always finite and within the range of the steps' rates", () => {
     fc.assert(
       fc.property(

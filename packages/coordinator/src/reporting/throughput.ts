@@ -31,6 +31,11 @@ const resolutionMs = windowMs / 60;
  * and connections make them slow.
  */
 export const burnInSteps = 10;
+/**
+ * Shortest period of steps after which the speed leaves out the slow ones before it. Replicas report
+ * several steps at once, so a shorter one could give any speed.
+ */
+const shortestMs = 100;
 
 /** `imagesAfter`: the samples that so many steps have read. */
 export function createThroughput(imagesAfter: (steps: number) => number, nowMs: () => number) {
@@ -58,10 +63,10 @@ export function createThroughput(imagesAfter: (steps: number) => number, nowMs: 
     advance(step: number): void {
       const point = { step: Math.max(step, recent.at(-1)!.step), nowMs: nowMs() };
       if (point.step - start!.step >= burnInSteps) afterBurnIn ??= point;
-      recent = addPoint(
-        endOfWarmUp !== undefined && recent[0]!.nowMs < endOfWarmUp.nowMs ? [endOfWarmUp] : recent,
-        point,
-      );
+      // A run that ends within the warm-up thus has the speed of its summary.
+      const from = endOfWarmUp ?? afterBurnIn ?? start!;
+      const skipsStart = recent[0]!.nowMs < from.nowMs && point.nowMs - from.nowMs >= shortestMs;
+      recent = addPoint(skipsStart ? [from] : recent, point);
       if (point.nowMs - start!.nowMs >= warmUpMs) endOfWarmUp ??= point;
     },
     /**

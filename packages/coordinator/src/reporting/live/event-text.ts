@@ -8,7 +8,7 @@ const maximumLength = 400;
 
 const sentences: Readonly<Record<string, string>> = {
   'coordinator-started': 'Coordinator started at step {step}.',
-  'coordinator-ended': 'Coordinator ended, {outcome}: {reason}',
+  'coordinator-ended': 'Coordinator ended: {reason}',
   'worker-joined': 'Worker {worker} joined: {card}, host {host}.',
   'worker-left': 'Worker {worker} is gone: {reason}',
   'worker-failed': 'Worker {worker} failed: {reason}',
@@ -48,7 +48,8 @@ export function sentenceOf(entry: Entry): string {
 export function eventRow(entry: Entry): EventRow | undefined {
   const { time, event } = entry;
   if (typeof time !== 'string' || typeof event !== 'string') return undefined;
-  return { time, event, text: sentenceOf(entry).slice(0, maximumLength) };
+  const worker = typeof entry['worker'] === 'string' ? entry['worker'] : undefined;
+  return { time, event, worker, text: sentenceOf(entry).slice(0, maximumLength) };
 }
 
 function word(value: unknown): string {

@@ -43,7 +43,7 @@ export function createLiveFeed(runs: readonly RunView[], warn: (sentence: string
       for (const run of runs) await run.refresh();
       const news = textOf((run) => run.news());
       for (const [client, hasAll] of clients) {
-        // Without a comment now and then, proxies end the connection.
+        // Without a comment now and then, proxies end the connection, and the page reports silence.
         send(client, hasAll ? news || ': no news\n\n' : textOf((run) => run.all()));
         clients.set(client, true);
       }

@@ -8,14 +8,14 @@ import type { RunDirectory } from '../../storage/run/run-directory.ts';
 import { type Rate, handleEvents } from '../run-events.ts';
 import type { Status, WorkerStatus } from '../status.ts';
 import { causeWords, runningMean, type WorkerTimes } from '../worker-times.ts';
-import { createCurveStore } from '../../storage/run/curve-store.ts';
+import type { CurveStore } from '../../storage/run/curve-store.ts';
 import { createLiveFeed } from './live-feed.ts';
 import type { Head, PhaseTimes, ShownPart, WorkerRow } from './messages.ts';
 import { pageRoutes } from './page-routes.ts';
 import { createRunView } from './run-view.ts';
 
 export interface LivePageOptions {
-  readonly directory: Pick<RunDirectory, 'path'>;
+  readonly directory: Pick<RunDirectory, 'path' | 'history'>;
   readonly recipe: Recipe;
   readonly status: () => Status;
   readonly workerTimes: () => Pick<WorkerTimes, 'means'> | undefined;
@@ -23,7 +23,8 @@ export interface LivePageOptions {
 }
 
 export function createLivePage({ directory, recipe, status, workerTimes, log }: LivePageOptions) {
-  const stats = createLiveStats(throughputUnit(recipe));
+  const { speed } = directory.history;
+  const stats = createLiveStats(throughputUnit(recipe), speed);
   const head = (): Partial<Head> => {
     const { runId, recipe, state, reason, step, steps, workers } = status();
     return {
@@ -41,7 +42,7 @@ export function createLivePage({ directory, recipe, status, workerTimes, log }: 
       ...stats.head(),
     };
   };
-  const runs = [createRunView(directory.path, { head, speed: stats.speed })];
+  const runs = [createRunView(directory.path, { head, speed })];
   const feed = createLiveFeed(runs, log.warn);
   return { stats, routes: pageRoutes(runs, feed), end: feed.end };
 }
@@ -71,9 +72,11 @@ function workerRow({
   };
 }
 
-/** Measures where the time of a round goes, and how fast the run is. */
-export function createLiveStats({ unit, perSample }: ThroughputUnit) {
-  const speed = createCurveStore();
+/**
+ * Measures where the time of a round goes. Adds to the curve `speed` what the page's header and the
+ * progress line show after each step.
+ */
+export function createLiveStats({ unit, perSample }: ThroughputUnit, speed: CurveStore) {
   const phases = new Map<string, PhaseTimes>();
   let latest: Rate = {};
   return {
@@ -96,13 +99,12 @@ export function createLiveStats({ unit, perSample }: ThroughputUnit) {
         ]);
         phases.set(phase, { phase, seconds: Object.fromEntries(means) as PhaseTimes['seconds'] });
       },
-      'report-step'({ line, images, seconds, rate }) {
+      'report-step'({ line, rate }) {
         latest = rate;
-        if (seconds > 0)
-          speed.add(line.step, { [`${unit}PerSecond`]: (images * perSample) / seconds });
+        if (rate.imagesPerSecond !== undefined)
+          speed.add(line.step, { [`${unit}PerSecond`]: rate.imagesPerSecond * perSample });
       },
     }),
-    speed,
     head(): Pick<Head, 'phases' | 'rate' | 'imagesPerSecond' | 'remainingSeconds'> {
       const { imagesPerSecond, remainingSeconds } = latest;
       const rate =

@@ -46,7 +46,11 @@ export interface PhaseTimes {
 export interface Head {
   readonly name: string;
   readonly runId: string;
+  /** When the run's last coordinator started. It may have replaced images of the one before. */
+  readonly startTime: string;
   readonly recipe: string;
+  /** What a model of a table predicts: the recipe's name for it, and the table's. */
+  readonly target?: { readonly field: string; readonly column: string } | undefined;
   /** Name of the class in each row of a grid of images, for a model that draws classes. */
   readonly rows?: readonly string[] | undefined;
   /** The ending of the file to play beside each grid, if there is one, and its MIME type. */
@@ -84,12 +88,13 @@ export interface Curves {
 export interface EventRow {
   readonly time: string;
   readonly event: string;
+  readonly worker?: string | undefined;
   readonly text: string;
 }
 
 /**
- * All that the live page shows of a run. `curves` come from losses.jsonl. `speed` begins with the
- * coordinator's process.
+ * All that the live page shows of a run. `curves` come from losses.jsonl. Only the run's own
+ * coordinator sends `speed`.
  */
 export interface RunParts {
   readonly head: Head;

@@ -14,7 +14,7 @@ const built = packageFile('dist/reporting/page');
 const maximumShownBytes = 64 * 1024 * 1024;
 /**
  * HTTP headers that let browsers keep a file, for addresses that have a hash of the content, or the
- * run's id.
+ * run's id and the time at which its coordinator started.
  */
 const keep = { 'cache-control': 'private, max-age=86400, immutable' };
 

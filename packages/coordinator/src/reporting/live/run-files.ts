@@ -5,6 +5,7 @@ import { z } from 'zod';
 import { playableTypes } from '@lockstep/outputs/core';
 import { objectIn } from '@lockstep/shared';
 import { formerGridFolder } from '../../migrate/index.ts';
+import { findLeaseHolder } from '../../storage/disk/lease.ts';
 import { recentEvents } from '../../storage/run/condense.ts';
 import { addEvaluationLine, addLossLine, createCurveStore } from '../../storage/run/curve-store.ts';
 import {
@@ -23,7 +24,11 @@ type Line = Readonly<Record<string, unknown>>;
 export const gridFolders = ['grids', formerGridFolder] as const;
 /** Most grids, and most texts, that the live page offers. */
 const maximumShown = 2_000;
-/** Time without new data after which a run may have been killed, if its events record no end. */
+/**
+ * Time without new data after which a run whose events record no end counts as killed, if no
+ * coordinator has its lease; and after which it counts as quiet in any case.
+ */
+const killedMs = 10_000;
 const quietMs = 120_000;
 const outcomes: Readonly<Record<string, RunState>> = {
   completed: 'finished',
@@ -82,7 +87,7 @@ export async function openRunFiles(path: string) {
         phases: [],
         ...found,
         ...(await settingsIn(path)),
-        ...(await activityIn(path)),
+        ...(end ?? (await activityIn(path))),
         ...(await findPlayable(path)),
       };
       return {
@@ -105,6 +110,7 @@ function createEvents() {
   /** The last events of the run, the newest first. */
   let rows: readonly EventRow[] = [];
   let runId = '';
+  let startTime = '';
   let best: Head['best'];
   /** How the run's last coordinator ended; undefined while one runs. */
   let end: Pick<Head, 'state' | 'reason'> | undefined;
@@ -118,6 +124,7 @@ function createEvents() {
       const worker = workers.get(name);
       if (row.event === 'coordinator-started') {
         runId = text('runId');
+        startTime = row.time;
         end = undefined;
         workers.clear();
       } else if (row.event === 'coordinator-ended') {
@@ -145,7 +152,7 @@ function createEvents() {
       else if (row.event === 'worker-left' && worker !== undefined)
         workers.set(name, { ...worker, state: 'gone', note: text('reason').slice(0, 200) });
     },
-    found: () => ({ rows, runId, best, end, workers: [...workers.values()] }),
+    found: () => ({ rows, runId, startTime, best, end, workers: [...workers.values()] }),
   };
 }
 
@@ -155,7 +162,12 @@ const settingsSchema = z.object({
   recipe: optional(z.string()),
   seed: number,
   steps: number,
-  about: optional(z.object({ rows: optional(z.array(z.string())) })),
+  about: optional(
+    z.object({
+      rows: optional(z.array(z.string())),
+      given: optional(z.object({ target: z.object({ field: z.string(), column: z.string() }) })),
+    }),
+  ),
   imagesPerSecond: number,
   samplesPerSecond: number,
   tokensPerSecond: number,
@@ -178,18 +190,28 @@ async function settingsIn(path: string) {
     (each) => found[`${each}PerSecond`] !== undefined,
   );
   const rate = unit && { perSecond: found[`${unit}PerSecond`]!, unit };
-  return { recipe, rows: about?.rows, seed, steps, rate, imagesPerSecond };
+  return {
+    recipe,
+    rows: about?.rows,
+    target: about?.given?.target,
+    seed,
+    steps,
+    rate,
+    imagesPerSecond,
+  };
 }
 
 /** Finds the state of a run whose events record no end, from the time when it last wrote. */
 async function activityIn(path: string): Promise<Pick<Head, 'state' | 'reason'>> {
   const { mtimeMs = 0 } = (await stat(join(path, lossesName)).catch(() => undefined)) ?? {};
-  if (Date.now() - mtimeMs <= quietMs)
-    return { state: 'training', reason: 'The run is being written.' };
+  const silentMs = Date.now() - mtimeMs;
+  if (silentMs > killedMs && (await findLeaseHolder(path)) === undefined)
+    return { state: 'quiet', reason: 'No end is recorded, and no coordinator is running.' };
+  if (silentMs <= quietMs) return { state: 'training', reason: 'The run is being written.' };
   return {
     state: 'quiet',
     reason:
-      'No end is recorded, and nothing has been written for two minutes: the run waits for workers, or its coordinator was killed.',
+      'Nothing has been written for two minutes: the run waits for workers, or for a long step.',
   };
 }
 

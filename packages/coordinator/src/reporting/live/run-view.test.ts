@@ -2,6 +2,7 @@ import assert from 'node:assert/strict';
 import { mkdir, truncate, utimes, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { describe, test } from 'node:test';
+import { createCurveStore } from '../../storage/run/curve-store.ts';
 import type { RunEvent } from '../run-events.ts';
 import { createLiveStats } from './live-page.ts';
 import { createRunView, type RunView } from './run-view.ts';
@@ -110,10 +111,11 @@ describe('live view of a run', () => {
     }
   });
 
-  test('does not show a long-silent unfinished run as training', async (t) => {
+  test('does not show a silent run without a coordinator as training', async (t) => {
     const run = await writtenRun(t);
     await run.losses(1, 2);
-    await utimes(join(run.path, 'losses.jsonl'), 1, 1);
+    const seconds = Date.now() / 1000 - 20;
+    await utimes(join(run.path, 'losses.jsonl'), seconds, seconds);
     assert.equal((await everything(createRunView(run.path))).head.state, 'quiet');
   });
 
@@ -169,7 +171,8 @@ describe('live view of a run', () => {
 
   test('prefers live state over files until the run ends', async (t) => {
     const run = await writtenRun(t);
-    const stats = createLiveStats({ unit: 'images', perSample: 1 });
+    const speed = createCurveStore();
+    const stats = createLiveStats({ unit: 'images', perSample: 1 }, speed);
     const emit = (event: object): void => stats.onEvent(event as RunEvent);
     const about = { runId: 'gan-1', recipe: 'gan', seed: 7, steps: 100, workersWanted: 2 };
     const head = () => ({
@@ -180,7 +183,7 @@ describe('live view of a run', () => {
       workers: [],
       ...stats.head(),
     });
-    const view = createRunView(run.path, { head, speed: stats.speed });
+    const view = createRunView(run.path, { head, speed });
     for (let rounds = 0; rounds < 2; rounds += 1) {
       const seconds = {
         idle: 1,
@@ -208,7 +211,7 @@ describe('live view of a run', () => {
         seconds: { compute: 0.3, wait: 0.1, send: 28, reduce: 0.01, apply: 0.02, between: 3 },
       },
     ]);
-    assert.deepEqual(shown.speed, { from: 0, steps: [1], series: { imagesPerSecond: [100] } });
+    assert.deepEqual(shown.speed, { from: 0, steps: [1], series: { imagesPerSecond: [99] } });
     await run.event('coordinator-ended', {
       outcome: 'failed',
       reason: 'it diverged',

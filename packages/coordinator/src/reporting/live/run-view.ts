@@ -17,6 +17,17 @@ export interface LiveRunSource {
   readonly speed: CurveStore;
 }
 
+/**
+ * What the coordinator says comes before the files, until the run has ended. The files then have
+ * its workers, and of a finished run the speed that the log reports.
+ */
+function joinHeads(stored: Head, live?: Partial<Head>, end?: Pick<Head, 'state' | 'reason'>): Head {
+  if (end === undefined) return { ...stored, ...live };
+  const { workers, rate, imagesPerSecond } = stored;
+  const speed = end.state === 'finished' && rate !== undefined && { rate, imagesPerSecond };
+  return { ...stored, ...live, ...end, ...speed, workers };
+}
+
 /** Opens a run for the live page. Leave `coordinated` out for a run of another process. */
 export function createRunView(path: string, coordinated?: LiveRunSource) {
   let files: Awaited<ReturnType<typeof openRunFiles>> | undefined;
@@ -34,7 +45,7 @@ export function createRunView(path: string, coordinated?: LiveRunSource) {
       return refresh();
     }
     const { head, end, ...others } = found;
-    shown = { ...others, head: { ...head, ...coordinated?.head(), ...end } };
+    shown = { ...others, head: joinHeads(head, coordinated?.head(), end) };
   }
   return {
     path,

@@ -6,8 +6,8 @@ import UPlot from 'uplot';
 import type { Curves } from '../live/messages.ts';
 import { groupBySize, powersOfTen, typicalSize } from './axes.ts';
 import { byId, element, setText } from './elements.ts';
-import { formatFigure, formatTick, perSecond } from './format.ts';
-import type { Run } from './runs.ts';
+import { formatCount, formatFigure, formatTick, perSecond } from './format.ts';
+import { labelOf, type Run } from './runs.ts';
 
 interface ChartKind {
   readonly title: (names: readonly string[]) => string;
@@ -20,7 +20,7 @@ interface ChartKind {
    * of their own.
    */
   readonly isLogarithmic?: boolean;
-  /** Whether the values have no noise, so that a running mean would only lag behind them. */
+  /** Whether the values have no noise, or are means, so that a running mean would only lag. */
   readonly isExact?: boolean;
 }
 
@@ -73,6 +73,7 @@ const kinds: readonly ChartKind[] = [
     title: ([rate = '']) => perSecond(rate.replace('PerSecond', '')),
     curves: (run) => run.speed,
     prefix: '',
+    isExact: true,
   },
   {
     title: () => 'Gradient norms',
@@ -93,7 +94,8 @@ const names: Readonly<Record<string, string>> = {
 };
 const isScore = (name: string): boolean => name === 'realScore' || name === 'fakeScore';
 const isGan = (found: readonly string[]): boolean => found.length > 0 && found.every(isScore);
-const colours = 5;
+/** One for each of the most runs that `coordinator watch` compares. */
+const colours = 16;
 const dashes = [[], [7, 5], [2, 4]];
 const height = 190;
 /** Number of points from which a chart draws a curve pale, with a smooth line over it. */
@@ -191,7 +193,8 @@ function createChart(kind: ChartKind, container: HTMLElement) {
             `${label} ${formatFigure(values.findLast((value) => value !== null))}`,
         )
         .join(', ');
-      plot.setAttribute('aria-label', `${title}, last values: ${last}`);
+      const first = formatCount(uplot!.data[0][0]);
+      plot.setAttribute('aria-label', `${title} from step ${first} on, last values: ${last}`);
     },
     redraw: () => uplot?.redraw(),
   };
@@ -224,7 +227,7 @@ function linesOf(kind: ChartKind, runs: readonly Run[], found: readonly string[]
     return found.flatMap((name, index) => {
       const values = series[kind.prefix + name];
       if (values === undefined) return [];
-      const label = names[name] ?? name;
+      const label = names[name] ?? labelOf(name, run.head);
       const isOne = runs.length === 1;
       return [
         {
@@ -308,12 +311,13 @@ function optionsOf(
   return {
     width,
     height,
-    padding: [8, 18, 0, 0],
+    // The right side has room for half of a label such as 10,000,000.
+    padding: [8, 34, 0, 0],
     legend: { show: false },
     cursor: { sync: { key: 'step' }, drag: { x: false, y: false } },
     scales: { x: { time: false }, y: isLogarithmic ? { distr: 3 } : {} },
     axes: [
-      { ...axis, size: 26, gap: 4 },
+      { ...axis, size: 26, gap: 4, space: 70 },
       {
         ...axis,
         size: 52,

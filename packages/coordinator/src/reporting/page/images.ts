@@ -43,16 +43,19 @@ export function createImages() {
   return {
     fetch: createPreload(),
     draw(now: readonly Run[]): void {
+      if (idsOf(now) !== idsOf(runs)) {
+        // Other runs are served at this address now.
+        stop();
+        follows = true;
+        byId('images').replaceChildren();
+      }
       runs = now;
       figures = keepChildren(byId('images'), runs.length, () => copyOf('image'));
-      setText(
-        byId('images-title'),
-        runs.some(writes) ? 'Texts' : runs.some(({ head }) => head.preview) ? 'Samples' : 'Images',
-      );
+      setText(byId('images-title'), titleOf(runs));
       const shown = steps[slider.valueAsNumber] ?? 0;
       steps = [...new Set(runs.flatMap(stepsOf))].toSorted((a, b) => a - b);
       byId('scrubber').hidden = steps.length < 2;
-      byId('no-images').hidden = steps.length > 0;
+      byId('images-section').hidden = steps.length === 0;
       const newest = Math.max(0, steps.length - 1);
       const same = steps.findLastIndex((step) => step <= shown);
       slider.max = String(newest);
@@ -62,13 +65,17 @@ export function createImages() {
   };
 }
 
-/**
- * Whether the run's model writes texts instead of drawing images. Before the first text, the unit
- * of the run's speed shows that.
- */
-const writes = ({ head, texts, grids }: Run): boolean =>
-  texts.length > 0 || (head.rate?.unit === 'tokens' && grids.length === 0);
+const idsOf = (runs: readonly Run[]): string => runs.map(({ head }) => head.runId).join();
+
+/** Whether the run's model writes texts instead of drawing images. */
+const writes = ({ texts }: Run): boolean => texts.length > 0;
 const stepsOf = (run: Run): readonly number[] => (writes(run) ? run.texts : run.grids);
+
+function titleOf(runs: readonly Run[]): string {
+  const shown = runs.filter((run) => stepsOf(run).length > 0);
+  if (shown.every(writes)) return 'Texts';
+  return shown.some((run) => writes(run) || run.head.preview !== undefined) ? 'Samples' : 'Images';
+}
 
 /** Returns the ending of the file beside each grid, if its MIME type is of this class. */
 function playableEnding({ head }: Run, type: 'image' | 'audio'): string | undefined {
@@ -82,7 +89,9 @@ function addressOf(
   ending = playableEnding(run, 'image') ?? 'png',
 ): string {
   const [folder, type] = writes(run) ? ['texts', 'txt'] : ['grids', ending];
-  return `${folder}/${index}/step-${String(step).padStart(6, '0')}.${type}?${encodeURIComponent(run.head.runId)}`;
+  // Browsers keep the file, and a run that has gone back writes another one for the same step.
+  const attempt = encodeURIComponent(`${run.head.runId}-${run.head.startTime}`);
+  return `${folder}/${index}/step-${String(step).padStart(6, '0')}.${type}?${attempt}`;
 }
 
 /** Shows the run's newest image or text up to `step`. */

@@ -1,22 +1,15 @@
-/**
- * The live page: draws the runs from the stream of events, and connects again when the stream
- * breaks.
- */
-import type { RunMessage } from '../live/messages.ts';
+/** The live page: draws the runs from the stream of events. */
 import { createCharts } from './charts.ts';
 import { createImages } from './images.ts';
 import { type Run, takeMessage } from './runs.ts';
+import { followStream, type Outage } from './stream.ts';
 import { createStallWatch, drawSummary } from './summary.ts';
-
-const retryMs = { first: 500, most: 5_000 };
-const stallCheckMs = 1_000;
 
 const runs: (Run | undefined)[] = [];
 const charts = createCharts();
 const images = createImages();
 const watchForStalls = createStallWatch();
-let isConnected = false;
-let waitMs = retryMs.first;
+let outage: Outage | undefined;
 let isDrawing = false;
 
 /** The runs to draw. Empty until every run has sent its first message. */
@@ -32,39 +25,24 @@ function draw(): void {
   requestAnimationFrame(() => {
     isDrawing = false;
     const known = knownRuns();
+    drawSummary(known, outage);
     if (known.length === 0) return;
-    drawSummary(known, isConnected);
     images.draw(known);
     charts.draw(known);
   });
 }
 
-// EventSource can connect again by itself, but browsers differ in when they stop trying.
-function connect(): void {
-  const source = new EventSource('events');
-  let hasLeft = false;
-  const leave = (): void => {
-    if (hasLeft) return;
-    hasLeft = true;
-    source.close();
-    isConnected = false;
-    draw();
-    setTimeout(connect, waitMs);
-    waitMs = Math.min(waitMs * 2, retryMs.most);
-  };
-  source.addEventListener('message', ({ data }) => {
-    isConnected = true;
-    waitMs = retryMs.first;
-    const message = JSON.parse(data as string) as RunMessage;
+followStream({
+  take(message) {
     takeMessage(runs, message);
+    draw();
     // A hidden page draws nothing, and the coordinator may be gone when it is shown: so images
     // are fetched here.
-    const fetched = images.fetch(knownRuns());
-    if (message.isLast === true) void fetched.then(leave);
-    draw();
-  });
-  source.addEventListener('error', leave);
-}
-
-setInterval(() => watchForStalls(knownRuns(), isConnected), stallCheckMs);
-connect();
+    return images.fetch(knownRuns());
+  },
+  report(now) {
+    if (now?.why !== outage?.why || now?.word !== outage?.word) draw();
+    outage = now;
+    watchForStalls(knownRuns(), outage === undefined);
+  },
+});

@@ -1,5 +1,5 @@
 /** Puts the runs together from messages. */
-import type { Curves, RunMessage, RunParts } from '../live/messages.ts';
+import type { Curves, Head, RunMessage, RunParts } from '../live/messages.ts';
 
 export type Run = RunParts;
 
@@ -25,6 +25,15 @@ export function takeMessage(
     evaluations: joined(before?.evaluations, parts.evaluations),
     speed: joined(before?.speed, parts.speed),
   };
+}
+
+/**
+ * The name under which the page shows a phase or its curve. The recipe `numbers` names its phase
+ * after the target, of whose name only letters and digits are left.
+ */
+export function labelOf(name: string, { target }: Head): string {
+  const isOfTarget = target !== undefined && name === `predict_${target.field}`.slice(0, 64);
+  return isOfTarget ? target.column : name;
 }
 
 function joined(before: Curves = noCurves, news: Curves | undefined): Curves {

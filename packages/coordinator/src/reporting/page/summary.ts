@@ -17,7 +17,8 @@ import {
   setText,
 } from './elements.ts';
 import { formatCount, formatFigure, formatMilliseconds, formatTime, perSecond } from './format.ts';
-import type { Run } from './runs.ts';
+import { labelOf, type Run } from './runs.ts';
+import type { Outage } from './stream.ts';
 import { formatDuration } from '../format-duration.ts';
 
 const states: Readonly<
@@ -38,6 +39,15 @@ const states: Readonly<
 const isOver = ({ state }: Head): boolean => states[state].isOver === true;
 /** Time without a step after which the page names the workers that the run waits for. */
 const stalledMs = 3_000;
+/** Kinds of events that the page marks. */
+const troubles = new Set([
+  'worker-left',
+  'worker-failed',
+  'worker-refused',
+  'worker-quarantined',
+  'worker-wrong',
+  'lines-lost',
+]);
 
 const partsOfRound: readonly (readonly [ShownPart, title: string, colour: number])[] = [
   ['compute', 'Compute', 0],
@@ -101,10 +111,14 @@ const drawEvents = createTable<EventRow>('events', [
   { title: 'What happened', cell: ({ text }) => text, kind: 'prose' },
 ]);
 
-export function drawSummary(runs: readonly Run[], isConnected: boolean): void {
-  const heads = runs.map((run) => run.head);
+export function drawSummary(runs: readonly Run[], outage: Outage | undefined): void {
+  const heads = runs.map(({ head }) => (outage === undefined ? head : withoutPresent(head)));
+  drawState(heads, outage);
+  if (heads.length === 0) return;
+  document.querySelector('main')!.hidden = false;
   const isOne = heads.length === 1;
-  const { head, events } = runs[0]!;
+  const head = heads[0]!;
+  const { events } = runs[0]!;
   const { phases, workers } = head;
   document.body.classList.toggle('several', !isOne);
   for (const id of ['progress', 'figures', 'workers-section', 'events-section'])
@@ -112,20 +126,50 @@ export function drawSummary(runs: readonly Run[], isConnected: boolean): void {
   byId('runs-section').hidden = isOne;
   byId('phases-section').hidden = !isOne || phases.length === 0;
   setText(byId('title'), isOne ? head.name : `${heads.length} runs`);
-  drawState(heads, isConnected);
+  byId('exited').hidden = !isOne || outage === undefined || head.state !== 'stopped';
+  drawTrouble(isOne && !isOver(head) ? events : []);
   if (!isOne) return drawRuns(heads);
   drawFigures(head);
   const longestSeconds = Math.max(...phases.map(secondsOf));
-  drawPhases(phases.map((phase) => ({ ...phase, longestSeconds })));
+  drawPhases(phases.map((each) => ({ ...each, phase: labelOf(each.phase, head), longestSeconds })));
   const isFromFiles = workers.every(({ computeSeconds }) => computeSeconds === undefined);
   byId('workers-section').classList.toggle('from-files', isFromFiles);
   drawWorkers(workers.toSorted((a, b) => a.name.localeCompare(b.name, 'en', { numeric: true })));
   drawEvents(events);
+  events.forEach(({ event }, index) =>
+    byId('events').children[index]!.classList.toggle('bad', troubles.has(event)),
+  );
+}
+
+/** Takes from a run what holds only while its coordinator answers. */
+function withoutPresent(head: Head): Head {
+  if (isOver(head)) return head;
+  const workers = head.workers.map((worker) => ({ ...worker, state: 'unknown' }));
+  return {
+    ...head,
+    state: 'quiet',
+    reason: '',
+    rate: undefined,
+    remainingSeconds: undefined,
+    workers,
+  };
+}
+
+/** Shows at the top the last thing that went wrong since the coordinator started. */
+function drawTrouble(events: readonly EventRow[]): void {
+  const last = events.find(({ event }) => troubles.has(event) || event === 'coordinator-started');
+  const line = byId('trouble');
+  line.hidden = last === undefined || !troubles.has(last.event);
+  if (last === undefined) return;
+  const isBack = events
+    .slice(0, events.indexOf(last))
+    .some(({ event, worker }) => event === 'worker-joined' && worker === last.worker);
+  setText(line, `${formatTime(last.time)} ${last.text}${isBack ? ' It has joined again.' : ''}`);
 }
 
 /** Shows the state of the runs in one line. Screen readers read it aloud when it changes. */
-function drawState(heads: readonly Head[], isConnected: boolean): void {
-  const { word, why, look = '' } = stateOf(heads, isConnected);
+function drawState(heads: readonly Head[], outage: Outage | undefined): void {
+  const { word, why, look = '' } = stateOf(heads, outage);
   const line = byId('state');
   if (line.textContent === `${word} ${why}` && line.dataset['look'] === look) return;
   line.dataset['look'] = look;
@@ -134,20 +178,22 @@ function drawState(heads: readonly Head[], isConnected: boolean): void {
 
 function stateOf(
   heads: readonly Head[],
-  isConnected: boolean,
+  outage: Outage | undefined,
 ): { word: string; why: string; look?: string | undefined } {
   const ended = heads.filter(isOver).length;
   // The coordinator of a run that has ended is gone, as it should be.
-  if (!isConnected && ended < heads.length)
-    return {
-      word: 'Connection lost, retrying.',
-      why: 'What is shown is from before.',
-      look: 'bad',
-    };
+  if (outage !== undefined && (ended === 0 || ended < heads.length))
+    return { ...outage, look: 'bad' };
+  if (heads.length === 0) return { word: 'Connecting', why: '' };
   if (heads.length > 1) return { word: `${ended} of ${heads.length} runs have ended.`, why: '' };
   const { state, reason } = heads[0]!;
   const { word, look } = states[state];
-  return state === 'training' ? { word, why: '', look } : { word: `${word}:`, why: reason, look };
+  if (state === 'training') return { word, why: '', look };
+  // Such as 'stopped by SIGINT'.
+  const repeatsWord = reason.toLowerCase().startsWith(`${word.toLowerCase()} `);
+  return repeatsWord
+    ? { word, why: reason.slice(word.length + 1), look }
+    : { word: `${word}:`, why: reason, look };
 }
 
 function drawFigures(head: Head): void {
@@ -159,6 +205,7 @@ function drawFigures(head: Head): void {
   const share = steps === undefined ? '' : ` ${Math.floor((step / steps) * 100)} %`;
   document.title = `${states[head.state].word}${share} · ${head.name} · Lockstep`;
   const live = workers.filter(({ state }) => state !== 'gone').length;
+  const wanted = workersWanted === undefined ? '' : ` of ${workersWanted}`;
   const figures = Object.entries({
     Step: stepOf(head),
     [perSecond(rate?.unit ?? '')]: formatCount(rate?.perSecond),
@@ -170,7 +217,7 @@ function drawFigures(head: Head): void {
       best === undefined
         ? ''
         : `${best.metric} ${formatFigure(best.value)}, step ${formatCount(best.step)}`,
-    Workers: workersWanted === undefined ? String(workers.length) : `${live} of ${workersWanted}`,
+    Workers: isOver(head) || head.state === 'quiet' ? '' : `${live}${wanted}`,
     Recipe: head.recipe,
     Seed: String(head.seed ?? ''),
   }).filter(([, value]) => value !== '');
@@ -195,8 +242,8 @@ function barOf(phase: PhaseTimes & { readonly longestSeconds: number }): HTMLEle
 }
 
 /**
- * Watches for steps that take long. Returns a function to call every second, which then shows which
- * workers the run waits for.
+ * Watches for steps that take long. Returns a function that shows which workers the run waits for.
+ * Call it whenever the coordinator is heard or lost: its own silence is not their fault.
  */
 export function createStallWatch(): (runs: readonly Run[], isConnected: boolean) => void {
   let step = -1;
@@ -205,7 +252,7 @@ export function createStallWatch(): (runs: readonly Run[], isConnected: boolean)
     const head = runs[0]?.head;
     if (head === undefined) return;
     if (head.step !== step) sinceMs = performance.now();
-    step = head.step;
+    step = isConnected ? head.step : -1;
     const waitedMs = performance.now() - sinceMs;
     const line = byId('stalled');
     line.hidden =

@@ -1,4 +1,4 @@
-/** Suggests, after a run, the commands that use its model. */
+/** Suggests, after a run, the commands that show it and use its model. */
 import { hasTestSplit, planData } from '@lockstep/data/core';
 import { adapterOf } from '@lockstep/models/core';
 import { loadOutputKind } from '@lockstep/outputs/core';
@@ -44,7 +44,7 @@ async function nextCommands(
   const command = (name: string, rest: string): string =>
     `${commandFor('coordinator')} ${name} --run-dir ${shellWord(shortPath(path))}${rest}`;
   const kind = recipe.generate && (await loadOutputKind(recipe));
-  const lines: string[] = [];
+  const lines = [`To see its curves: ${command('watch', '')}`];
   if (kind !== undefined)
     lines.push(
       `To generate samples: ${command('sample', kind.exampleFlags === undefined ? '' : ` ${kind.exampleFlags}`)}`,

@@ -1,7 +1,7 @@
 /**
- * history.json in a checkpoint: a summary of the run's line files up to that step. It follows from
- * those files, so a checkpoint without it, or with a damaged one, is as good, and only slower to
- * open.
+ * history.json in a checkpoint: a summary of the run's line files up to that step. But for the curve
+ * of the speed, it follows from those files, so a checkpoint without it, or with a damaged one, is
+ * as good, and only slower to open.
  */
 import { readFile, stat } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -55,6 +55,7 @@ export interface SavedHistory {
     readonly curves: SavedCurves;
   };
   readonly events: EventSummary & { readonly bookmark: Bookmark };
+  readonly speed?: SavedCurves;
 }
 
 export function encodeHistory(history: SavedHistory): string {

@@ -93,7 +93,10 @@ function createHistory(
     take: takeEvent,
     condense: (summary) => void (summary.entries = condenseEvents(summary.entries)),
   });
+  const speed = createCurveStore(undefined, saved?.speed);
   return {
+    /** The speed at each step, which no line file has. The live page adds to it. */
+    speed,
     /** Reads the lines that are new, up to step `steps`. Resolves with their bytes. */
     async follow(steps: number): Promise<number> {
       checkpoints = await checkpointNames(join(directory, 'checkpoints'));
@@ -136,6 +139,7 @@ function createHistory(
         losses: { ...losses.save(), curves: losses.summary().curves.save() },
         evaluations: { ...evaluations.save(), curves: evaluations.summary().curves.save() },
         events: events.save(),
+        speed: speed.save(),
       }),
   };
 }

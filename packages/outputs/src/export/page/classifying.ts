@@ -9,6 +9,7 @@ import type { ExportedRun } from '../exported-run.ts';
 import { showFile } from './image.ts';
 import { likeliestClasses, showList } from './lists.ts';
 import { withNetworks } from './model.ts';
+import { fetchFile } from './fetch-file.ts';
 import { byId } from './by-id.ts';
 
 type Classifies = NonNullable<ExportedRun['classifies']>;
@@ -73,8 +74,7 @@ export async function showClassifying(
 }
 
 async function fetchWeights({ file, shapes }: Classifies['bases'][string]): Promise<BaseWeights> {
-  const response = await fetch(file);
-  if (!response.ok) throw new Error(`${file} cannot be loaded (HTTP status ${response.status})`);
+  const response = await fetchFile(file);
   const all = new Float32Array(await response.arrayBuffer());
   let end = 0;
   const next = (shape: readonly number[]): BaseWeight => ({

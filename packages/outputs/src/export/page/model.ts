@@ -31,6 +31,7 @@ import {
   watchPositions,
 } from '@lockstep/models/core';
 import type { ExportedRun } from '../exported-run.ts';
+import { fetchFile } from './fetch-file.ts';
 import type { Latent } from './latent.ts';
 import { drawStyledWith } from './styles.ts';
 
@@ -95,7 +96,7 @@ export async function withNetworks<T>(
 }
 
 async function loadNetwork(build: NetworkBuilder, path: string): Promise<Apply> {
-  const { weightData, weightSpecs } = await tf.io.http(path).load!();
+  const { weightData, weightSpecs } = await tf.io.http(path, { fetchFunc: fetchFile }).load!();
   const model = await buildTrained(tf, build, tf.io.decodeWeights(weightData!, weightSpecs!));
   for (const layer of model.layers) {
     composeAttention(tf, layer);

@@ -19,6 +19,7 @@ import * as tf from '@tensorflow/tfjs';
 import type { ExportedRun } from '../exported-run.ts';
 import { showClassifying } from './classifying.ts';
 import { combination, mainDirections, orthonormal } from './directions.ts';
+import { fetchFile } from './fetch-file.ts';
 import { type Latent, latentOf } from './latent.ts';
 import { classesOf, loadModel, type Model } from './model.ts';
 import { showImage } from './image.ts';
@@ -38,7 +39,7 @@ const probes = 32;
 const lastNumber = 2 ** 32 - 1;
 
 async function start(): Promise<void> {
-  const run = (await (await fetch('export.json')).json()) as ExportedRun;
+  const run = (await (await fetchFile('export.json')).json()) as ExportedRun;
   const recipe = await recipeOf(tf, run);
   byId('title').textContent = `${run.recipe}, step ${run.step.toLocaleString('en')}`;
   const { pictures, texts } = run;
@@ -144,7 +145,7 @@ function showControls(
     if (isMoved) directions ??= findDirections(model, latent, vector, wanted());
     const shown = isMoved ? latent.moved(vector, combination(directions!, amounts)) : vector;
     const image =
-      model.drawStyled?.(shown, wanted(), styles!(seed.valueAsNumber)) ??
+      model.drawStyled?.(shown, wanted(), styles!.choice(seed.valueAsNumber)) ??
       model.draw([shown], wanted())[0]!;
     showImage(canvas, image, images);
     const ofClass =
@@ -153,14 +154,17 @@ function showControls(
           ? ''
           : ` of class ${label.value}`
         : ofCaption(wordsOf(caption.value), captions);
-    byId('state').textContent = `Image ${seed.value}${ofClass}${isMoved ? ', moved' : ''}.`;
-    canvas.setAttribute('aria-label', `Image ${seed.value}${ofClass}, as the model generates it`);
+    const changes = [...(isMoved ? ['moved'] : []), ...(styles?.describe() ?? [])];
+    const name = [`Image ${seed.value}${ofClass}`, ...changes].join(', ');
+    byId('state').textContent = `${name}.`;
+    canvas.setAttribute('aria-label', `${name}, as the model generates it`);
   }
   function show(number: number): void {
     seed.valueAsNumber = number;
     vector = latent.vectorOf(number);
     directions = undefined;
     for (const range of ranges) setSlider(range, 0);
+    styles?.resetMix();
     draw();
   }
   for (const { name } of classes) label.add(new Option(name));
@@ -173,7 +177,10 @@ function showControls(
     show(Math.min(lastNumber, Math.max(0, Math.floor(seed.valueAsNumber) || 0))),
   );
   byId('new').addEventListener('click', () => show((seed.valueAsNumber + 1) % (lastNumber + 1)));
-  byId('reset').addEventListener('click', () => show(seed.valueAsNumber));
+  byId('reset').addEventListener('click', () => {
+    styles?.resetTruncation();
+    show(seed.valueAsNumber);
+  });
   byId('drawing').hidden = false;
   show(0);
 }

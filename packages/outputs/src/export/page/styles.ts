@@ -89,15 +89,12 @@ export function drawStyledWith(
   };
 }
 
-/**
- * Shows the controls, which call `changed`. Returns the function that reads them, given the seed of
- * the image.
- */
+/** Shows the controls, which call `changed`. */
 export function showStyleControls(
   latent: Latent,
   classes: readonly DataClass[],
   changed: () => void,
-): (seed: number) => StyleChoice {
+) {
   const input = (id: string): HTMLInputElement => document.getElementById(id) as HTMLInputElement;
   const truncation = input('truncation');
   const other = input('other');
@@ -127,14 +124,31 @@ export function showStyleControls(
     }, frameMs);
   });
   document.getElementById('styles')!.hidden = false;
-  return (seed) => ({
-    truncation: truncation.valueAsNumber,
-    other: latent.vectorOf(
-      seed,
-      Math.min(Number(other.max), Math.max(0, Math.floor(other.valueAsNumber) || 0)),
-    ),
-    otherClass: classes[otherClass.selectedIndex - 1]?.index,
-    coarse: coarse.valueAsNumber,
-    fine: fine.valueAsNumber,
-  });
+  const otherImage = (): number =>
+    Math.min(Number(other.max), Math.max(0, Math.floor(other.valueAsNumber) || 0));
+  const chosenClass = (): DataClass | undefined => classes[otherClass.selectedIndex - 1];
+  return {
+    /** Reads the controls, given the seed of the image. */
+    choice: (seed: number): StyleChoice => ({
+      truncation: truncation.valueAsNumber,
+      other: latent.vectorOf(seed, otherImage()),
+      otherClass: chosenClass()?.index,
+      coarse: coarse.valueAsNumber,
+      fine: fine.valueAsNumber,
+    }),
+    /** Says how the controls change the image, with a phrase for each change. */
+    describe(): string[] {
+      const ofClass = chosenClass() === undefined ? '' : ` of class ${otherClass.value}`;
+      const isMixed = coarse.valueAsNumber > 0 || fine.valueAsNumber > 0;
+      return [
+        ...(truncation.valueAsNumber === 1 ? [] : [`with truncation ${truncation.value}`]),
+        ...(isMixed ? [`mixed with the styles of another image${ofClass}`] : []),
+      ];
+    },
+    resetMix(): void {
+      stop();
+      coarse.valueAsNumber = fine.valueAsNumber = 0;
+    },
+    resetTruncation: (): void => void (truncation.valueAsNumber = 1),
+  };
 }

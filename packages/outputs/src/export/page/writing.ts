@@ -9,6 +9,7 @@ import {
 } from '@lockstep/shared';
 import type { ExportedRun } from '../exported-run.ts';
 import { loadWriter } from './writer.ts';
+import { fetchFile } from './fetch-file.ts';
 import { byId } from './by-id.ts';
 
 /**
@@ -87,7 +88,7 @@ function createRequests(): () => TextRequest & { readonly set: number } {
 async function tokenizerOf({ tokenizer }: NonNullable<ExportedRun['texts']>): Promise<Tokenizer> {
   return tokenizer === undefined
     ? byteTokenizer
-    : parseTokenizer(await (await fetch(tokenizer)).text(), tokenizer);
+    : parseTokenizer(await (await fetchFile(tokenizer)).text(), tokenizer);
 }
 
 /** Reads a number from a field of the page, within its bounds. */
