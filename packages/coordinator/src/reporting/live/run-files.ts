@@ -80,7 +80,10 @@ export async function openRunFiles(path: string) {
     async refresh() {
       for (const { read, take } of tails)
         if (!(await read((text) => take(objectIn(text) ?? {})))) return undefined;
-      const { rows, end, ...found } = events.found();
+      const { rows, end, startStep, ...found } = events.found();
+      // Until its first worker joins, a coordinator may still remove the previews of later steps.
+      const isStarting = end === undefined && found.workers.length === 0;
+      const isKept = (each: number): boolean => !isStarting || each <= startStep;
       const head: Head = {
         name: basename(path),
         step,
@@ -94,8 +97,8 @@ export async function openRunFiles(path: string) {
         head,
         end,
         events: rows,
-        grids: await stepsIn(path, gridFolders, 'png'),
-        texts: await stepsIn(path, ['texts'], 'txt'),
+        grids: (await stepsIn(path, gridFolders, 'png')).filter(isKept),
+        texts: (await stepsIn(path, ['texts'], 'txt')).filter(isKept),
       };
     },
   };
@@ -111,6 +114,7 @@ function createEvents() {
   let rows: readonly EventRow[] = [];
   let runId = '';
   let startTime = '';
+  let startStep = Infinity;
   let best: Head['best'];
   /** How the run's last coordinator ended; undefined while one runs. */
   let end: Pick<Head, 'state' | 'reason'> | undefined;
@@ -125,6 +129,7 @@ function createEvents() {
       if (row.event === 'coordinator-started') {
         runId = text('runId');
         startTime = row.time;
+        startStep = Number(entry['step']);
         end = undefined;
         workers.clear();
       } else if (row.event === 'coordinator-ended') {
@@ -152,7 +157,7 @@ function createEvents() {
       else if (row.event === 'worker-left' && worker !== undefined)
         workers.set(name, { ...worker, state: 'gone', note: text('reason').slice(0, 200) });
     },
-    found: () => ({ rows, runId, startTime, best, end, workers: [...workers.values()] }),
+    found: () => ({ rows, runId, startTime, startStep, best, end, workers: [...workers.values()] }),
   };
 }
 

@@ -61,6 +61,16 @@ describe('live view of a run', () => {
     assert.deepEqual((await everything(createRunView(run.path))).grids, [2, 4]);
   });
 
+  test('offers no preview that a starting coordinator will remove', async (t) => {
+    const run = await writtenRun(t);
+    const view = createRunView(run.path);
+    for (const step of [4, 8]) await run.grid(step);
+    await run.event('coordinator-started', { ...started, step: 4 });
+    assert.deepEqual((await everything(view)).grids, [4]);
+    await run.event('worker-joined', { worker: 'a', host: 'h', device: 'CPU' });
+    assert.deepEqual((await everything(view)).grids, [4, 8]);
+  });
+
   test('sends generated texts when there are new ones', async (t) => {
     const run = await writtenRun(t);
     await run.text(50, 'once');
