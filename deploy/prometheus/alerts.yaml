@@ -117,6 +117,7 @@ groups:
           summary: The gradient of phase {{ $labels.phase }} in {{ $labels.run_id }} has vanished, so its network learns nothing.
           runbook_url: docs/reference/runbook.md#lockstepgradientvanished
 
+      # The bounds are those of `discriminatorWin` in the coordinator's loss-watch.ts, by which the log warns.
       - alert: LockstepDiscriminatorWins
         expr: >-
           avg by (job, run_id) (avg_over_time(lockstep_recipe_metric{name="realScore"}[5m])) > 0.98

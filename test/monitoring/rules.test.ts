@@ -12,6 +12,7 @@ import { describe, test } from 'node:test';
 import { Ajv2019 } from 'ajv/dist/2019.js';
 import { stringify } from 'yaml';
 import { metricsPorts } from '../../packages/coordinator/src/session/ports.ts';
+import { discriminatorWin } from '../../packages/coordinator/src/storage/run/loss-watch.ts';
 import { root, temporaryDirectory } from '../support/harness.ts';
 import { dashboards, deploy, readYaml, rules, substituted } from './sources.ts';
 
@@ -285,4 +286,13 @@ describe('compose and provisioning', () => {
     });
     assert.ok(command.includes('--config.file=/etc/prometheus/prometheus.yaml'));
   });
+});
+
+test('the alert LockstepDiscriminatorWins has the bounds by which the log warns', () => {
+  const { expr } = rules.find(({ alert }) => alert === 'LockstepDiscriminatorWins')!;
+  const bounds = [...expr.matchAll(/name="(\w+)"\}\[5m\]\)\) ([<>] [\d.]+)/g)];
+  assert.deepEqual(
+    bounds.map(([, name, bound]) => `${name} ${bound}`),
+    [`realScore > ${discriminatorWin.realScore}`, `fakeScore < ${discriminatorWin.fakeScore}`],
+  );
 });

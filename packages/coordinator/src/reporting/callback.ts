@@ -50,6 +50,9 @@ export interface StartedRun {
   readonly clock: Clock;
   /** The size of the weights and optimizers, as a checkpoint has them; 0 until a worker has joined. */
   readonly modelBytes: () => number;
+  /** Has the step after these many computed eagerly too, for the event `report-replay`. */
+  readonly requestReplay: (steps: number) => void;
+  readonly cancelReplay: (steps: number) => void;
 }
 
 export interface CompletedRun {

@@ -77,6 +77,8 @@ export async function startRecording(
       metrics,
       clock,
       modelBytes,
+      requestReplay: (steps) => runtime()?.emit({ type: 'replay-requested', step: steps }),
+      cancelReplay: (steps) => runtime()?.emit({ type: 'replay-cancelled', step: steps }),
     });
   return { metrics, progress, addresses, directory, throughput, roster, checkpoints };
 }

@@ -58,6 +58,7 @@ export async function watchCollapse(
       },
       'report-step'({ line }) {
         watch.takeLoss(line.step, totalLoss(line.loss), Object.keys(line.loss));
+        watch.takeMetrics(line.metrics);
         report();
       },
     }),

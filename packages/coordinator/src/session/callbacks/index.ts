@@ -11,6 +11,7 @@ import type { Watched } from './watched.ts';
 import { watchCollapse } from './collapse.ts';
 import { warnOfFullDisk } from './disk-space.ts';
 import { keepBest } from './keep-best.ts';
+import { warnOfNoLearning } from './learning.ts';
 import { reportMirror } from './mirror.ts';
 import { suggestNextCommands } from './next-commands.ts';
 import { warnOfOverfitting } from './overfitting.ts';
@@ -41,6 +42,8 @@ export async function listCallbacks(
     training && warnOfOverfitting(training, log),
     training && suggestNextCommands(training, log),
     judges && (await watchCollapse(judges, training, log)),
+    // It reads the watch after that has taken the step.
+    judges && warnOfNoLearning(judges.watch, training, log),
     judges?.best && keepBest(judges.best, log),
     judges && keepBestCheckpoints(judges, training, log),
   ].filter((each) => typeof each === 'object');

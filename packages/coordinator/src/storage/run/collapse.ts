@@ -7,7 +7,13 @@ import type { EvaluationLine } from '../../training/arithmetic/evaluation.ts';
 import { type BestEvaluation, findBestEvaluations } from './best-evaluations.ts';
 import type { Collapse } from './collapse-sign.ts';
 import { condenseEvaluations } from './condense.ts';
-import { createLossState, findCalmStep, judgeLoss, type LossState } from './loss-watch.ts';
+import {
+  createLossState,
+  findCalmStep,
+  judgeDiscriminator,
+  judgeLoss,
+  type LossState,
+} from './loss-watch.ts';
 import {
   createScoreState,
   judgeScores,
@@ -61,6 +67,10 @@ export function createCollapseWatch(
     /** `value`: the sum over `phases`, which are those that ran in the step. */
     takeLoss: (step: number, value: number, phases: readonly string[] = []): void =>
       judgeLoss(loss, step, value, phases),
+    takeMetrics: (metrics: Readonly<Record<string, number>>): void =>
+      judgeDiscriminator(loss, metrics),
+    /** What is known of the losses and metrics that were taken. */
+    losses: loss as Readonly<LossState>,
     /** Returns whether these are the scores with the lowest fid so far. */
     takeEvaluation(line: EvaluationLine): boolean {
       if (scores === 'never' || line.evaluation !== qualityName) return false;

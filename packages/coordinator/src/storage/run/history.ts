@@ -34,7 +34,7 @@ import {
   type EventLine,
   totalLoss,
 } from './line-files.ts';
-import { createLossState, judgeLoss } from './loss-watch.ts';
+import { createLossState, judgeDiscriminator, judgeLoss } from './loss-watch.ts';
 import { createScoreState, judgeScores } from './score-watch.ts';
 
 export interface HistoryOptions {
@@ -154,12 +154,13 @@ const lossSummarizer: Summarizer<SavedHistory['losses'], WithCurves<LossSummary>
     curves: createCurveStore(undefined, from?.curves),
   }),
   take(summary, line) {
-    const { step, loss } = line ?? {};
+    const { step, loss, metrics } = line ?? {};
     if (typeof step !== 'number') return void (summary.hasGap = true);
     if (summary.lastStep > 0 && step !== summary.lastStep + 1) summary.hasGap = true;
     summary.lastStep = step;
     const byPhase = loss ?? {};
     judgeLoss(summary.watch, step, totalLoss(byPhase), Object.keys(byPhase));
+    judgeDiscriminator(summary.watch, metrics ?? {});
     addLossLine(summary.curves, line!);
   },
   noteLost: (summary) => void (summary.hasGap = true),

@@ -1,6 +1,11 @@
-/** Notices a loss that has blown up, or has risen for good. Pure, with a bounded state of JSON. */
+/**
+ * Notices a loss that has blown up or has risen for good, and a discriminator that has won. It also
+ * keeps what shows whether a loss has fallen at all. Pure, with a bounded state of JSON.
+ */
 import { noteCollapse, rounded, type SignState } from './collapse-sign.ts';
 
+/** Losses and scores are summarized in blocks of so many steps. */
+export const blockSteps = 100;
 /** A blow-up is judged by the median over so many steps, which ignores spikes. */
 const medianSteps = 25;
 /** Multiples of the first step's loss, or of 1, from which that median is suspect, or blown up. */
@@ -10,7 +15,20 @@ const lossLimits = { suspect: 5, blownUp: 30 };
  * are `times` the lowest, and have lost `lostShare` of all that the loss had fallen: a loss near 0
  * doubles by chance.
  */
-const rise = { steps: 100, blocks: 3, times: 2, lostShare: 0.25 };
+const rise = { steps: blockSteps, blocks: 3, times: 2, lostShare: 0.25 };
+/** So many of a run's first losses are kept. */
+const startSteps = 10;
+/**
+ * A discriminator wins a block of `steps` steps if the means of D(x) and D(G(z)) are beyond these
+ * bounds, which the alert LockstepDiscriminatorWins has too.
+ */
+export const discriminatorWin = { realScore: 0.98, fakeScore: 0.02, steps: blockSteps };
+
+/** The metrics in which a GAN reports D(x) and D(G(z)). */
+interface Scores {
+  readonly realScore: number;
+  readonly fakeScore: number;
+}
 
 export interface LossState extends SignState {
   /** The loss of the first step with each set of phases: a further phase raises the sum. */
@@ -21,11 +39,21 @@ export interface LossState extends SignState {
   calmStep?: number | undefined;
   /** The losses of the unfinished block. */
   block: number[];
+  /** The median of the last finished block, and its last step. */
+  lastBlock?: { readonly step: number; readonly median: number };
   lowestMedian?: number;
+  /** The losses of the first steps. Absent if the history does not begin with step 1. */
+  start?: number[];
+  /** Whether a loss was 0 or less. A policy gradient's is, and need not fall in a healthy run. */
+  hasReachedZero?: true;
   /** The blocks in a row that are far above the lowest, and the last step before them. */
   risen?: { readonly calmStep: number; readonly blocks: number; readonly median: number };
   /** The losses of a GAN's two players rise and fall in healthy runs too, so a rise says nothing. */
   hasSeveralLosses?: true;
+  /** The sums of a GAN's scores in their unfinished block. */
+  scoreSums?: Scores & { readonly steps: number };
+  /** The blocks in a row in which the discriminator has won, and the mean scores of the last. */
+  won?: Scores & { readonly blocks: number };
 }
 
 export function createLossState(): LossState {
@@ -45,6 +73,9 @@ export function judgeLoss(
   if (known === undefined) state.firstLosses.push([phases.join(), loss]);
   const firstLoss = known?.[1] ?? loss;
   if (phases.length > 1 || state.firstLosses.length > 1) state.hasSeveralLosses = true;
+  if (step === 1) state.start = [];
+  if (step <= startSteps) state.start?.push(loss);
+  if (loss <= 0) state.hasReachedZero = true;
   if (state.block.push(loss) === rise.steps) judgeBlock(state, step, firstLoss);
   const taken = { loss, firstLoss, times: loss / Math.max(1, Math.abs(firstLoss)) };
   if (state.recent.push(taken) > medianSteps) state.recent.shift();
@@ -62,6 +93,27 @@ export function judgeLoss(
   } else noteCollapse(state, step, undefined);
 }
 
+/** Judges the metrics of a step, if they have the scores of a discriminator. */
+export function judgeDiscriminator(
+  state: LossState,
+  { realScore, fakeScore }: Partial<Record<keyof Scores, unknown>>,
+): void {
+  if (!Number.isFinite(realScore) || !Number.isFinite(fakeScore)) return;
+  const before = state.scoreSums ?? { realScore: 0, fakeScore: 0, steps: 0 };
+  const sums = {
+    realScore: before.realScore + (realScore as number),
+    fakeScore: before.fakeScore + (fakeScore as number),
+    steps: before.steps + 1,
+  };
+  state.scoreSums = sums;
+  if (sums.steps < discriminatorWin.steps) return;
+  delete state.scoreSums;
+  const means = { realScore: sums.realScore / sums.steps, fakeScore: sums.fakeScore / sums.steps };
+  if (means.realScore > discriminatorWin.realScore && means.fakeScore < discriminatorWin.fakeScore)
+    state.won = { ...means, blocks: (state.won?.blocks ?? 0) + 1 };
+  else delete state.won;
+}
+
 /** The last step before the loss rose; undefined unless it is high now. */
 export function findCalmStep({ calmStep, risen }: LossState): number | undefined {
   // A blow-up is dated more exactly, unless the loss had risen before it.
@@ -74,6 +126,7 @@ function judgeBlock(state: LossState, step: number, firstLoss: number): void {
   const median = Float64Array.from(state.block).sort()[rise.steps >> 1]!;
   const lowest = Math.min(median, state.lowestMedian ?? median);
   state.block = [];
+  state.lastBlock = { step, median };
   state.lowestMedian = lowest;
   const isHigh =
     state.hasSeveralLosses !== true &&

@@ -170,6 +170,8 @@ export type Event =
   | { readonly type: 'checkpoint-requested' }
   /** Has the rounds of a step replayed before they are computed. Answered by `report-replay`. */
   | { readonly type: 'replay-requested'; readonly step: number }
+  /** The replay of this step is no longer wanted. */
+  | { readonly type: 'replay-cancelled'; readonly step: number }
   /** The checkpoint under way is written, or has failed. */
   | { readonly type: 'checkpoint-settled' }
   /** An effect has failed, and those after it were not tried. No `code`: a bug of Lockstep. */

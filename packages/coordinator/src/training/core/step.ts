@@ -114,6 +114,8 @@ function handle(state: State, event: Event): void {
       return;
     case 'replay-requested':
       return requestReplay(state, event.step);
+    case 'replay-cancelled':
+      return void state.replaySteps.delete(event.step);
     case 'checkpoint-settled':
       state.checkpointUnderway = false;
       // The best step can still be saved, since no round has been committed after it.
