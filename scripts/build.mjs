@@ -172,6 +172,7 @@ const programs = {
     main: 'main',
     'compute-process': 'team/compute-process',
     'check-backend': 'compute/checks/check-backend',
+    'inspect-model': 'compute/checks/inspect-model',
   },
 };
 /** What lies beside the entries of a package, given its bundles. */

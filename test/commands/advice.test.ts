@@ -50,7 +50,9 @@ async function plan(line: string) {
   );
   try {
     const request = await readRequest(await parseCommandLine(words(`${line} --dry-run`)));
-    await dryRun(request, log, (text) => lines.push(text));
+    // No advice here depends on the layers, and building them takes a process.
+    const withoutLayers = async () => ({ layers: {}, manifests: {}, split: {} });
+    await dryRun(request, log, (text) => lines.push(text), withoutLayers);
   } catch (error) {
     if (!(error instanceof LockstepError)) throw error;
     lines.push(`REFUSED ${error.message}`);

@@ -367,6 +367,10 @@ const coveredElsewhere: Record<string, TestReference> = {
     file: 'test/commands/advice.test.ts',
     name: '--dry-run explains the step count',
   },
+  'coordinator inspect --run-dir runs/NAME': {
+    file: 'test/commands/look-at-model.test.ts',
+    name: "shows each weight's norm and gradient",
+  },
   'coordinator --spawn --recipe examples/conv-wgan-gp.ts': ownLayers,
   'coordinator export --format onnx --to digits': ownLayers,
   'coordinator --spawn --recipe pix2pix --data data/restore': {

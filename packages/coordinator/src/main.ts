@@ -41,6 +41,8 @@ async function trainCommand(commandLine: CommandLine, isOneJob = false): Promise
   if (commandLine.dryRun) {
     const { dryRun } = await import('./session/dry-run.ts');
     await dryRun(request, log, console.log);
+    // The program exits at once, and a pipe may not have taken everything yet.
+    await new Promise((resolve) => process.stdout.write('', resolve));
     return 0;
   }
   const stop = stopSignals(log);

@@ -2,7 +2,7 @@
 
 export const commandPurposes = {
   train: 'Train a model. The command can be left out',
-  inspect: 'Show how a data set is read, and some samples',
+  inspect: "Show how a data set is read, some samples, and a run's weights",
   sample: 'Generate images, texts, tables, music, sound or video',
   predict: 'Predict for new rows or images with a trained model',
   evaluate: 'Score a model on held-out data, and what it generates',

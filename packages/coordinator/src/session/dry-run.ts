@@ -1,9 +1,9 @@
 /**
  * `coordinator --dry-run`: plans and checks a run with the functions that `runTraining` calls, and
- * prints the plan instead of training. It has no warning or refusal of its own.
+ * prints the plan and the networks instead of training. It has no warning or refusal of its own.
  */
 import { resolve } from 'node:path';
-import { type Logger, traitsOf } from '@lockstep/shared';
+import { explainUnreported, type Logger, type ModelSummary, traitsOf } from '@lockstep/shared';
 import { announceChanges, describeResume } from '../reporting/announce-start.ts';
 import { checkVacant } from '../planning/advice/refusals.ts';
 import { formatPlan } from '../reporting/plan-table.ts';
@@ -16,30 +16,42 @@ import { withCleanups } from '../machine/cleanups.ts';
 import { readAccess } from './host.ts';
 import type { Placement } from '../planning/place-workers.ts';
 import { placeTraining, type PlannedTraining, planTraining } from '../planning/plan-training.ts';
-import { remarkOnPlan, warnOfPlan } from '../planning/review-plan.ts';
+import { remarkOnPlan, situationOf, warnOfPlan } from '../planning/review-plan.ts';
+import { inspectModel } from '../machine/local-workers/inspect-model.ts';
+import { advise } from '../planning/advice/advise.ts';
+import { findNoisyBatchNorm } from '../planning/advice/batch-normalization.ts';
+import { previewModel, type Summarize } from '../planning/preview-model.ts';
+import { formatNetworks } from '../reporting/layer-table.ts';
 
 export function dryRun(
   request: RunRequest,
   log: Logger,
   print: (text: string) => void,
+  summarize: Summarize = inspectModel,
 ): Promise<void> {
   return withCleanups(async (cleanups) => {
     // Nothing has to be saved, so a signal may simply end the process.
-    const planned = (await planTraining(request, { log, stop: new Promise(() => {}) }, cleanups))!;
+    const first = (await planTraining(request, { log, stop: new Promise(() => {}) }, cleanups))!;
     const {
       commandLine,
       options,
       origin: { resumes },
-    } = planned;
+    } = first;
     // Checks the keys and the token that are given. The default ones would be written.
     await readAccess({ ...options, epsilon: undefined, insecure: true }, log);
-    const stored = withStoredBases(planned);
+    const stored = withStoredBases(first);
     const start = await (resumes === undefined
       ? planNewStart(stored, log)
       : planResumedStart(resumes, stored, log));
     if (resumes === undefined && options.runDir !== undefined)
-      await checkVacant(resolve(options.runDir), commandLine, planned);
-    checkSecret(planned, options, start.checkpoint?.cursor.step ?? 0);
+      await checkVacant(resolve(options.runDir), commandLine, first);
+    checkSecret(first, options, start.checkpoint?.cursor.step ?? 0);
+    const { planned, summary } = await previewModel(
+      first,
+      start.checkpoint,
+      { summarize, log },
+      cleanups,
+    );
     const placement = await placeTraining(planned, start, log, cleanups);
     const workers = {
       ...explainWorkers(planned, placement),
@@ -48,11 +60,26 @@ export function dryRun(
     print(
       formatPlan({ ...planned.plan.values, ...explainPrecision(planned, placement), ...workers }),
     );
+    if (summary !== undefined)
+      print(`\n${formatNetworks(planned.recipe, summary.layers, options.logLevel === 'debug')}`);
     if (resumes !== undefined) print(`\n${describeResume(start, resumes)}`);
     announceChanges(start.steering, log);
     warnOfPlan(planned, placement, log);
+    if (summary !== undefined) warnOfModel(summary, planned, placement, log);
     remarkOnPlan(planned, placement, log);
   });
+}
+
+/** The warnings that a real run gives once a worker has built the networks. */
+function warnOfModel(
+  { manifests, split }: ModelSummary,
+  planned: PlannedTraining,
+  placement: Placement,
+  log: Logger,
+): void {
+  if (split.unreported !== undefined) log.warn(explainUnreported(split.unreported));
+  const finding = findNoisyBatchNorm(manifests, planned.plan.run);
+  if (finding !== undefined) log.warn(advise(finding, situationOf(planned, placement)));
 }
 
 /** A dry run downloads no bases, so it takes them to be those of the stored run. */

@@ -1,11 +1,13 @@
 /**
  * `coordinator inspect`: shows the plan of a run, stored or not yet begun, and some samples as the
- * model would get them.
+ * model would get them. For a stored run, it adds the weights of a checkpoint.
  */
+import { join } from 'node:path';
 import { encodeDrawings, encodePlayable, type RecipeMedia, withOutput } from '@lockstep/outputs';
 import {
   checkOptionValues,
   dataInputs,
+  exists,
   filePath,
   listClasses,
   LockstepError,
@@ -28,7 +30,7 @@ import {
   tokenizerOf,
 } from '@lockstep/data/core';
 import { mediumOf } from '@lockstep/data/media';
-import { optionTable } from '../../options/option-table.ts';
+import { type Options, optionTable } from '../../options/option-table.ts';
 import { resolveOptions } from '../../options/resolve-options.ts';
 import { kindOfThisMachine } from '../../planning/expected-devices.ts';
 import { describeClass } from '../../planning/class-sizes.ts';
@@ -38,11 +40,15 @@ import { type RunMetadata, readRunMetadata } from '../../planning/run-metadata.t
 import { findOrigin } from '../../planning/origin.ts';
 import { resolveInitFrom } from '../../planning/initial-weights/source.ts';
 import { planModel } from '../../planning/plan-run.ts';
-import type { ConfiguredModel } from '../../planning/plan.ts';
+import type { ConfiguredModel, PlanContext } from '../../planning/plan.ts';
 import { inheritOptions } from '../../planning/fine-tuning/earlier-run.ts';
+import { readChosenCheckpoint } from '../../storage/run/chosen-checkpoint.ts';
+import { trainedRunTable } from '../trained/trained-run.ts';
+import { printWeights } from './weights.ts';
 import { gridOf, mediaOf, readSamples, sampleLines, type Samples } from './samples.ts';
 
 const ownTable = {
+  step: trainedRunTable.step,
   count: { default: 8, describe: 'Number of samples to show', check: whole(0, 1024) },
   out: {
     describe:
@@ -81,7 +87,10 @@ const inspectTable = {
     typeof optionTable,
     (typeof shared)[number]
   >),
-  runDir: { describe: 'Show the data as this run reads it', check: filePath },
+  runDir: {
+    describe: "Show the data as this run reads it, and its weights' norms and gradients",
+    check: filePath,
+  },
   ...ownTable,
 } as const satisfies OptionTable;
 
@@ -93,7 +102,10 @@ const usage = {
       'coordinator inspect --data archive.zip --out samples.png',
       'files, splits, classes and captions, and a grid of some samples',
     ],
-    ['coordinator inspect --run-dir runs/mine', 'the data of a run'],
+    [
+      'coordinator inspect --run-dir runs/mine',
+      "the data of a run, and its weights' norms and gradients",
+    ],
   ],
 } as const;
 
@@ -103,31 +115,44 @@ const mostDetails = 1000;
 /** Control characters in names and texts would steer the terminal. */
 const print = (line = ''): void => void process.stdout.write(`${printable(line)}\n`);
 
+const log = plainLogger(print);
+
 export async function inspect(argv: readonly string[]): Promise<number> {
   const {
     count: typedCount,
     out: typedOut,
+    step: typedStep,
     ...typed
   } = await parseCommandLine(argv, inspectTable, usage);
-  const { count = ownTable.count.default, out } = checkOptionValues(ownTable, {
+  const {
+    count = ownTable.count.default,
+    out,
+    step,
+  } = checkOptionValues(ownTable, {
+    step: typedStep,
     count: typedCount,
     out: typedOut,
   });
+  if (step !== undefined && typed.runDir === undefined)
+    throw new LockstepError('usage', '--step names a checkpoint of a run: add --run-dir.');
+  if (typeof typed.runDir === 'string') await refuseScript(typed.runDir);
   const commandLine = {
     typed,
     resume: typed.runDir !== undefined,
     step: undefined,
     config: undefined,
   };
-  const origin = await findOrigin(commandLine);
+  // A run's weights can be shown without its data, unless a flag asks for that.
+  const needsData = !commandLine.resume || (typed.data ?? out) !== undefined;
+  const origin = await findOrigin(commandLine, needsData ? ['recipe', 'data'] : ['recipe'], true);
   if (commandLine.resume && origin.resumes === undefined)
     throw new LockstepError(
       'usage',
       `${String(typed.runDir)} holds no run: give the directory of one with --run-dir, or give --data.`,
     );
   const about = origin.base && readRunMetadata(origin.base.file);
-  const log = plainLogger(print);
   const resolved = resolveOptions(commandLine, origin.base);
+  if (origin.choice !== undefined) log.info(origin.choice);
   for (const warning of origin.warnings ?? []) log.warn(warning);
   const source = await resolveInitFrom(resolved, origin.base, log);
   const options =
@@ -135,6 +160,48 @@ export async function inspect(argv: readonly string[]): Promise<number> {
       ? await inheritOptions(resolved, source, log, origin.base?.file.about !== undefined)
       : resolved;
   const context = { devices: await kindOfThisMachine(), stored: about, source, log };
+  const mayLackData = !needsData && origin.base?.isUntrained === false;
+  let hasData = true;
+  try {
+    await printData(options, context, count, out);
+  } catch (error) {
+    if (!mayLackData || !(error instanceof LockstepError) || error.code !== 'data-invalid')
+      throw error;
+    print(`Warning: The run's data cannot be read. ${error.message}`);
+    hasData = false;
+  }
+  if (origin.resumes !== undefined) {
+    print();
+    const wish = { step: step ?? 'best', flagsFor: (other: number) => `--step ${other}` } as const;
+    const stored = await readChosenCheckpoint(origin.resumes, wish, log);
+    if (stored === undefined) print('The run has no checkpoint, so there are no weights to show.');
+    else await printWeights(stored, options, hasData ? context : undefined, log);
+  }
+  // The program exits at once, and a pipe may not have taken everything yet.
+  await new Promise((resolve) => process.stdout.write('', resolve));
+  return 0;
+}
+
+/** Throws `usage` for the directory of a script, and for that of a start of its workers. */
+async function refuseScript(path: string): Promise<void> {
+  const directory = path.replace(/workers-\d+[\\/]run[\\/]?$/, '');
+  if (
+    (await exists(join(directory, 'fit.json'))) &&
+    !(await exists(join(directory, 'config.json')))
+  )
+    throw new LockstepError(
+      'usage',
+      `${directory} has the saved state of a script, without its samples or the names of its weights. Look at the model in the script, with model.summary() and model.weights.`,
+    );
+}
+
+async function printData(
+  options: Options,
+  context: PlanContext,
+  count: number,
+  out: string | undefined,
+): Promise<void> {
+  const { stored: about } = context;
   const { model, located } = await planModel(options, context);
   const { request, tokenizer } = located;
   const dataset = await loadDataset(request, { logLine: log.info });
@@ -169,9 +236,6 @@ export async function inspect(argv: readonly string[]): Promise<number> {
   } finally {
     dataset.close();
   }
-  // The program exits at once, and a pipe may not have taken everything yet.
-  await new Promise((resolve) => process.stdout.write('', resolve));
-  return 0;
 }
 
 async function writeSamples(

@@ -2,6 +2,7 @@
 import { commandFor, formatBytes, shellWord } from '@lockstep/shared';
 import { describeChanges } from '../../options/changes.ts';
 import { formatDuration } from '../../reporting/format-duration.ts';
+import { alignColumns } from '../../reporting/columns.ts';
 import type { RunStatus } from './read-status.ts';
 
 export function formatStatus(status: RunStatus, nowMs: number): string {
@@ -54,15 +55,7 @@ function listCheckpoints({ checkpoints }: RunStatus, nowMs: number): string {
     describeAge(time, nowMs),
     isInPlace ? (keptAs ?? '') : 'complete, but not yet renamed',
   ]);
-  const widthOf = (column: number): number => Math.max(...rows.map((row) => row[column]!.length));
-  return rows
-    .map((row) =>
-      row
-        .map((cell, column) => cell.padEnd(widthOf(column)))
-        .join('  ')
-        .trimEnd(),
-    )
-    .join('\n');
+  return alignColumns(rows).join('\n');
 }
 
 const describeAge = (time: string, nowMs: number): string =>

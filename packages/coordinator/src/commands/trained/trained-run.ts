@@ -56,7 +56,7 @@ export interface TrainedRunRequest extends ValuesOf<typeof trainedRunTable> {
   readonly ignoresData?: boolean;
 }
 
-const withoutEvaluations = {
+export const withoutEvaluations = {
   evaluateEvery: undefined,
   qualityImages: undefined,
   keepBest: undefined,

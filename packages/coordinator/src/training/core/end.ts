@@ -97,17 +97,25 @@ export function finishToRenewKey(state: State, { fingerprint }: { fingerprint: s
   pause(state, { reason, renewKeyFor: fingerprint });
 }
 
+/** What a run does about a worker's findings. Undefined if it keeps its shards. */
+export function reactionToSplit(
+  onSplit: State['plan']['onSplit'] = {},
+  { obstacle, isDisproved, normalizes }: Split,
+): 'replan' | 'refuse' | undefined {
+  return (
+    (obstacle === undefined ? undefined : onSplit.unproved) ??
+    (isDisproved && onSplit.disproved) ??
+    (normalizes ? onSplit.normalizes : onSplit.lacksNormalization)
+  );
+}
+
 /**
  * Ends a run that has not trained yet, if a worker has found that its model needs other
  * shards. Returns whether it has.
  */
 export function finishIfMissplit(state: State, split: Split = {}): boolean {
-  const { onSplit = {}, run } = state.plan;
-  const { obstacle, isDisproved, normalizes } = split;
-  const reaction =
-    (obstacle === undefined ? undefined : onSplit.unproved) ??
-    (isDisproved && onSplit.disproved) ??
-    (normalizes ? onSplit.normalizes : onSplit.lacksNormalization);
+  const { onSplit, run } = state.plan;
+  const reaction = reactionToSplit(onSplit, split);
   if (reaction === undefined || state.fingerprint !== undefined) return false;
   if (reaction === 'replan')
     pause(state, {
@@ -115,7 +123,7 @@ export function finishIfMissplit(state: State, split: Split = {}): boolean {
       reshardFor: split,
     });
   else {
-    const refusal = toReason(explainUnproved(obstacle!, run.shardCount, consentInRecipe));
+    const refusal = toReason(explainUnproved(split.obstacle!, run.shardCount, consentInRecipe));
     finish(state, { outcome: 'failed', code: 'recipe-invalid', ...refusal });
   }
   return true;

@@ -35,6 +35,9 @@ export interface Proof {
   readonly normalizes: boolean;
 }
 
+/** How the obstacle of a function begins that has thrown while it was traced. */
+export const untraceable = 'it cannot be traced';
+
 /** Enough frames of a stack trace to get from a kernel to the recipe. */
 const stackDepth = 100;
 
@@ -81,7 +84,7 @@ export function proveSplit(
     traces = counts.map((count) => trace({ count }));
   } catch (error) {
     const message = error instanceof Error ? error.message : String(error);
-    const reason = `it cannot be traced${sourceLineOf(recipe, error)}: ${message.replace(/\.$/, '')}`;
+    const reason = `${untraceable}${sourceLineOf(recipe, error)}: ${message.replace(/\.$/, '')}`;
     return { obstacles: { loss: reason }, causes: { loss: 'untraceable' }, normalizes: false };
   }
   const { obstacles, normalizes } = proveMeans(traces as [Trace, ...Trace[]]);
