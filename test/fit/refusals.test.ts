@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import type { LayersModel, Tensor } from '@tensorflow/tfjs';
 import { fit, type FitArgs, fitDataset } from '@lockstep/coordinator';
-import { dense, lockstep, normal, quiet, tf, weightsOf } from './models.ts';
+import { dense, ids, lockstep, normal, quiet, tf, weightsOf } from './models.ts';
 
 const x = normal([16, 3], 1);
 const y = normal([16, 1], 2);
@@ -133,6 +133,24 @@ describe('errors of fit', () => {
       await assert.rejects(fit(model, x, y, { ...quiet, lockstep, ...args }), { message });
       assert.deepEqual(weightsOf(model), before);
     });
+
+  test('names the sample of x that is not finite', async () => {
+    const flawed = tf.tensor(Float32Array.from(x.dataSync()).fill(Infinity, 33, 34), [16, 3]);
+    await assert.rejects(fit(dense(sgd), flawed, y, { verbose: 0, batchSize: 4, lockstep }), {
+      code: 'diverged',
+      message: /input 'x0' holds Infinity for sample 11 of the training data .* Dense layer reads\. Correct the data[^:]*$/,
+    });
+  });
+
+  test('rejects a label beyond the classes', async () => {
+    const model = dense(sgd);
+    model.add(tf.layers.dense({ units: 3, activation: 'softmax' }));
+    model.compile({ optimizer: sgd(), loss: 'sparseCategoricalCrossentropy' });
+    const labels = tf.add(ids([16, 1], 3, 1), 1);
+    await assert.rejects(fit(model, x, labels, { ...quiet, lockstep }), {
+      message: /oneHot has got the index 3 .* only 0 to 2/,
+    });
+  });
 
   test('rejects a value that a dataset changes while it is read ahead', async () => {
     let factor = 1;

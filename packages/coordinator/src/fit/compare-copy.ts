@@ -4,7 +4,7 @@
  * plays no part. A model without code of the script is not traced, unless the script has changed
  * TensorFlow.js itself.
  */
-import { copyModel, type Weight, weightsInOrder } from '@lockstep/models/core';
+import { copyModel, type Weight, weightsInOrder, wrapMethod } from '@lockstep/models/core';
 import {
   elementCount,
   type LayersModel,
@@ -33,7 +33,7 @@ import { warnOnce } from './notices.ts';
 import { refuseChangingState } from './own-state.ts';
 import { type Field, tensorsOf, withoutClassWeights } from './rows.ts';
 import { refuse } from './script-tf.ts';
-import { type Terms, type Trace, traceLoss, wrapMethod } from './trace-loss.ts';
+import { type Terms, type Trace, traceLoss } from './trace-loss.ts';
 
 /** The script's side of a comparison. */
 interface Original {

@@ -2,11 +2,10 @@
  * Metrics that are no means over samples, such as an RMSE or R². Workers train the model without
  * its metrics and return its outputs, and the script computes them for the whole batch.
  */
-import { unpackOutputs } from '@lockstep/models/core';
+import { unpackOutputs, wrapMethod } from '@lockstep/models/core';
 import { elementCount, type LayersModel, type Tensor, type Tf } from '@lockstep/shared';
 import { isLibraryCode } from './library-code.ts';
 import { type Rows, tensorsOf } from './rows.ts';
-import { wrapMethod } from './trace-loss.ts';
 
 /** The most outputs of a batch that workers return: they travel as a list in a message. */
 const mostOutputs = 2 ** 18;

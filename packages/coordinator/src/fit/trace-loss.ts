@@ -10,6 +10,7 @@
  */
 import { createHash } from 'node:crypto';
 import type { Layer, Weight } from '@lockstep/models/core';
+import { type Method, wrapMethod } from '@lockstep/models/core';
 import { type LayersModel, LockstepError, type Tensor, type Tf } from '@lockstep/shared';
 import { isLibraryCode } from './library-code.ts';
 import { withFixedNoise } from './probes.ts';
@@ -33,26 +34,12 @@ export interface Trace {
   readonly results: readonly number[];
 }
 
-type Method = (this: unknown, ...parameters: never[]) => unknown;
 type Inputs = Readonly<Record<string, Tensor | undefined>>;
 
 interface CustomCall {
   readonly inputs: Inputs;
   readonly forwardFunc?: (backend: unknown, save: (tensors: Tensor[]) => void) => Tensor;
   readonly backwardsFunc: (dy: Tensor, saved: Tensor[]) => Record<string, () => Tensor>;
-}
-
-/** Replaces a method by one that gets the former. Returns the function that undoes this. */
-export function wrapMethod(
-  holder: object,
-  key: string,
-  wrap: (former: Method) => Method,
-): () => void {
-  const own = Object.getOwnPropertyDescriptor(holder, key);
-  const value = wrap(Reflect.get(holder, key) as Method);
-  Object.defineProperty(holder, key, { value, configurable: true, writable: true });
-  return () =>
-    void (own ? Object.defineProperty(holder, key, own) : Reflect.deleteProperty(holder, key));
 }
 
 /** JSON would not tell one infinity from the other. */

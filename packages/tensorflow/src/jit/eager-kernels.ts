@@ -19,7 +19,7 @@ import {
   interceptKernels,
   type KernelArguments,
   listInputs,
-} from './intercept-kernels.ts';
+} from '../recording/intercept-kernels.ts';
 import { createKernelTranslator, type TranslateKernel } from './kernels/index.ts';
 import type { Typed } from './kernels/rule.ts';
 import { type Bound, type Executable, loadPlan } from './runtime/executable.ts';

@@ -16,7 +16,7 @@ import {
   interceptKernels,
   type KernelArguments,
   listInputs,
-} from './intercept-kernels.ts';
+} from '../recording/intercept-kernels.ts';
 import type { TranslateKernel } from './kernels/index.ts';
 import { callKernel, type Description, type KernelCall } from './uncovered.ts';
 import { createUniforms } from './uniform.ts';

@@ -5,7 +5,7 @@
 import { elementCount, type Tensor, type Tf } from '@lockstep/shared';
 import type { TensorInfo } from '@tensorflow/tfjs';
 import type { Heap } from './heap.ts';
-import type { KernelArguments } from './intercept-kernels.ts';
+import type { KernelArguments } from '../recording/intercept-kernels.ts';
 
 /** A smaller constant is made and copied in less time than it takes to tell it from others. */
 const smallestUniform = 4096;

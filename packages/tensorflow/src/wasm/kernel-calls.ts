@@ -6,6 +6,7 @@ import type { Tf } from '@lockstep/shared';
 import type { KernelFunc, TensorInfo } from '@tensorflow/tfjs';
 import type { BackendWasm } from '@tensorflow/tfjs-backend-wasm';
 import type { Recorder } from '../recording/compile.ts';
+import { interceptKernels } from '../recording/intercept-kernels.ts';
 import type { Session } from '../recording/session.ts';
 import type { Recording, Use } from '../recording/recording.ts';
 
@@ -30,30 +31,15 @@ function recordWasmKernels(
   tf: Tf,
   ran: Parameters<Recorder<KernelCall>['watch']>[0],
 ): ReturnType<Recorder<KernelCall>['watch']> {
-  const kernels = tf
-    .getKernelsForBackend('wasm')
-    .map((kernel) => ({ kernel, run: kernel.kernelFunc }));
-  let isRunning = false;
-  for (const { kernel, run } of kernels) {
-    kernel.kernelFunc = (parameters) => {
-      // A kernel that another one calls is part of that one.
-      if (isRunning) return run(parameters);
-      isRunning = true;
-      try {
-        const result = run(parameters);
-        const { inputs, attrs: attributes } = parameters;
-        const names = Array.isArray(inputs) ? undefined : Object.keys(inputs);
-        ran(kernel.kernelName, { run, names, attributes }, Object.values(inputs), [result].flat());
-        return result;
-      } finally {
-        isRunning = false;
-      }
-    };
-  }
-  return {
-    isRunning: () => isRunning,
-    stop: () => kernels.forEach(({ kernel, run }) => (kernel.kernelFunc = run)),
-  };
+  const { isRunning, restore } = interceptKernels(tf, 'wasm', (kernel, parameters) => {
+    const { kernelName, kernelFunc: run } = kernel;
+    const result = run(parameters);
+    const { inputs, attrs: attributes } = parameters;
+    const names = Array.isArray(inputs) ? undefined : Object.keys(inputs);
+    ran(kernelName, { run, names, attributes }, Object.values(inputs), [result].flat());
+    return result;
+  });
+  return { isRunning, stop: restore };
 }
 
 /**

@@ -22,7 +22,7 @@ const hugeWeight = 1e4;
 const largeInput = 1e3;
 const sampledWeights = 4096;
 
-/** The root mean square of the largest network by that measure, estimated from some of its weights. */
+/** The root mean square of a network's weights, estimated from some: the largest of all networks. */
 export function sizeOfWeights(model: Model): number {
   const sizes = [...model.values()].map(({ weights }) => {
     const stride = Math.ceil(weights.length / sampledWeights);
@@ -52,7 +52,8 @@ export function explainNonfinite(evidence: Evidence): string {
   const { replay, ids } = evidence;
   const cause = replay?.cause;
   const finding = cause === undefined ? describeNoCause(replay) : describeCause(cause, ids);
-  return [finding, ...advise(evidence)].join(' ');
+  const advice = advise(evidence);
+  return `${finding} ${advice.join(' ') || 'Check the loss, and the values that reach it.'}`;
 }
 
 function describeNoCause(replay: Replay | undefined): string {

@@ -13,7 +13,6 @@ import type {
   StageOptions,
 } from '@lockstep/tensorflow';
 import type { ForwardPass } from '../../networks/pass.ts';
-import { type KernelCall, watchKernels } from '../privacy/watch-kernels.ts';
 import { eagerPhase } from './differentiate.ts';
 import { finishPass } from './finish-pass.ts';
 import { holdGradient, type HostSum, isLazy, toFlat } from './lazy-sum.ts';
@@ -33,6 +32,7 @@ import {
   whereIs,
 } from './recipe-functions.ts';
 import { countNothing, type MeansOf } from './shard-means.ts';
+import { watchOneHots } from './watch-one-hots.ts';
 import { withoutComputing } from './without-computing.ts';
 import { type Stats, statsOf, type Offer, readAll, weighed } from '../inputs/tensors.ts';
 
@@ -170,7 +170,7 @@ function createPhaseCache(
 ) {
   const { tf, recipe, networks } = model;
   const drawsNoise = Object.values(networks).some((network) => network.drawsNoise);
-  const withOneHot = new Set<Phase>();
+  const oneHotInputs = new Map(recipe.phases.map((phase) => [phase, new Set<string>()]));
 
   const compile = (phase: Phase, count: number, first: PhaseInputs) => {
     const where = whereIs(recipe, 'phase', phase);
@@ -180,7 +180,7 @@ function createPhaseCache(
       });
     const noise = drawsNoise ? withoutComputing(backend, networks, first, noiseFor) : [];
     const eager = eagerPhase(model, phase, count, batchSize, backend.readInto !== undefined);
-    const compiled = backend.compile(noticingOneHot(model, eager, () => withOneHot.add(phase)));
+    const compiled = backend.compile(notingOneHots(model, eager, oneHotInputs.get(phase)!));
     const withZeroNoise = (): PhaseInputs['inputs'] => ({
       ...first.inputs,
       ...Object.fromEntries(
@@ -235,8 +235,8 @@ function createPhaseCache(
     /** Returns a phase that has been compiled already. Unlike `compiledFor`, it needs no tensors. */
     findCompiled: (phase: number, count: number): ReturnType<typeof compile> | undefined =>
       phases.get(`${phase}/${count}`),
-    /** Known once the phase has been computed, as it is for the fingerprint. */
-    callsOneHot: (phase: number): boolean => withOneHot.has(recipe.phases[phase]!),
+    /** The inputs that reach `oneHot`. Known once the phase has been computed, as it is for the fingerprint. */
+    oneHotInputs: (phase: number): ReadonlySet<string> => oneHotInputs.get(recipe.phases[phase]!)!,
     /** A sentence for each phase that has turned out to be far slower than it could be. */
     remarks: (): string[] => [
       ...new Set([...phases.values()].flatMap(({ remark }) => remark() ?? [])),
@@ -245,20 +245,14 @@ function createPhaseCache(
   };
 }
 
-/** Has the first call of a phase of a user's recipe tell whether it calls `oneHot`. */
-function noticingOneHot(
-  { tf, recipe }: Model,
-  eager: PhaseFunction,
-  notice: () => void,
-): PhaseFunction {
+/** Has the first call of a phase of a user's recipe add the inputs that reach `oneHot` to `found`. */
+function notingOneHots({ tf, recipe }: Model, eager: PhaseFunction, found: Set<string>): PhaseFunction {
   let isKnown = recipe.isPure === true;
-  const ran = ({ name }: KernelCall): void => {
-    if (name === 'OneHot') notice();
-  };
+  const note = (_: unknown, names: readonly string[]): void => names.forEach((name) => found.add(name));
   return (given) => {
     if (isKnown) return eager(given);
     isKnown = true;
-    return watchKernels(tf, { ran }, () => eager(given));
+    return watchOneHots(tf, given, note, () => eager(given));
   };
 }
 

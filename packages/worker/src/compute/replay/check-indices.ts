@@ -3,13 +3,14 @@
  * for which the gradient of a cross-entropy is wrong.
  */
 import { createInputTensors } from '@lockstep/models/core';
-import { locateRound, LockstepError, type Tensor } from '@lockstep/shared';
+import { locateRound, LockstepError, type Phase, type Tensor } from '@lockstep/shared';
 import type { PhaseInputs } from '@lockstep/tensorflow';
 import { plainPass } from '../../networks/pass.ts';
 import type { ComputeContext } from '../compute-context.ts';
 import { createDataRows } from '../inputs/rows.ts';
-import { type KernelCall, watchKernels } from '../privacy/watch-kernels.ts';
+import type { KernelCall } from '../privacy/watch-kernels.ts';
 import { applyAll, callLoss, whereIs } from '../recipe/recipe-functions.ts';
+import { watchOneHots } from '../recipe/watch-one-hots.ts';
 import { withoutComputing } from '../recipe/without-computing.ts';
 import type { Round } from '../round/round-device.ts';
 import { placeOf } from './find-cause.ts';
@@ -24,18 +25,19 @@ interface OneHot {
 /** Whether a round is checked. Whether a private run stops must not depend on its samples. */
 export function checksIndices({ recipe, run, runner }: ComputeContext, round: Round): boolean {
   return (
-    runner.callsOneHot(round.phase) &&
+    runner.oneHotInputs(round.phase).size > 0 &&
     run.privacy === undefined &&
     locateRound(recipe.phases, round.round).step === 0
   );
 }
 
-/** Throws `recipe-invalid`. On `jit` it computes only what does not depend on trained weights. */
+/** Throws `recipe-invalid`. On `jit` it computes only what depends on no more than the labels. */
 export async function checkIndices(context: ComputeContext, round: Round): Promise<void> {
-  const { backend, recipe, networks, held } = context;
+  const { backend, recipe, networks, runner, held } = context;
   const { tf } = backend;
   const phase = recipe.phases[round.phase]!;
   const weights = held.tensors();
+  const needed = runner.oneHotInputs(round.phase);
   const calls: OneHot[] = [];
   try {
     for (const shard of round.shards) {
@@ -43,8 +45,9 @@ export async function checkIndices(context: ComputeContext, round: Round): Promi
       const rows = { ...declared, ...createDataRows()(round.fieldsOf(shard)) };
       tf.tidy(() => {
         const inputs = createInputTensors(tf, recipe)(rows, round.sizes[shard]!);
-        withoutComputing(backend, networks, { weights, inputs: {} }, (given) =>
-          collectOneHots(context, round.phase, { ...given, inputs }, calls),
+        const others = Object.entries(inputs).filter(([name]) => !needed.has(name));
+        withoutComputing(backend, networks, { weights, inputs: Object.fromEntries(others) }, (given) =>
+          collectOneHots(context, phase, { ...given, inputs: { ...inputs, ...given.inputs } }, calls),
         );
       });
     }
@@ -64,28 +67,22 @@ export async function checkIndices(context: ComputeContext, round: Round): Promi
   }
 }
 
-/** Calls a loss, and adds to `calls` those of `oneHot` whose indices do not depend on weights. */
+/** Calls a loss, and adds its calls of `oneHot` to `calls`. */
 function collectOneHots(
   { backend: { tf }, recipe, networks }: ComputeContext,
-  phase: number,
-  { weights, inputs }: PhaseInputs,
+  phase: Phase,
+  given: PhaseInputs,
   calls: OneHot[],
 ): void {
-  const learned = new WeakSet(Object.values(weights).flatMap((all) => all.map((x) => x.dataId)));
-  function ran({ name, inputs: given, attributes, outputs }: KernelCall): void {
-    if (Object.values(given).some(({ dataId }) => learned.has(dataId)))
-      for (const { dataId } of outputs) learned.add(dataId);
-    else if (name === 'OneHot') {
-      const indices = tf.keep(given['indices']!.clone());
-      calls.push({ site: findSite(tf, name), indices, depth: attributes['depth'] as number });
-    }
+  function collect({ name, inputs, attributes }: KernelCall): void {
+    const indices = tf.keep(inputs['indices']!.clone());
+    calls.push({ site: findSite(tf, name), indices, depth: attributes['depth'] as number });
   }
   const noise = (_: unknown, shape: readonly number[]): Tensor => tf.mul(tf.ones([...shape]), 0.5);
-  const applied = (): ReturnType<typeof applyAll> =>
-    applyAll(networks, weights, { ...plainPass, noise });
-  watchKernels(tf, { ran }, () =>
-    tf.tidy(
-      () => void callLoss({ tf, recipe, networks }, recipe.phases[phase]!, applied(), inputs),
-    ),
+  watchOneHots(tf, given, collect, () =>
+    tf.tidy(() => {
+      const applied = applyAll(networks, given.weights, { ...plainPass, noise });
+      callLoss({ tf, recipe, networks }, phase, applied, given.inputs);
+    }),
   );
 }

@@ -136,18 +136,20 @@ export function createRecording(tf: Tf, count: number, checkTime: () => void) {
 
 export type Recording = ReturnType<typeof createRecording>;
 
-/** Whether the first axis of a kernel's output is that of an input which has `count` samples. */
+/** Whether a kernel's output begins with the same axis as an input which has `count` samples. */
 function keepsSamples(
   { name, inputs, attributes }: KernelCall,
   input: Tensor,
   output: Tensor,
   count: number,
 ): boolean {
-  const [rows] = input.shape;
-  if (rows === undefined || rows % count !== 0 || output.shape[0] !== rows) return false;
-  if (name === 'Transpose') return (attributes['perm'] as number[] | undefined)?.[0] === 0;
-  if (name.endsWith('MatMul')) return input === inputs['a'] && attributes['transposeA'] !== true;
-  return !['axis', 'reductionIndices'].some(
-    (key) => name !== 'GatherV2' && [attributes[key]].flat().includes(0),
-  );
+  if (count === 1) return true;
+  // A product of matrices gets an axis of 1 in front.
+  const [axis, outputAxis] = [input, output].map(({ shape }) => shape.findIndex((size) => size > 1));
+  const rows = input.shape[axis!];
+  if (rows === undefined || rows % count !== 0 || output.shape[outputAxis!] !== rows) return false;
+  if (name === 'Transpose') return (attributes['perm'] as number[])[outputAxis!] === axis;
+  if (name.endsWith('MatMul'))
+    return axis! < input.rank - 2 || (input === inputs['a'] && attributes['transposeA'] !== true);
+  return name === 'GatherV2' || ![attributes['axis']].flat().includes(axis);
 }

@@ -99,6 +99,11 @@ describe('a replay', () => {
     );
   });
 
+  test('follows the samples through the layers', async () => {
+    const numbers = oneToTen.with(8, -1e30);
+    assert.equal(await causeOf((y) => tf.square(y), numbers), 'square Infinity 8');
+  });
+
   test('names the input that is not finite, and the layer that reads it', async () => {
     const { cause } = await replayOf((output) => output, oneToTen.with(4, NaN));
     assert.deepEqual(
