@@ -138,7 +138,8 @@ describe('errors of fit', () => {
     const flawed = tf.tensor(Float32Array.from(x.dataSync()).fill(Infinity, 33, 34), [16, 3]);
     await assert.rejects(fit(dense(sgd), flawed, y, { verbose: 0, batchSize: 4, lockstep }), {
       code: 'diverged',
-      message: /input 'x0' holds Infinity for sample 11 of the training data .* Dense layer reads\. Correct the data[^:]*$/,
+      message:
+        /input 'x0' holds Infinity for sample 11 of the training data .* Dense layer reads\. Correct the data[^:]*$/,
     });
   });
 

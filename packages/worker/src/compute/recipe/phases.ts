@@ -245,14 +245,19 @@ function createPhaseCache(
   };
 }
 
-/** Has the first call of a phase of a user's recipe add the inputs that reach `oneHot` to `found`. */
-function notingOneHots({ tf, recipe }: Model, eager: PhaseFunction, found: Set<string>): PhaseFunction {
-  let isKnown = recipe.isPure === true;
-  const note = (_: unknown, names: readonly string[]): void => names.forEach((name) => found.add(name));
+/** Has the first call of a phase add the inputs that reach `oneHot` to `found`. */
+function notingOneHots(
+  model: Model,
+  eager: PhaseFunction,
+  found: Set<string>,
+): PhaseFunction {
+  let isKnown = false;
+  const note = (_: unknown, names: readonly string[]): void =>
+    names.forEach((name) => found.add(name));
   return (given) => {
     if (isKnown) return eager(given);
     isKnown = true;
-    return watchOneHots(tf, given, note, () => eager(given));
+    return watchOneHots(model, given, note, () => eager(given));
   };
 }
 

@@ -46,8 +46,17 @@ export async function checkIndices(context: ComputeContext, round: Round): Promi
       tf.tidy(() => {
         const inputs = createInputTensors(tf, recipe)(rows, round.sizes[shard]!);
         const others = Object.entries(inputs).filter(([name]) => !needed.has(name));
-        withoutComputing(backend, networks, { weights, inputs: Object.fromEntries(others) }, (given) =>
-          collectOneHots(context, phase, { ...given, inputs: { ...inputs, ...given.inputs } }, calls),
+        withoutComputing(
+          backend,
+          networks,
+          { weights, inputs: Object.fromEntries(others) },
+          (given) =>
+            collectOneHots(
+              context,
+              phase,
+              { ...given, inputs: { ...inputs, ...given.inputs } },
+              calls,
+            ),
         );
       });
     }
@@ -79,7 +88,7 @@ function collectOneHots(
     calls.push({ site: findSite(tf, name), indices, depth: attributes['depth'] as number });
   }
   const noise = (_: unknown, shape: readonly number[]): Tensor => tf.mul(tf.ones([...shape]), 0.5);
-  watchOneHots(tf, given, collect, () =>
+  watchOneHots({ tf, recipe }, given, collect, () =>
     tf.tidy(() => {
       const applied = applyAll(networks, given.weights, { ...plainPass, noise });
       callLoss({ tf, recipe, networks }, phase, applied, given.inputs);

@@ -145,7 +145,9 @@ function keepsSamples(
 ): boolean {
   if (count === 1) return true;
   // A product of matrices gets an axis of 1 in front.
-  const [axis, outputAxis] = [input, output].map(({ shape }) => shape.findIndex((size) => size > 1));
+  const [axis, outputAxis] = [input, output].map(({ shape }) =>
+    shape.findIndex((size) => size > 1),
+  );
   const rows = input.shape[axis!];
   if (rows === undefined || rows % count !== 0 || output.shape[outputAxis!] !== rows) return false;
   if (name === 'Transpose') return (attributes['perm'] as number[])[outputAxis!] === axis;

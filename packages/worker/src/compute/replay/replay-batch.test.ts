@@ -127,7 +127,7 @@ describe('a replay', () => {
 describe('the first batch', () => {
   async function train(numbers: number[], round = 0): Promise<unknown> {
     const recipe = recipeWith((y, x) => tf.mul(y, tf.oneHot(tf.cast(x.flatten(), 'int32'), 2)));
-    const compute = await ready({ recipe });
+    const compute = await ready({ recipe: { ...recipe, isFromScript: true } });
     await compute.fingerprint();
     return compute.gradient({ ...jobOf(numbers, round), shards: [0, 1, 2, 3] });
   }
@@ -137,7 +137,7 @@ describe('the first batch', () => {
     await train(labels);
     await assert.rejects(train(labels.with(9, 2)), {
       code: 'recipe-invalid',
-      message: /oneHot has got the index 2 in the first batch, .* only 0 to 1\. .* the index -1\.$/,
+      message: /^The model: oneHot has got the index 2 in the first batch, .* only 0 to 1\. .* the index -1\.$/,
     });
   });
 });
