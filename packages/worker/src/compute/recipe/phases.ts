@@ -246,11 +246,7 @@ function createPhaseCache(
 }
 
 /** Has the first call of a phase add the inputs that reach `oneHot` to `found`. */
-function notingOneHots(
-  model: Model,
-  eager: PhaseFunction,
-  found: Set<string>,
-): PhaseFunction {
+function notingOneHots(model: Model, eager: PhaseFunction, found: Set<string>): PhaseFunction {
   let isKnown = false;
   const note = (_: unknown, names: readonly string[]): void =>
     names.forEach((name) => found.add(name));

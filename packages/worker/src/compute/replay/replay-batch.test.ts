@@ -137,7 +137,8 @@ describe('the first batch', () => {
     await train(labels);
     await assert.rejects(train(labels.with(9, 2)), {
       code: 'recipe-invalid',
-      message: /^The model: oneHot has got the index 2 in the first batch, .* only 0 to 1\. .* the index -1\.$/,
+      message:
+        /^The model: oneHot has got the index 2 in the first batch, .* only 0 to 1\. .* the index -1\.$/,
     });
   });
 });
