@@ -108,6 +108,7 @@ describe('the verdict on whether a run learns', () => {
         judgeDiscriminator(state, { realScore, fakeScore });
       return findVerdict(state, regression, {}) ?? 'none';
     };
+    assert.equal(verdictAfter(3000, 5, -3), 'none', 'the scores of a critic');
     assert.equal(verdictAfter(1000, 0.99, 0.05), 'none');
     assert.equal(verdictAfter(499, 1, 1e-6), 'none');
     assert.match(verdictAfter(1, 1, 1e-6), /discriminator has won. For 500 steps/);

@@ -153,7 +153,8 @@ export function findVerdict(
 function describeWin({ won }: LossState): string | undefined {
   if (won === undefined) return undefined;
   const steps = won.blocks * discriminatorWin.steps;
-  if (steps < winningSteps[won.fakeScore < sureFakeScore ? 'sure' : 'usual']) return undefined;
+  if (steps < winningSteps[Math.abs(won.fakeScore) < sureFakeScore ? 'sure' : 'usual'])
+    return undefined;
   return `the discriminator has won. For ${steps} steps it has told nearly every sample apart: D(x) is ${rounded(won.realScore)}, and D(G(z)) is ${rounded(won.fakeScore)}. Lower its learning rate or raise the generator's, and give the generator the non-saturating loss, -log D(G(z)).`;
 }
 

@@ -109,8 +109,11 @@ export function judgeDiscriminator(
   if (sums.steps < discriminatorWin.steps) return;
   delete state.scoreSums;
   const means = { realScore: sums.realScore / sums.steps, fakeScore: sums.fakeScore / sums.steps };
-  if (means.realScore > discriminatorWin.realScore && means.fakeScore < discriminatorWin.fakeScore)
-    state.won = { ...means, blocks: (state.won?.blocks ?? 0) + 1 };
+  // Scores far outside of 0 to 1 are those of a critic, and no probabilities.
+  const wins =
+    Math.abs(1 - means.realScore) < 1 - discriminatorWin.realScore &&
+    Math.abs(means.fakeScore) < discriminatorWin.fakeScore;
+  if (wins) state.won = { ...means, blocks: (state.won?.blocks ?? 0) + 1 };
   else delete state.won;
 }
 
