@@ -14,6 +14,7 @@ import { type Heap, openHeap } from './heap.ts';
 import { createKernelTranslator } from './kernels/index.ts';
 import { type Engine, openFunction } from './program.ts';
 import { findProcessor } from './runtime/processor.ts';
+import { haveSameSteps } from './same-steps.ts';
 import { joiningSlices } from './slice-sums.ts';
 import { createTracer, type TracedCall } from './trace.ts';
 import { translate, type Translation } from './translate.ts';
@@ -24,6 +25,8 @@ export type BatchFunction = (inputs: Readonly<Record<string, Tensor>>) => readon
 export interface TracedSample {
   /** Takes any number of samples like the traced one, and weights like the traced ones. */
   readonly run: (inputs: Parameters<BatchFunction>[0], weights: readonly Tensor[]) => Tensor[];
+  /** Whether the function does the same for `count` samples as for two. Each count takes a trace. */
+  readonly holdsFor: (count: number, weights: readonly Tensor[]) => boolean;
   readonly close: () => void;
 }
 
@@ -49,16 +52,16 @@ export function openSampleTracer(tf: Tf, threads: number) {
     weights: readonly Tensor[],
   ): TracedSample => {
     const names = Object.keys(example);
-    function recordOnce(): Recording<TracedCall> {
+    function recordOnce(count = 1, current = weights): Recording<TracedCall> {
       let recording!: Recording<TracedCall>;
       withPlaceholders((replace) => {
         const sample = names.map((name) => {
           const { shape, dtype } = example[name]!;
-          return replace({ shape: shape.with(0, 1), dtype } as Tensor);
+          return replace({ shape: shape.with(0, count), dtype } as Tensor);
         });
         const inputs = Object.fromEntries(names.map((name, index) => [name, sample[index]!]));
-        recording = record({ backend, watch }, [...sample, ...weights], () => eager(inputs));
-      }, weights);
+        recording = record({ backend, watch }, [...sample, ...current], () => eager(inputs));
+      }, current);
       return recording;
     }
     const recording = recordOnce();
@@ -71,7 +74,27 @@ export function openSampleTracer(tf: Tf, threads: number) {
     const weightCount = weights.reduce((sum, { size }) => sum + size, 0);
     const { run, close } = openBatches(engine, translation, names.length, weightCount);
     const inOrder = (inputs: typeof example): Tensor[] => names.map((name) => inputs[name]!);
-    return { run: (inputs, current) => run(inOrder(inputs), current), close };
+    const verdicts = new Map<number, boolean>();
+    let ofTwo: Recording<TracedCall> | undefined;
+    function compareWithTwo(count: number, current: readonly Tensor[]): boolean {
+      try {
+        // For one sample, TF.js leaves out some operations, such as a tile.
+        ofTwo ??= recordOnce(2, current);
+      } catch {
+        // Its code takes only one sample, and so has no other result.
+        return true;
+      }
+      try {
+        return haveSameSteps([ofTwo, 2], [recordOnce(count, current), count]);
+      } catch {
+        return false;
+      }
+    }
+    function holdsFor(count: number, current: readonly Tensor[]): boolean {
+      if (count > 2 && !verdicts.has(count)) verdicts.set(count, compareWithTwo(count, current));
+      return verdicts.get(count) ?? true;
+    }
+    return { run: (inputs, current) => run(inOrder(inputs), current), holdsFor, close };
   };
 }
 

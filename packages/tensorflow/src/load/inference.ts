@@ -21,6 +21,8 @@ interface InferenceOptions {
    * the statistics of a batch. A trace of one sample would miss that, so such a function runs eagerly.
    */
   readonly mayMixSamples?: boolean;
+  /** For a user's code, which may branch on the size of its batch. Such a batch runs eagerly. */
+  readonly mayBranch?: boolean;
 }
 
 /** The most shapes of a sample whose code is kept, such as sizes of images. */
@@ -90,7 +92,11 @@ export function compileInference(
   tf: Tf,
   compute: BatchFunction,
   listWeights: () => readonly Tensor[],
-  { threads = usableCores(), mayMixSamples = false }: InferenceOptions = {},
+  {
+    threads = usableCores(),
+    mayMixSamples = false,
+    mayBranch = mayMixSamples,
+  }: InferenceOptions = {},
 ): Inference {
   /** By the shapes of a sample, from the least recently used on. A text says why it has no trace. */
   const traces = new Map<string, TracedSample | string>();
@@ -138,6 +144,9 @@ export function compileInference(
       const traced = traces.get(key) ?? traceOrExplain(inputs);
       if (typeof traced === 'object') {
         remember(key, traced);
+        const [count] = Object.values(inputs)[0]!.shape;
+        if (mayBranch && !onWasm(tf, () => traced.holdsFor(count, listWeights())))
+          return eager(inputs);
         const found = onWasm(tf, () => traced.run(inputs, listWeights()));
         if (!mayMixSamples || checked.has(traced)) return found;
         const isMixing = onWasm(tf, () => isMixingSamples(tf, eager, inputs, found));

@@ -74,7 +74,15 @@ describe('compileInference', () => {
       [(all) => tf.div(all, tf.max(all)), true],
       [(all) => tf.div(all, all.shape[0]), true],
       [(all) => tf.add(all, draw(tf, all.shape)), true],
+      [(all) => (all.shape[0] > 3 ? tf.neg(all) : tf.abs(all)), true],
+      [(all) => tf.mul(all, all.shape[0] > 3 ? 4 : 2), true],
+      [(all) => tf.leakyRelu(tf.neg(all), all.shape[0] > 3 ? 0.3 : 0.1), true],
       [(all) => tf.square(all), false],
+      [(all) => tf.add(all, tf.tile(tf.tensor([[1, 2]]), [all.shape[0], 1])), false],
+      [
+        (all) => tf.slice(tf.concat([all, tf.ones(all.shape)], 1), [0, 1], [all.shape[0], 1]),
+        false,
+      ],
     ];
     for (const [compute, isEager] of cases) {
       let calls = 0;

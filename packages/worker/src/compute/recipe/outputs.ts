@@ -51,7 +51,7 @@ export function createOutputs(
           tf,
           (inputs) => call(applyAll(networks, current, inferencePass), inputs),
           () => Object.values(current).flat(),
-          { threads: backend.inferenceThreads },
+          { threads: backend.inferenceThreads, mayBranch: recipe.isPure !== true },
         );
 
   async function inFullBatch(count: number, rows: Rows): Promise<Float32Array[]> {
