@@ -3,8 +3,10 @@
  * within rounding, and a sample has the same bits alone as in a batch.
  */
 import assert from 'node:assert/strict';
+import { writeFile } from 'node:fs/promises';
+import { join } from 'node:path';
 import { describe, test, type TestContext } from 'node:test';
-import { recipeNames } from '@lockstep/models';
+import { copyOf, recipeNames } from '@lockstep/models';
 import { type GenerateRequest, initialFlat, type Tensor, textGenerator } from '@lockstep/shared';
 import { loadTensorFlow } from '@lockstep/tensorflow';
 import { toStoredRun } from '../../packages/coordinator/src/commands/trained/stored-run.ts';
@@ -16,6 +18,7 @@ import { openSampling } from '../../packages/outputs/src/predict/sampling.ts';
 import { loadJit } from '../../packages/tensorflow/src/jit/backend.ts';
 import { createCompute } from '../../packages/worker/src/compute/compute.ts';
 import { planBuiltIn } from '../support/built-in-step.ts';
+import { temporaryDirectory } from '../support/harness.ts';
 import { busyWeights, relativeDistance, wasm } from '../support/numerics.ts';
 import { gpt2s } from '../support/recipe-files.ts';
 
@@ -23,9 +26,25 @@ const tf = await loadTensorFlow({ backend: 'wasm' });
 /** Three samples are padded to four. */
 const sizes = { batch: 3, length: 5, length2: 4, length3: 4, length4: 4, height: 2, width: 3 };
 
+/** A copy of a GPT-2 with all its layers and heads, whose weights are few. */
+async function narrowed(t: TestContext, name: string): Promise<string> {
+  const file = join(await temporaryDirectory(t), `${name}.ts`);
+  const source = copyOf(name)
+    .replace('"width": 768', '"width": 48')
+    .replace('"vocabulary": 50257', '"vocabulary": 256');
+  assert.notEqual(source, copyOf(name));
+  await writeFile(file, source);
+  return file;
+}
+
 /** A run with made-up weights. */
 async function storedRunOf(t: TestContext, name: string): Promise<StoredRun> {
-  const prepared = await planBuiltIn(t, name);
+  const prepared = await planBuiltIn(
+    t,
+    name,
+    1,
+    gpt2s.includes(name) ? await narrowed(t, name) : name,
+  );
   const { recipe, plan } = prepared;
   const compute = await createCompute({ backend: await wasm(), recipe, run: plan.run });
   compute.dispose();
@@ -43,7 +62,7 @@ async function storedRunOf(t: TestContext, name: string): Promise<StoredRun> {
 const floatsOf = (tensor: Tensor): Float32Array => Float32Array.from(tensor.dataSync());
 
 describe('compiled inference', () => {
-  for (const name of recipeNames.filter((each) => !gpt2s.includes(each)))
+  for (const name of recipeNames)
     test(`${name} computes as it does uncompiled, in any batch`, async (t) => {
       const run = await storedRunOf(t, name);
       const { withNetworks, compile, models, dispose } = openNetworks(tf, run);

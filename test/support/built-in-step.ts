@@ -19,9 +19,15 @@ import { fixedSamples } from '../../packages/worker/src/compute/inputs/fixed-row
 import { busyWeights, mirroringRecipes } from './numerics.ts';
 import { writeRecipeData } from './recipe-data.ts';
 
-export async function planBuiltIn(t: TestContext, name: string, shards = 1): Promise<PreparedRun> {
+/** `recipe`: the file of a changed copy. */
+export async function planBuiltIn(
+  t: TestContext,
+  name: string,
+  shards = 1,
+  recipe = name,
+): Promise<PreparedRun> {
   const { argsFor } = await writeRecipeData(t);
-  const args = ['--recipe', name, ...argsFor(name), '--batch-size', '4', '--shards', `${shards}`];
+  const args = ['--recipe', recipe, ...argsFor(name), '--batch-size', '4', '--shards', `${shards}`];
   // So that the stored hashes cover mirroring.
   if (mirroringRecipes.includes(name)) args.push('--set', 'flip=true');
   const options = resolveOptions(await parseCommandLine(args), undefined);
