@@ -4,6 +4,7 @@
  */
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
+import { decodeSettings } from '@lockstep/shared';
 import type { Dataset, Field, Split } from '../common/dataset.ts';
 import { columnInMemory, fileDataset, withFiles } from '../common/file-dataset.ts';
 import { refuseData } from '../common/refuse-data.ts';
@@ -101,7 +102,9 @@ export async function openCifar(
 
 async function classNames(label: string, directory: string): Promise<Pick<Field, 'names'>> {
   for (const file of nameFiles[label]!) {
-    const text = await readFile(join(directory, file), 'utf8').catch(() => '');
+    const path = join(directory, file);
+    const bytes = await readFile(path).catch(() => new Uint8Array());
+    const text = decodeSettings(bytes, path, 'data-invalid');
     const names = text.split(/\r?\n/).filter((line) => line.trim() !== '');
     if (names.length > 0) return { names };
   }

@@ -8,6 +8,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, test } from 'node:test';
 import { gzipSync } from 'node:zlib';
+import { checkMutations } from '../../../../test/support/mutations.ts';
 import type { Dataset, Split } from '../common/dataset.ts';
 import type { StoredData } from './stored-data.ts';
 import { loadDataset } from '../plan-data.ts';
@@ -142,6 +143,37 @@ describe('published data sets', () => {
     );
     assert.deepEqual(valuesOf(dataset, 'image').slice(0, 6), [10, 20, 30, 10, 20, 30]);
     assert.deepEqual(valuesOf(await open('.', 'test'), 'label'), [2]);
+  });
+
+  test('CIFAR-10: class names are UTF-8, or what their byte-order mark says', async () => {
+    const namesIn = async (names: Uint8Array): Promise<unknown> => {
+      await writeFiles(directory, {
+        'data_batch_1.bin': Buffer.alloc(3073),
+        'batches.meta.txt': names,
+      });
+      return (await open()).fields[1]!.names;
+    };
+    for (const encoding of ['utf8', 'utf16le'] as const)
+      assert.deepEqual(await namesIn(Buffer.from('\uFEFFKäfer\n', encoding)), ['Käfer']);
+    await assert.rejects(
+      namesIn(Buffer.from('Käfer\n', 'latin1')),
+      refused(/batches\.meta\.txt is not text in UTF-8/),
+    );
+  });
+
+  test('CIFAR-10: mutated records and names are refused, or give one result', async () => {
+    const files = {
+      'data_batch_1.bin': Buffer.alloc(2 * 3073, 1),
+      'batches.meta.txt': Buffer.from('plane\ncar\n'),
+    };
+    for (const [name, valid] of Object.entries(files)) {
+      const read = async (bytes: Buffer): Promise<unknown> => {
+        await writeFiles(directory, { ...files, [name]: bytes });
+        const dataset = await loadDataset({ path: directory, split: 'train', findsClasses: true });
+        return [dataset.fields, valuesOf(dataset, 'label')];
+      };
+      await checkMutations([valid], read, { runs: 60 });
+    }
   });
 
   test('CIFAR-10: rejects the Python version and points to the binary one', async () => {

@@ -5,8 +5,10 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, describe, test } from 'node:test';
 import { fileURLToPath } from 'node:url';
+import { checkMutations } from '../../../../test/support/mutations.ts';
 import { refused } from '../testing.ts';
 import { openParquet } from './parquet.ts';
+import { readParquetTable } from './parquet-table.ts';
 import { recordsOf } from './records.ts';
 
 const types = fileURLToPath(
@@ -15,7 +17,7 @@ const types = fileURLToPath(
 const directory = await mkdtemp(join(tmpdir(), 'lockstep-parquet-'));
 after(() => rm(directory, { recursive: true }));
 
-async function all<T>(values: AsyncIterable<T>): Promise<T[]> {
+async function all<T>(values: AsyncIterable<T> | Iterable<T>): Promise<T[]> {
   const found: T[] = [];
   for await (const value of values) found.push(value);
   return found;
@@ -47,6 +49,18 @@ describe('Parquet reader', () => {
       { messages: null, count: 2 ** 40 },
     ]);
     assert.equal((await all(recordsOf(types, {})))[2]!.location, `${types}: row 3`);
+  });
+
+  test('a mutated file is refused, or gives one result', async () => {
+    const path = join(directory, 'mutated.parquet');
+    const read = async (bytes: Buffer): Promise<unknown> => {
+      await writeFile(path, bytes);
+      const portions = await all((await readParquetTable([path])).portions());
+      const rows = await all((await openParquet(path)).rows());
+      // Dates that are invalid are not equal to each other.
+      return JSON.stringify([portions.flatMap((portion) => [...portion]), rows]);
+    };
+    await checkMutations([await readFile(types)], read, { runs: 200 });
   });
 
   test('a file that is truncated, empty or damaged is refused', async () => {

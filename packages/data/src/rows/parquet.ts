@@ -1,5 +1,5 @@
 /** Reads Parquet files, with one row group in memory at a time. */
-import type { Compressors, FileMetaData, RowGroup, SchemaTree } from 'hyparquet';
+import type { AsyncBuffer, Compressors, FileMetaData, RowGroup, SchemaTree } from 'hyparquet';
 import { z } from 'zod';
 import { statFile } from '../common/data-file.ts';
 import { refuseData, unreadable } from '../common/refuse-data.ts';
@@ -73,6 +73,7 @@ export async function openParquet(
     for (const group of metadata.row_groups) checkSize(path, group, names);
     for (const group of metadata.row_groups) {
       const chunks = new Map(names.map((name): [string, ArrayLike<unknown>[]] => [name, []]));
+      await checkPages(file, group, names).catch((cause: unknown) => refuseDamaged(path, cause));
       await parquet
         .parquetRead({
           file,
@@ -175,16 +176,45 @@ function featuresOf({
   }
 }
 
-function checkSize(
-  path: string,
-  { columns, num_rows: rows }: RowGroup,
-  names: readonly string[],
-): void {
-  const wanted = columns.flatMap(({ meta_data: chunk }) =>
-    chunk && names.includes(chunk.path_in_schema[0]!) ? [chunk] : [],
+const chunksOf = ({ columns }: RowGroup, names: readonly string[]) =>
+  columns.flatMap(({ meta_data: chunk }) =>
+    chunk && names.includes(chunk.path_in_schema?.[0] ?? '') ? [chunk] : [],
   );
-  const bytes = wanted.reduce((sum, chunk) => sum + Number(chunk.total_uncompressed_size), 0);
-  const smaller = Math.ceil((Number(rows) * maximumGroupBytes) / 8 / bytes);
+
+const size = z.int().min(0);
+/** The sizes in a page's header, by their numbers in Thrift: of the page, its values and levels. */
+const pageHeader = z.object({
+  field_3: size,
+  field_5: z.object({ field_1: size }).optional(),
+  field_8: z.object({ field_1: size, field_5: size, field_6: size }).optional(),
+});
+
+/** Throws for the header of a page that has lost a size, on which hyparquet would loop for ever. */
+async function checkPages(
+  file: AsyncBuffer,
+  group: RowGroup,
+  names: readonly string[],
+): Promise<void> {
+  const { deserializeTCompactProtocol } = await import('hyparquet/src/thrift.js');
+  for (const chunk of chunksOf(group, names)) {
+    const start = Number(chunk.dictionary_page_offset || chunk.data_page_offset);
+    const bytes = await file.slice(start, start + Number(chunk.total_compressed_size));
+    const reader = { view: new DataView(bytes), offset: 0 };
+    for (let left = Number(chunk.num_values); left > 0 && reader.offset < bytes.byteLength - 1;) {
+      const header = pageHeader.safeParse(deserializeTCompactProtocol(reader)).data;
+      if (header === undefined) throw new Error('a page has lost its size');
+      reader.offset += header.field_3;
+      left -= (header.field_5 ?? header.field_8)?.field_1 ?? 0;
+    }
+  }
+}
+
+function checkSize(path: string, group: RowGroup, names: readonly string[]): void {
+  const bytes = chunksOf(group, names).reduce(
+    (sum, chunk) => sum + Number(chunk.total_uncompressed_size),
+    0,
+  );
+  const smaller = Math.ceil((Number(group.num_rows) * maximumGroupBytes) / 8 / bytes);
   if (bytes > maximumGroupBytes)
     refuseData(
       `${path}: a row group takes ${(bytes / 2 ** 30).toFixed(2)} GiB, and at most 1 GiB is read at once. Save the file with smaller groups, in Python: import pyarrow.parquet as pq; pq.write_table(pq.read_table(${JSON.stringify(path)}), "smaller.parquet", row_group_size=${smaller})`,

@@ -2,6 +2,7 @@
  * Reads a YUV4MPEG2 stream of 8-bit 4:2:0 as RGB images. Sums are whole numbers and the rest is
  * plain float64, so bits are equal everywhere.
  */
+import { constants } from 'node:buffer';
 import type { Extent, RasterImage } from '../../images/formats/format.ts';
 import { UnusableSource } from '../medium.ts';
 
@@ -68,6 +69,8 @@ function layoutOf(header: string): Layout {
   ) as [number, number];
   const bytes =
     frameMark.length + width * height + 2 * Math.ceil(width / 2) * Math.ceil(height / 2);
+  if (!(width > 0 && height > 0 && bytes <= constants.MAX_LENGTH))
+    throw new UnusableSource('ffmpeg has given its frames no size that can be read');
   return {
     width,
     height,
