@@ -7,11 +7,13 @@ import { type ChatFacts, readTokenizer } from '@lockstep/data/core';
 import {
   LockstepError,
   maximumPrompt,
+  msg,
+  option,
   type Recipe,
   type TextFormat,
+  type TextGenerationRequest,
   textGenerator,
   type TextRequest,
-  type TextGenerationRequest,
 } from '@lockstep/shared';
 
 /**
@@ -131,21 +133,21 @@ export function answerFormat(
   if (isChat && prompt === '')
     throw new LockstepError(
       'usage',
-      "A chat model needs a message: give one, as in --prompt 'Where is my parcel?'.",
+      msg`A chat model needs a message: give one, as in ${option('prompt')} 'Where is my parcel?'.`,
     );
   const messages = [
     ...(system ? [{ role: 'system', content: system } as const] : []),
     { role: 'user', content: prompt } as const,
   ];
   const tokens = isChat
-    ? format.tokenizer.encode(format.render({ messages }, true, '--prompt'))
+    ? format.tokenizer.encode(format.render({ messages }, true, 'The prompt'))
     : [...format.textStart, ...format.tokenizer.encode(prompt)];
   if (tokens.length === 0) tokens.push(format.textEnd ?? 0);
   const most = Math.min(maximumPrompt, context - 1);
   if (tokens.length > most)
     throw new LockstepError(
       'usage',
-      `--prompt has ${tokens.length} tokens, and the limit is ${most}. Shorten the prompt.`,
+      msg`${option('prompt')} has ${tokens.length} tokens, and the limit is ${most}. Shorten the prompt.`,
     );
   const length = Math.min(sampling.length, context - tokens.length);
   const ending = format.tokenizer.decode(tokens.slice(-16));

@@ -44,7 +44,7 @@ describe('readCondition', () => {
     ])
       assert.throws(
         () => readCondition(learned({}), asked, log),
-        /was trained on images without (classes|captions)\. Drop the flag\.$/,
+        /was trained on images without (classes|captions)\. Drop it\.$/,
       );
   });
 

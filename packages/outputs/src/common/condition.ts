@@ -10,9 +10,12 @@ import {
   hasSamples,
   LockstepError,
   type Logger,
+  msg,
   nameFirst,
+  option,
   type Recipe,
   tokensOf,
+  type UserMessage,
   type Wanted,
   wordsOf,
 } from '@lockstep/shared';
@@ -34,19 +37,15 @@ export function readCondition(
   const { classes: learned, captions } = conditionOf(recipe);
   // Data without classes counts as one class, which has no name.
   const classes = learned?.classes === 1 && learned.names === undefined ? undefined : learned;
-  const refuse = (flag: string, what: string, advice: string): never => {
+  const refuse = (name: string, what: string, other: UserMessage | undefined): never => {
     throw new LockstepError(
       'usage',
-      `${flag}: the recipe '${recipe.name}' was trained on ${mediumOf(recipe)?.medium.nouns.sample ?? 'image'}s without ${what}. ${advice}`,
+      msg`${option(name)}: the recipe '${recipe.name}' was trained on ${mediumOf(recipe)?.medium.nouns.sample ?? 'image'}s without ${what}. ${other === undefined ? 'Drop it' : msg`Use ${other}`}.`,
     );
   };
   if (className !== undefined) {
     if (classes === undefined)
-      return refuse(
-        '--class',
-        'classes',
-        captions === undefined ? 'Drop the flag.' : "Use --prompt 'TEXT'.",
-      );
+      return refuse('class', 'classes', captions && msg`${option('prompt')} 'TEXT'`);
     if (prompt === undefined)
       return readClass(
         className,
@@ -57,11 +56,7 @@ export function readCondition(
   }
   if (prompt === undefined) return undefined;
   if (captions === undefined)
-    return refuse(
-      '--prompt',
-      'captions',
-      classes === undefined ? 'Drop the flag.' : 'Use --class NAME.',
-    );
+    return refuse('prompt', 'captions', classes && option({ class: 'NAME' }));
   return encodeCaption(prompt, captions);
 }
 
@@ -80,10 +75,13 @@ function encodeCaption(prompt: string, captions: CaptionSpec): readonly number[]
     ...new Set(unknown.flatMap((word) => closestNames(word, captions.names.slice(1)).slice(0, 2))),
   ];
   const guess = near.length === 0 ? '' : ` Similar words that it knows: ${near.join(', ')}.`;
-  const rest = known.length === 0 ? '' : ` To draw the rest, give --prompt "${known.join(' ')}".`;
+  const rest =
+    known.length === 0
+      ? ''
+      : msg` To draw the rest, give ${option('prompt')} "${known.join(' ')}".`;
   throw new LockstepError(
     'usage',
-    `--prompt ${JSON.stringify(prompt)}: the model has not learned ${unknown.join(', ')}.${guess}${rest}`,
+    msg`${option('prompt')} ${JSON.stringify(prompt)}: the model has not learned ${unknown.join(', ')}.${guess}${rest}`,
   );
 }
 
@@ -99,11 +97,14 @@ function readClass(
   const areIndices = names.every((name, index) => name === String(index));
   const known = `Its classes are ${areIndices ? `0 to ${names.length - 1}` : nameFirst(names, 32)}.`;
   if (found === undefined)
-    throw new LockstepError('usage', `--class ${typed}: the model has no such class. ${known}`);
+    throw new LockstepError(
+      'usage',
+      msg`${option({ class: typed })}: the model has no such class. ${known}`,
+    );
   if (!hasSamples(found) && !isFineTuned)
     throw new LockstepError(
       'usage',
-      `--class ${typed}: the run has no training samples of this class. ${known}`,
+      msg`${option({ class: typed })}: the run has no training samples of this class. ${known}`,
     );
   if (found.name !== typed) log.info(`--class ${typed} is the class '${found.name}'.`);
   if (!hasSamples(found))

@@ -2,9 +2,10 @@
 import {
   defaultSamplingOptions,
   filePath,
-  flagOf,
   LockstepError,
   maximumWritten,
+  msg,
+  option,
   type OptionTable,
   real,
   type Recipe,
@@ -100,7 +101,7 @@ export function refuseOtherFlags(
 ): void {
   const other = Object.keys(flags).find((name) => !['count', 'seed', ...accepted].includes(name));
   if (other !== undefined)
-    throw new LockstepError('usage', `${flagOf(other)} ${explain(other)}. Drop it.`);
+    throw new LockstepError('usage', msg`${option(other)} ${explain(other)}. Drop it.`);
 }
 
 /** The samples that a flag is most likely to have been meant for. */

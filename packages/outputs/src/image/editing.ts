@@ -1,6 +1,12 @@
 /** `coordinator sample --from`: variations of an image, and inpainting. */
 import { readPicture, readImageSize } from '@lockstep/data/core';
-import { type GenerateRequest, LockstepError } from '@lockstep/shared';
+import {
+  type GenerateRequest,
+  LockstepError,
+  msg,
+  option,
+  type UserMessage,
+} from '@lockstep/shared';
 import { slugifyStem } from '../common/file-names.ts';
 import { defaultStrength, type editingFlags } from '../common/flags.ts';
 import type { RunDescription } from '../common/trained-model.ts';
@@ -32,11 +38,11 @@ export async function planEditing(
   if (from === undefined && (mask ?? flags.strength) === undefined) return undefined;
   if (from === undefined)
     refuse(
-      `--${mask === undefined ? 'strength' : 'mask'} needs an image to start from: add --from FILE.`,
+      msg`${option(mask === undefined ? 'strength' : 'mask')} needs an image to start from: add ${option({ from: 'FILE' })}.`,
     );
   if (recipe.edit === undefined)
     refuse(
-      `--from: the recipe '${recipe.name}' cannot start from an image, since it has no 'edit' function. Use a run of --recipe pictures.`,
+      msg`${option('from')}: the recipe '${recipe.name}' cannot start from an image, since it has no 'edit' function. Use a run of --recipe pictures.`,
     );
   const [height, width, channels = 1] = imageLayout(model, 1).shape;
   const isCropped = model.dataRequest.pictureSize?.includes('x') !== true;
@@ -50,7 +56,7 @@ export async function planEditing(
       : (await read(mask, 1)).map((grey) => Number(grey >= markedFrom));
   if (mask !== undefined && new Set(marks).size === 1)
     refuse(
-      `--mask ${mask} marks ${marks[0] === 0 ? 'none' : 'all'} of the model's ${width} x ${height} pixels. Paint it white where the image is filled in, and black where it is kept; what is transparent counts as white.`,
+      msg`${option({ mask })} marks ${marks[0] === 0 ? 'none' : 'all'} of the model's ${width} x ${height} pixels. Paint it white where the image is filled in, and black where it is kept; what is transparent counts as white.`,
     );
   const names = [from, ...(mask === undefined ? [] : [mask])].map(slugifyStem);
   return {
@@ -77,10 +83,10 @@ async function checkProportions(
   const tolerance = Math.max(image.width, image.height, marks.width, marks.height);
   if (Math.abs(image.width * marks.height - image.height * marks.width) < tolerance) return;
   refuse(
-    `--mask ${mask} has ${marks.width} x ${marks.height} pixels, and ${from} ${image.width} x ${image.height}: their proportions differ. Paint the mask on a copy of the image.`,
+    msg`${option({ mask })} has ${marks.width} x ${marks.height} pixels, and ${from} ${image.width} x ${image.height}: their proportions differ. Paint the mask on a copy of the image.`,
   );
 }
 
-function refuse(sentence: string): never {
+function refuse(sentence: UserMessage): never {
   throw new LockstepError('usage', sentence);
 }

@@ -1,5 +1,12 @@
 /** `coordinator sample` for images. */
-import { defaultCondition, generatedClasses, gridColumns, LockstepError } from '@lockstep/shared';
+import {
+  defaultCondition,
+  generatedClasses,
+  gridColumns,
+  LockstepError,
+  msg,
+  option,
+} from '@lockstep/shared';
 import { logClassesLeftOut } from '../common/class-coverage.ts';
 import { readCondition } from '../common/condition.ts';
 import { joinSuffix, slugify } from '../common/file-names.ts';
@@ -28,7 +35,7 @@ export async function planImages(
   if (styles !== undefined && editing !== undefined)
     throw new LockstepError(
       'usage',
-      '--from cannot be combined with --path, --mix or --truncation: drop one of them.',
+      msg`${option('from')} cannot be combined with ${option('path')}, ${option('mix')} or ${option('truncation')}: drop one of them.`,
     );
   const isPlain = styles === undefined && editing === undefined;
   const pictureClass = named ?? (isPlain ? defaultCondition(recipe) : undefined);

@@ -5,9 +5,10 @@
 import {
   type Arrangement,
   blendsOf,
-  flagOf,
   LockstepError,
   maximumSources,
+  msg,
+  option,
   type OptionTable,
   real,
   type Recipe,
@@ -61,7 +62,7 @@ export function planStyles(
   if (recipe.styles === undefined && needsStyles !== undefined)
     throw new LockstepError(
       'usage',
-      `${flagOf(needsStyles)} is for recipes with styles, such as stylegan, and '${recipe.name}' has none. Drop it.`,
+      msg`${option(needsStyles)} is for recipes with styles, such as stylegan, and '${recipe.name}' has none. Drop it.`,
     );
   const { truncation = 1 } = flags;
   const suffix = typed.map((name) => `${name}-${flags[name]}`).join('-');
@@ -73,7 +74,7 @@ export function planStyles(
   if (other !== undefined)
     throw new LockstepError(
       'usage',
-      `--${kind} and --${other} both say which images to generate: drop one of them.`,
+      msg`${option(kind)} and ${option(other)} both say which images to generate: drop one of them.`,
     );
   const arrangement: Arrangement = { kind, sources: flags[kind]! };
   return {

@@ -6,6 +6,8 @@ import {
   LockstepError,
   type Logger,
   maximumPrompt,
+  msg,
+  option,
   type Recipe,
   textGenerator,
 } from '@lockstep/shared';
@@ -99,7 +101,7 @@ async function readStart(
   if (from === undefined)
     throw new LockstepError(
       'usage',
-      `--${mask === undefined ? 'strength' : 'mask'} needs a ${medium.nouns.sample} to start from: add --from FILE.`,
+      msg`${option(mask === undefined ? 'strength' : 'mask')} needs a ${medium.nouns.sample} to start from: add ${option({ from: 'FILE' })}.`,
     );
   const remarks = new Set<string>();
   try {
@@ -113,7 +115,7 @@ async function readStart(
     if (!(cause instanceof UnusableSource)) throw cause;
     throw new LockstepError(
       'data-invalid',
-      `${from} cannot be used: ${cause.message}. Give --from another file.`,
+      msg`${from} cannot be used: ${cause.message}. Give ${option('from')} another file.`,
       { cause },
     );
   }

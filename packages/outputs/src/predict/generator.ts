@@ -1,9 +1,11 @@
 /** A trained model that generates for a program, by the plans of `coordinator sample`. */
 import { Readable } from 'node:stream';
 import { setImmediate } from 'node:timers/promises';
+import { inspect } from 'node:util';
 import {
   checkOptionValues,
   LockstepError,
+  type OptionSyntax,
   type Recipe,
   silentLogger,
   type Tf,
@@ -62,6 +64,12 @@ export interface SampleGenerator {
   dispose(): Promise<void>;
 }
 
+/** How a program writes the options of a request. */
+const programSyntax: OptionSyntax = {
+  name: (option) => `'${option}'`,
+  values: (options) => inspect(options, { breakLength: Infinity }),
+};
+
 export async function createGenerator(
   tf: Tf,
   model: StoredRun,
@@ -71,13 +79,22 @@ export async function createGenerator(
   const sampling = openSampling(tf, model);
   const { serve, dispose } = trackRequests('generator', sampling.dispose);
 
+  const planSamples = async (...given: Parameters<OutputKind['planSamples']>) => {
+    try {
+      return await kind.planSamples(...given);
+    } catch (error) {
+      if (!(error instanceof LockstepError)) throw error;
+      throw new LockstepError(error.code, error.structured.print(programSyntax), { cause: error });
+    }
+  };
+
   /** With `pieces`, the text is pushed there as it comes, until that is destroyed. */
   async function generate(options: GenerateOptions, pieces?: Readable): Promise<Samples> {
     const flags = flagsOf(options, kind, model.recipe);
     const { seed = 0 } = flags;
     const onText = pieces && ((text: string): void => void pieces.push(text));
     const context = { model, seed, log: silentLogger, onText, isUnlogged: true };
-    const plan = await kind.planSamples(context, flags);
+    const plan = await planSamples(context, flags);
     async function onProgress(share: number): Promise<void> {
       // Lets the program answer other requests meanwhile.
       if (share < 1) await setImmediate();

@@ -1,6 +1,6 @@
 /** The part of music that reads files, and so runs in Node alone. */
 import { statSync } from 'node:fs';
-import { LockstepError } from '@lockstep/shared';
+import { LockstepError, msg, option } from '@lockstep/shared';
 import { readWhole } from '../../common/data-file.ts';
 import { readingFrom } from '../../common/refuse-data.ts';
 import { EmptySource, type MediumReader, type Remark, UnusableSource } from '../medium.ts';
@@ -39,7 +39,7 @@ export const musicReader: MediumReader<MusicFormat> = {
     if (mask !== undefined)
       throw new LockstepError(
         'usage',
-        'Music can only be continued at its end, and not filled in: give --from without --mask.',
+        msg`Music can only be continued at its end, and not filled in: give ${option('from')} without ${option('mask')}.`,
       );
     return { sample: tokensAt(from, format, remark).slice(0, -1) };
   },

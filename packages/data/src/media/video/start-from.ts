@@ -2,7 +2,7 @@
  * `sample --from` and `--mask`: which frames of a file the model gets, and which pixels it
  * generates.
  */
-import { LockstepError } from '@lockstep/shared';
+import { LockstepError, msg, option, type UserMessage } from '@lockstep/shared';
 import { type Remark, type Start, UnusableSource } from '../medium.ts';
 import { type Footage, scaledFrames, stepOf } from './footage.ts';
 import type { VideoFormat } from './format.ts';
@@ -32,7 +32,7 @@ export async function startFrom(
     Math.max(width, height, marks.width, marks.height);
   if (!isLike(footage) && !isLike(format))
     refuse(
-      `--mask ${mask} has ${marks.width} x ${marks.height} pixels, and ${from} ${footage.width} x ${footage.height}: their proportions differ. Paint the mask on a copy of a frame.`,
+      msg`${option({ mask })} has ${marks.width} x ${marks.height} pixels, and ${from} ${footage.width} x ${footage.height}: their proportions differ. Paint the mask on a copy of a frame.`,
     );
   const step = stepOf(footage, format);
   if (footage.length > format.frames * step)
@@ -48,7 +48,7 @@ export async function startFrom(
   );
   if (new Set(marked).size === 1)
     refuse(
-      `--mask ${mask} marks ${marked[0] === 0 ? 'none' : 'all'} of the clip. Paint it white where the clip is filled in, and black where it is kept; what is transparent counts as white.`,
+      msg`${option({ mask })} marks ${marked[0] === 0 ? 'none' : 'all'} of the clip. Paint it white where the clip is filled in, and black where it is kept; what is transparent counts as white.`,
     );
   return { sample, mask: marked };
 }
@@ -88,6 +88,6 @@ function naming<Result>(path: string, reading: Promise<Result>): Promise<Result>
   });
 }
 
-function refuse(sentence: string): never {
+function refuse(sentence: UserMessage): never {
   throw new LockstepError('usage', sentence);
 }
