@@ -100,10 +100,11 @@ const readingWithSpec = (spec: Values): number =>
 
 /**
  * Up to 0.18.0, a table that was not UTF-8 was read as Windows-1252, and a file with a NUL in its
- * first two bytes as UTF-16. Only the files tell whether that happened.
+ * first two bytes as UTF-16. Such labels in an array were read as Latin-1. Only the files tell whether that happened.
  */
 const readsText = (spec: Values): boolean =>
-  ['table', 'pixel-table', 'text', 'chats'].includes(kindOf(spec));
+  ['table', 'pixel-table', 'text', 'chats'].includes(kindOf(spec)) ||
+  (kindOf(spec) === 'arrays' && /\P{ASCII}/u.test(JSON.stringify(spec['labels'] ?? '')));
 
 /** The model's interface, and what else tells whether the run's samples have changed. */
 function earlierReadingOf(stored: Stored, given: unknown): Values {

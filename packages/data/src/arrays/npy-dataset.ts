@@ -172,7 +172,10 @@ function noSplit(path: string, split: Split, names: readonly string[], advice: s
 }
 
 /** Reads the headers of the arrays of numbers, and says why the others cannot be fields. */
-function readHeaders(arrays: readonly (readonly [NamedArray, DataFile])[]) {
+function readHeaders(
+  arrays: readonly (readonly [NamedArray, DataFile])[],
+  encoding: string | undefined,
+) {
   const unusable: UnusableField[] = [];
   const stringArrays: StringArray[] = [];
   const read = arrays.flatMap(([{ name, storedName }, file]): CountedColumn[] => {
@@ -190,7 +193,7 @@ function readHeaders(arrays: readonly (readonly [NamedArray, DataFile])[]) {
     } catch (error) {
       if (!(error instanceof LockstepError) || arrays.length === 1) throw error;
       unusable.push({ name, reason: error.message, mayBeImages: !(error instanceof NoSamples) });
-      const strings = openNpyStrings(file);
+      const strings = openNpyStrings(file, encoding);
       if (strings !== undefined) stringArrays.push({ name, storedName, ...strings });
       return [];
     }
@@ -208,7 +211,7 @@ function datasetOf(
   files: readonly DataFile[],
   spec: ArraysSpec,
 ): Dataset {
-  const { read, unusable, stringArrays } = readHeaders(arrays);
+  const { read, unusable, stringArrays } = readHeaders(arrays, spec.encoding);
   const sizeOf = ({ count, field }: CountedColumn): number => count * elementCount(field.shape);
   const largest = read.toSorted((left, right) => sizeOf(right) - sizeOf(left))[0];
   if (largest === undefined) refuseData(unusable[0]!.reason);

@@ -1,5 +1,5 @@
 /** Finds the labels beside images in arrays or a table of pixels, and the classes that they have. */
-import { elementCount, shellWord } from '@lockstep/shared';
+import { elementCount, EncodingError, shellWord } from '@lockstep/shared';
 import type { Dataset, Field } from '../common/dataset.ts';
 import type { DataRequest } from '../common/data-request.ts';
 import { type LabelValue, readLabelValues } from '../common/label-values.ts';
@@ -39,8 +39,8 @@ export function inferLabels(dataset: Dataset, choices: Choices): LabelsSpec | un
   let source: LabelSource | undefined;
   const leftOut: string[] = [];
   for (const array of listCandidates(dataset, image)) {
-    const classes = readClasses(dataset, array.name);
     const isUsual = rankOf(array) < usualNames.length;
+    const classes = readClasses(dataset, array.name, isUsual && source === undefined);
     const subject = `The array '${array.storedName ?? array.name}'`;
     if (typeof classes === 'string') {
       const strings = dataset.stringArrays?.find(({ name }) => name === array.name);
@@ -100,14 +100,17 @@ function readTyped(dataset: Dataset, typed: string): LabelSource {
     refuseData(
       `--labels ${typed}: ${source} has no such array. Give one of ${shortList([...fields, ...unusable].map(({ name }) => name))}, or none.`,
     );
-  const classes = readClasses(dataset, array.name);
+  const classes = readClasses(dataset, array.name, true);
   return typeof classes === 'string'
     ? refuseData(`${source}: '${typed}' cannot be read as labels: ${classes}`)
     : classes;
 }
 
-/** Returns the classes in an array, or else why it has none, as the end of a sentence. */
-function readClasses(dataset: Dataset, name: string): LabelSource | string {
+/**
+ * Returns the classes in an array, or else why it has none, as the end of a sentence. One that
+ * `isWanted` and lacks only `--encoding` is refused: the run would go on without its labels.
+ */
+function readClasses(dataset: Dataset, name: string, isWanted: boolean): LabelSource | string {
   const field = dataset.fields.find((each) => each.name === name);
   if (field !== undefined && field.shape.filter((size) => size > 1).length > 1)
     return `it has ${field.shape.join(' x ')} numbers for each image, but a label must be a single value.`;
@@ -115,6 +118,7 @@ function readClasses(dataset: Dataset, name: string): LabelSource | string {
   try {
     labels = readLabelValues(dataset, name);
   } catch (error) {
+    if (isWanted && error instanceof EncodingError) throw error;
     return asRefusal(error).message;
   }
   if (labels === undefined) return explainUnreadable(dataset, name);
@@ -163,6 +167,7 @@ function readListOfNames(dataset: Dataset): string[] | undefined {
   try {
     return findListOfNames(dataset)?.read();
   } catch (error) {
+    if (error instanceof EncodingError) throw error;
     // The log says that the list is not used.
     asRefusal(error);
     return undefined;

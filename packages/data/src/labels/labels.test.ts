@@ -147,6 +147,29 @@ describe('labels of arrays', () => {
     }
   });
 
+  test('byte strings are UTF-8, or what --encoding names, which a stored run keeps', async (t) => {
+    const bytes = (encoding: 'utf8' | 'latin1'): Buffer => {
+      const rows = ['süß', 'a', 'a', 'süß'].map((each) => Buffer.from(each, encoding));
+      return npy('|S6', [4], Buffer.concat(rows.map((row) => Buffer.concat([row], 6))));
+    };
+    const wanted = 'süß a a süß';
+    assert.equal(
+      labelsOf(await open(t, beside({ y: bytes('utf8'), files: bytes('latin1') }))),
+      wanted,
+    );
+    const request = await requestFor(t, beside({ y: bytes('latin1') }));
+    await assert.rejects(loadDataset(request), refused(/reads "süß".* --encoding windows-1252/));
+    const plan = await planData({ ...request, encoding: 'windows-1252' });
+    const stored = storedOf(plan);
+    assert.equal(labelsOf(await loadDataset({ ...request, stored })), wanted);
+    const reader = { kind: 'arrays', isTransposed: false } as const;
+    const earlier = {
+      ...storedOf({ ...plan, spec: { ...plan.spec, reader } }),
+      lacksEncoding: true,
+    } as const;
+    assert.equal(labelsOf(await loadDataset({ ...request, stored: earlier })), wanted);
+  });
+
   test('mutated strings and pickles are refused, or give one result', () =>
     checkMutations(
       [strings('a', 'Käfer', 'a', 'b'), pickled(protocol3), pickled(protocol4)],

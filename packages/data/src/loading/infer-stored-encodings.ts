@@ -6,6 +6,8 @@ import type { Listings } from '../common/listings.ts';
 import { asRefusal } from '../common/refuse-data.ts';
 import { checkText } from '../common/text-reader.ts';
 import { loadCsv } from '../rows/csv-table.ts';
+import type { ArraysSpec } from '../specs/arrays.ts';
+import { openArrays } from './array-formats.ts';
 import { findFiles } from './find-files.ts';
 import type { SplitFiles } from './found.ts';
 import { findGuessed, inferFilesAt } from './infer-spec.ts';
@@ -28,10 +30,27 @@ export async function encodingsOfRun(
     (spec && (await findFiles(spec, request, listings))) ??
     (await findGuessed(await inferFilesAt(request, listings), request, listings));
   if (found.kind !== 'splits') return { train: undefined, test: undefined };
+  if (spec?.reader.kind === 'arrays') {
+    const encoding = await unstoredEncodingOfArrays(spec.reader, found.train);
+    return { train: encoding, test: encoding };
+  }
   return {
     train: await unstoredEncodingOf(found.train),
     test: 'refusal' in found.test ? undefined : await unstoredEncodingOf(found.test),
   };
+}
+
+/** A run that `lacksEncoding` has read byte strings that are not UTF-8 as Latin-1. */
+async function unstoredEncodingOfArrays(
+  spec: ArraysSpec,
+  files: SplitFiles,
+): Promise<string | undefined> {
+  if (files.format === 'table' || files.format === 'text') return undefined;
+  const dataset = await openArrays(spec, files.format, files, 'train');
+  const refusals = await Promise.all(
+    (dataset.stringArrays ?? []).map(async ({ read }) => read()).map((all) => all.catch(asRefusal)),
+  ).finally(() => dataset.close());
+  return refusals.some((each) => each instanceof EncodingError) ? 'latin-1' : undefined;
 }
 
 /**

@@ -1,5 +1,5 @@
 /** Reads and replaces the encodings of the tables and texts in a spec. */
-import type { TableFormat } from '../specs/rows.ts';
+import { encodedAs, type TableFormat } from '../specs/rows.ts';
 import type { DatasetSpec } from './spec.ts';
 
 /** Undefined stands for UTF-8. */
@@ -22,6 +22,7 @@ export function withEncodings(spec: DatasetSpec, { train, test }: Encodings): Da
     const ofTest = reader.test && { test: recoded(reader.test, test) };
     return { ...spec, reader: { ...recoded(reader, train), ...ofTest } as typeof reader };
   }
+  if (reader.kind === 'arrays') return { ...spec, reader: { ...reader, ...encodedAs(train) } };
   if (reader.kind !== 'text' && reader.kind !== 'chats') return spec;
   const formats = reader.formats.map((format) => recoded(format, train));
   const ofTest = reader.test && {

@@ -13,5 +13,7 @@ export const arraysSpecSchema = z.object({
   classArrays: classArraysSchema.optional(),
   /** For the log: the array whose images are read, if others like it are left out. */
   imageArray: z.string().optional(),
+  /** The encoding of arrays of byte strings. Absent for UTF-8. */
+  encoding: z.string().optional(),
 });
 export type ArraysSpec = z.infer<typeof arraysSpecSchema>;
