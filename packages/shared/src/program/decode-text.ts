@@ -11,8 +11,18 @@ import type { UserMessage } from './user-message.ts';
 let library: typeof iconv | undefined;
 
 /** Loading takes 30 ms, which most commands can do without. */
-const loadLibrary = (): typeof iconv =>
-  (library ??= (createRequire(import.meta.url)('iconv-lite') as { default: typeof iconv }).default);
+function loadLibrary(): typeof iconv {
+  if (library !== undefined) return library;
+  // Node 22.12, and no other release that Lockstep runs on, warns of `require` for an ES module.
+  const emitWarning: unknown = Reflect.get(process, 'emitWarning');
+  process.emitWarning = (): void => {};
+  try {
+    library = (createRequire(import.meta.url)('iconv-lite') as { default: typeof iconv }).default;
+    return library;
+  } finally {
+    Reflect.set(process, 'emitWarning', emitWarning);
+  }
+}
 
 /** The mark of UTF-32 begins with that of UTF-16. */
 const byteOrderMarks = [
