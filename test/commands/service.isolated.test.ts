@@ -115,12 +115,22 @@ describe('a service', { concurrency: 1 }, () => {
       Uint8Array.from(data).filter((_, at) => at % 4 === 0),
     );
 
+    const generator = await loadGenerator(tf, run);
+    t.after(() => generator.dispose());
+    for (const [options, message] of [
+      [{ class: '--cat' }, /^\{ class: '--cat' \}: the model has no such class/],
+      [{ prompt: 'a cat' }, /^'prompt': .* Use \{ class: 'NAME' \}\.$/],
+      [{ strength: 0.5 }, /^'strength' needs .* add \{ from: 'FILE' \}\.$/],
+      [{ path: 2, count: 3 }, /^'path' and 'count' both say/],
+    ] as const)
+      await assert.rejects(generator.generate(options), { code: 'usage', message });
+
     const guide = await readFile(join(root, 'docs/guides/using-a-model.md'), 'utf8');
     const example = guide.split('## In a service')[1]!.split('```js\n')[1]!.split('```')[0]!;
     const project = await projectWith(
       t,
-      `${example}
-      const before = JSON.stringify(process.env);
+      `import 'data:text/javascript,globalThis.before = JSON.stringify(process.env)';
+      ${example}
       const service = await openService(process.argv[2]);
       const [png] = await Promise.all([service.draw(5, '7'), service.reload()]);
       await service.close();

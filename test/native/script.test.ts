@@ -14,6 +14,7 @@ test("a script's tf supports file://, decodeImage and the faster gradients", asy
     const model = await tf.loadLayersModel(url + '/model.json');
     const png = await tf.node.encodePng(tf.tensor3d([1, 2, 3, 4, 5, 6], [1, 2, 3], 'int32'));
     console.log(tf.getBackend(), model.countParams(), node.decodeImage(png).dataSync().join());
+    console.log('log level', process.env.TF_CPP_MIN_LOG_LEVEL);
     const loss = (x) => tf.relu(tf.tile(x, [100])).sum();
     const { result, kernelNames } = await tf.profile(() => tf.grad(loss)(tf.tensor([-1, 2])));
     console.log(result.dataSync().join(), ['Slice', 'ReluGrad'].filter((name) => kernelNames.includes(name)).join());`;
@@ -21,5 +22,7 @@ test("a script's tf supports file://, decodeImage and the faster gradients", asy
   const { exited, output } = launch(t, [...command, await temporaryDirectory(t)]);
   assert.equal((await exited).code, 0, output());
   assert.match(output(), /^tensorflow 4 1,2,3,4,5,6$/m);
+  assert.match(output(), /^log level undefined$/m);
+  assert.doesNotMatch(output(), /[IW] tensorflow\//);
   assert.match(output(), /^0,100 ReluGrad$/m);
 });

@@ -35,6 +35,7 @@ const fixedEnvironment = {
  * and informational messages.
  */
 const defaultLogLevel = '2';
+const logLevelVariable = 'TF_CPP_MIN_LOG_LEVEL';
 
 /**
  * The package whose TensorFlow this process has loaded. A second TensorFlow would share its
@@ -48,7 +49,7 @@ function requirePackage(
   name: string,
   installation: Installation | undefined,
 ): void {
-  process.env['TF_CPP_MIN_LOG_LEVEL'] ??= defaultLogLevel;
+  process.env[logLevelVariable] ??= defaultLogLevel;
   restoreUtilFunctions(require('node:util') as Record<string, unknown>);
   // Without an installation, the package may have an addon of its own.
   if (installation === undefined) require(name);
@@ -63,6 +64,7 @@ function requirePackage(
 export function requireForScript(): unknown {
   const name = tfjsNodePackages.tensorflow;
   if (loadedPackage !== undefined && loadedPackage !== name) refuseSecond('tensorflow');
+  const hasLogLevel = logLevelVariable in process.env;
   try {
     requirePackage('tensorflow', name, findInstallation('tensorflow'));
   } catch (cause) {
@@ -71,6 +73,9 @@ export function requireForScript(): unknown {
       : `TensorFlow has no library for ${system.name} on ${process.arch}, so remove that import`;
     const sentence = `'lockstep/node' needs TensorFlow, but ${name} ${whyNotLoaded(name, cause)}. ${cure}: fit and train work without it.`;
     throw new LockstepError('backend-unavailable', sentence, { cause });
+  } finally {
+    // TensorFlow has read it for good with its first message, which it logs while it loads.
+    if (!hasLogLevel) delete process.env[logLevelVariable];
   }
   const tf = require(findPackage('tensorflow') ?? name) as Tf;
   tuneTileGradient(tf);

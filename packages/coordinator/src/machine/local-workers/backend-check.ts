@@ -6,10 +6,11 @@ import { fork } from 'node:child_process';
 import { once } from 'node:events';
 import {
   autoGpuBackend,
-  freestGpu,
   backendNames,
+  childEnvironment,
   commandFor,
   driverTimeoutMs,
+  freestGpu,
   traitsOf,
 } from '@lockstep/shared';
 import type { Options } from '../../options/option-table.ts';
@@ -49,7 +50,7 @@ export async function checkBackend(backend: string, check: BackendCheck): Promis
     workerFile('dist', 'bundle', 'check-backend.js'),
     [backend, gpu, ...(trains ? ['train'] : [])],
     {
-      env: environment,
+      env: childEnvironment(environment),
       execArgv: [],
       stdio: 'ignore',
       timeout: timeoutMs,

@@ -5,7 +5,14 @@
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { createRequire } from 'node:module';
-import { elementCount, type Logger, sizeText, visibleGpus, traitsOf } from '@lockstep/shared';
+import {
+  childEnvironment,
+  elementCount,
+  type Logger,
+  sizeText,
+  traitsOf,
+  visibleGpus,
+} from '@lockstep/shared';
 import {
   downloadBytes,
   isInStore,
@@ -150,6 +157,7 @@ function valuesRead({ totalSteps, run, dataset }: Work): number {
 async function runInstaller(kind: NativeKind, stop: Promise<unknown>): Promise<boolean> {
   const program = createRequire(import.meta.url).resolve('@lockstep/tensorflow/lockstep-native');
   const child = spawn(process.execPath, [program, ...(kind === 'cuda' ? ['--cuda'] : [])], {
+    env: childEnvironment(),
     stdio: ['ignore', 2, 2],
   });
   void stop.then(() => child.kill());

@@ -7,6 +7,7 @@
 import { spawn } from 'node:child_process';
 import { closeSync, fstatSync, openSync } from 'node:fs';
 import {
+  childEnvironment,
   type Failure,
   failureOf,
   findProcessLimit,
@@ -83,7 +84,7 @@ export function startWorkerProcess(
   const wasKilledForMemory = watchMemoryKills();
   let isKilledHere = false;
   const child = spawn(command, rest, {
-    env: { ...hugePages, ...process.env, ...environment },
+    env: { ...hugePages, ...childEnvironment(), ...environment },
     stdio: [input === undefined ? 'ignore' : 'pipe', log, log, 'ipc'],
     detached: true,
   });

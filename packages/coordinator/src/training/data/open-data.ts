@@ -4,12 +4,13 @@
 import { extname } from 'node:path';
 import { Worker } from 'node:worker_threads';
 import {
+  childEnvironment,
   createIdStream,
   type DataInput,
   dataInputsOf,
   LockstepError,
-  type Recipe,
   type Logger,
+  type Recipe,
 } from '@lockstep/shared';
 import {
   batchBytes,
@@ -364,7 +365,7 @@ function startThread(workerData: ThreadData, onMessage: DataMessageHandler) {
   // data-thread.ts in the sources, data-thread.js in dist.
   const thread = new Worker(
     new URL(`data-thread${extname(new URL(import.meta.url).pathname)}`, import.meta.url),
-    { workerData },
+    { workerData, env: childEnvironment() },
   );
   // Answers come in the order of the requests.
   const waiting: {
