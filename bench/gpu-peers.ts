@@ -21,7 +21,7 @@ import {
   systemClock,
 } from '@lockstep/shared';
 import type { Compute } from '../packages/worker/src/compute/compute-interface.ts';
-import type { Replica } from '../packages/worker/src/compute/replica/replica.ts';
+import type { Replica } from '../packages/worker/src/compute/replica-interface.ts';
 import type { GradientJob } from '../packages/worker/src/compute/gradient-job.ts';
 import type { PendingBuckets } from '../packages/worker/src/mesh/sums.ts';
 import { openListener } from '../packages/worker/src/mesh/listener.ts';

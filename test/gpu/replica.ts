@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { atOnce, createOptimizer, initialFlat, type Recipe, streams } from '@lockstep/shared';
 import type { Compute } from '../../packages/worker/src/compute/compute-interface.ts';
-import type { LentNetwork, Replica } from '../../packages/worker/src/compute/replica/replica.ts';
+import type { LentNetwork, Replica } from '../../packages/worker/src/compute/replica-interface.ts';
 
 async function onGpu(compute: Compute, networks: readonly LentNetwork[]): Promise<Replica> {
   assert.deepEqual(await compute.checkReplica!(assert.fail), { hasDeviceReplica: true });

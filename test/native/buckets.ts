@@ -4,7 +4,7 @@ import { builtInRecipe } from '@lockstep/models';
 import { dataInputsOf, type Recipe, sampleBlocks, sampleBytes } from '@lockstep/shared';
 import { fixedSamples } from '../../packages/worker/src/compute/inputs/fixed-rows.ts';
 import type { GradientJob } from '../../packages/worker/src/compute/gradient-job.ts';
-import type { Replica } from '../../packages/worker/src/compute/replica/replica.ts';
+import type { Replica } from '../../packages/worker/src/compute/replica-interface.ts';
 import { everyUpdate, mostlyEmpty as mostlyEmptyFile } from '../support/replicas.ts';
 
 /** Seven shards: one alone, one with two siblings, several sums, and a node that moves up alone. */

@@ -3,7 +3,7 @@
  * decides anything.
  */
 import type { State } from '../../packages/coordinator/src/training/core/state.ts';
-import type { Replica } from '../../packages/worker/src/compute/replica/replica.ts';
+import type { Replica } from '../../packages/worker/src/compute/replica-interface.ts';
 import { createWorldClock, type Process, type WorldClock } from './clock.ts';
 import {
   createSimulatedNetwork,

@@ -4,7 +4,6 @@
  */
 import { basename } from 'node:path';
 import { archivesToOpen, withInnerArchives } from '../archives/infer-archives.ts';
-import { findPairRequest } from '../common/data-kind.ts';
 import {
   isAbout,
   isAnyImage,
@@ -42,7 +41,6 @@ import { encodedAs } from '../specs/rows.ts';
 import { checkEncodings, inferSurvey } from './infer-survey.ts';
 import { isPlainFile, listData } from './list-data.ts';
 import type { GuessedFiles } from './reader.ts';
-import { readers } from './readers.ts';
 import type { Candidates, Selection } from './spec.ts';
 
 /**
@@ -50,9 +48,6 @@ import type { Candidates, Selection } from './spec.ts';
  * folder. Throws `data-invalid` or `disk`.
  */
 export async function inferFiles(search: Search): Promise<GuessedFiles> {
-  const pairs =
-    findPairRequest(search) && (await (await readers['image-pairs']()).inferFiles(search));
-  if (pairs !== undefined) return pairs;
   const { path, folders, include, exclude, splits, labels, captions, groupBy, holdOut } = search;
   const flags = [path, folders, include, exclude, splits, labels, captions, groupBy, holdOut];
   // Once images or media have been described to a recipe, they stay its data.

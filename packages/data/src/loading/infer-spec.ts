@@ -3,6 +3,7 @@
  * reached from here.
  */
 import { EncodingError } from '@lockstep/shared';
+import { findPairRequest } from '../common/data-kind.ts';
 import type { DataRequest } from '../common/data-request.ts';
 import type { Listings } from '../common/listings.ts';
 import { asRefusal, refuseData } from '../common/refuse-data.ts';
@@ -11,7 +12,7 @@ import type { DataPlan, Found } from './found.ts';
 import { withArrayImages } from './infer-array-images.ts';
 import { searchFor } from './infer-search.ts';
 import type { GuessedFiles, InferenceRequest } from './reader.ts';
-import { loadReader, readerKindOf } from './readers.ts';
+import { loadReader, readerKindOf, readers } from './readers.ts';
 import type { DatasetSpec, ReaderSpec } from './spec.ts';
 
 /** Throws `data-invalid` if the training split cannot be read, or `disk`. */
@@ -32,13 +33,16 @@ export async function inferSpec(
   return spec;
 }
 
-export const inferFilesAt = async (
+export async function inferFilesAt(
   request: DataRequest,
   listings: Listings,
-): Promise<GuessedFiles> =>
-  request.path === undefined
-    ? { files: { kind: 'mnist' } }
-    : (await import('./infer-files.ts')).inferFiles(searchFor(request, request.path, listings));
+): Promise<GuessedFiles> {
+  if (request.path === undefined) return { files: { kind: 'mnist' } };
+  const search = searchFor(request, request.path, listings);
+  const pairs =
+    findPairRequest(search) && (await (await readers['image-pairs']()).inferFiles(search));
+  return pairs ?? (await import('./infer-files.ts')).inferFiles(search);
+}
 
 /** Finds files that have just been guessed. Throws `data-invalid` if they give no sample. */
 export async function findGuessed(

@@ -9,9 +9,11 @@ import type {
   Split,
   Work,
 } from '@lockstep/shared';
-import type { Averages } from './held-weights.ts';
-import type { LentNetwork, Replica, ReplicaCheck, ReplicaOptions } from './replica/replica.ts';
+import type { LentNetwork, Replica, ReplicaCheck, ReplicaOptions } from './replica-interface.ts';
 import type { GradientAnswer, GradientJob, ShardsJob, SumMemory } from './gradient-job.ts';
+
+/** Averaged weights by network, as flat arrays, to use instead of its current weights. */
+export type Averages = Readonly<Record<string, Float32Array>>;
 
 /** Which images, rows or texts to generate. */
 export interface GenerateJob extends GenerateRequest {

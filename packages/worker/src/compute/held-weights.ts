@@ -5,11 +5,9 @@
 import { elementCount, type Layout, movedLength, type Tensor } from '@lockstep/shared';
 import type { Source, WeightSources } from '@lockstep/tensorflow';
 import type { Weights } from '../networks/networks.ts';
+import type { Averages } from './compute-interface.ts';
 import { type ErrorContext, failingAs } from './failing-as.ts';
 import type { Networks, WeightsByNetwork } from './recipe/recipe-functions.ts';
-
-/** Averaged weights by network, as flat arrays, to use instead of its current weights. */
-export type Averages = Readonly<Record<string, Float32Array>>;
 
 export type HeldWeights = ReturnType<typeof createHeldWeights>;
 

@@ -33,7 +33,7 @@ import type { Compute } from './compute-interface.ts';
 import { describeNetworks } from './checks/describe-networks.ts';
 import { createKeptReplica, type KeptReplica } from './replica/kept-replica.ts';
 import { type ActiveLoan, createLoan, type LoanTools } from './replica/loan.ts';
-import { type ModelTransfer, ReplicasDiffer } from './replica/replica.ts';
+import { type ModelTransfer, ReplicasDiffer } from './replica-interface.ts';
 import type { SumMemory } from './gradient-job.ts';
 
 export interface JobsOptions {

@@ -25,7 +25,7 @@ import {
 } from '@lockstep/shared';
 import type { Skipped } from '@lockstep/tensorflow';
 import type { DescribeJob, EvaluationJob, ReplayJob } from '../compute/compute-interface.ts';
-import type { ReplicaCheck, Update, NetworkUpdate } from '../compute/replica/replica.ts';
+import type { ReplicaCheck, Update, NetworkUpdate } from '../compute/replica-interface.ts';
 import type { GradientAnswer, GradientJob } from '../compute/gradient-job.ts';
 import type { Run } from '../core/events.ts';
 

@@ -5,7 +5,7 @@
 import { atOnce, type Bounds, type Clock, overlaps, type RunSettings } from '@lockstep/shared';
 import type { Compute } from '../compute/compute-interface.ts';
 import { checksumOfReplica, createReplica } from '../compute/replica/create-replica.ts';
-import type { Replica, ReplicaRound } from '../compute/replica/replica.ts';
+import type { Replica, ReplicaRound } from '../compute/replica-interface.ts';
 import { allReduce, type Round } from '../mesh/all-reduce.ts';
 import type { Sums } from '../mesh/sums.ts';
 import { createBuffers } from '../mesh/buffers.ts';

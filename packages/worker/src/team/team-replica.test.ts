@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { oneThread } from '@lockstep/shared';
-import { ReplicasDiffer } from '../compute/replica/replica.ts';
+import { ReplicasDiffer } from '../compute/replica-interface.ts';
 import type { Holder } from './member.ts';
 import { createTeamReplica } from './team-replica.ts';
 

@@ -24,7 +24,7 @@ import {
   type ReplicaOptions,
   ReplicasDiffer,
   type Update,
-} from '../compute/replica/replica.ts';
+} from '../compute/replica-interface.ts';
 import type { GradientAnswer } from '../compute/gradient-job.ts';
 import { ascending } from '../compute/round/read-job.ts';
 import { MissingSlices } from '../mesh/inbox.ts';

@@ -16,7 +16,7 @@ import {
   readModelSegment,
   type Received,
 } from '@lockstep/shared';
-import type { ModelTransfer } from '../compute/replica/replica.ts';
+import type { ModelTransfer } from '../compute/replica-interface.ts';
 import type { MemorySharing } from './sharing.ts';
 
 export type ModelTransfers = ReturnType<typeof createModelTransfers>;

@@ -8,7 +8,7 @@ import {
 } from '@lockstep/shared';
 import type { Compute } from '../compute-interface.ts';
 import { createHostReplica } from './host-replica.ts';
-import type { Replica, ReplicaOptions } from './replica.ts';
+import type { Replica, ReplicaOptions } from '../replica-interface.ts';
 
 /**
  * Returns a replica that a model can be written to. The previous one, `last`, is reused if

@@ -12,7 +12,7 @@ import {
   type Optimizer,
 } from '@lockstep/shared';
 import { type DeviceFlat, type Gpu, sliceOnDevice } from '@lockstep/tensorflow';
-import type { LentNetwork, Update, NetworkUpdate } from './replica.ts';
+import type { LentNetwork, Update, NetworkUpdate } from '../replica-interface.ts';
 
 export interface DeviceNetwork {
   readonly name: string;

@@ -25,7 +25,7 @@ import {
   type DeviceNetwork,
   updateOnDevice,
 } from './device-model.ts';
-import type { LentNetwork, Replica } from './replica.ts';
+import type { LentNetwork, Replica } from '../replica-interface.ts';
 
 type Allocate = (length: number) => DeviceFlat;
 type ReplicaContext = Pick<ComputeContext, 'backend' | 'networks' | 'held' | 'run'>;

@@ -22,7 +22,7 @@ import {
 } from '@lockstep/shared';
 import type { Compute } from '../compute-interface.ts';
 import { createScratch, sumsOnHost } from './host-sums.ts';
-import type { LentNetwork, Replica, Update, NetworkUpdate } from './replica.ts';
+import type { LentNetwork, Replica, Update, NetworkUpdate } from '../replica-interface.ts';
 
 interface Network extends TrainedNetwork {
   /** The weights that gradients are computed with: a rounded copy, if `--wire` asks for one. */

@@ -11,7 +11,7 @@ import {
 } from '@lockstep/shared';
 import type { Compute } from '../compute-interface.ts';
 import { checksumOfReplica, createReplica } from './create-replica.ts';
-import type { ModelTransfer, Replica } from './replica.ts';
+import type { ModelTransfer, Replica } from '../replica-interface.ts';
 
 export type KeptReplica = ReturnType<typeof createKeptReplica>;
 

@@ -22,7 +22,7 @@ import type { Group } from '../../mesh/group.ts';
 import type { Mesh } from '../../mesh/mesh.ts';
 import { createExchangeTimeout, type ExchangeTimeout } from '../../mesh/exchange-timeout.ts';
 import type { Observer } from '../../metrics/observer.ts';
-import { type Replica, ReplicasDiffer } from './replica.ts';
+import { type Replica, ReplicasDiffer } from '../replica-interface.ts';
 
 export interface LoanTools {
   readonly run: Pick<Run, 'batchSize' | 'shardCount'>;

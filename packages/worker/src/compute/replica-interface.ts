@@ -10,8 +10,8 @@ import type {
   ShardOutcome,
   UpdatedNetwork,
 } from '@lockstep/shared';
-import type { Sums } from '../../mesh/sums.ts';
-import type { GradientAnswer, GradientJob } from '../gradient-job.ts';
+import type { Sums } from '../mesh/sums.ts';
+import type { GradientAnswer, GradientJob } from './gradient-job.ts';
 
 /** Describes a lent network: its optimizer, and the names of the optimizer's slots. */
 export type LentNetwork = Omit<Loan['networks'][number], 'scalars'>;
