@@ -24,7 +24,6 @@ import {
   checkSpace,
   describeFiles,
   exclusively,
-  replaceFolder,
   wholeRecord,
 } from '../../packages/tensorflow/src/installer/store.ts';
 import { swiftshaderVariables } from './environment.mjs';
@@ -51,7 +50,7 @@ export async function build({ force, logLine }) {
     );
   }
   const key = JSON.stringify([pin, files]);
-  await exclusively(kind, async () => {
+  await exclusively(kind, { info: logLine }, async (replace) => {
     const current = await wholeRecord(kind);
     if (current?.key === key && !force) {
       logLine(
@@ -60,7 +59,7 @@ export async function build({ force, logLine }) {
       return;
     }
     await checkSpace(diskBytes);
-    const { adapter } = await replaceFolder(kind, async (directory) => {
+    const { adapter } = await replace(async (directory) => {
       logLine(`Downloading ${pin.name} ${pin.version} with npm`);
       await unpack(directory);
       logLine('Asking Dawn for its adapter');

@@ -246,13 +246,13 @@ export const plantedBugs: readonly PlantedProcessBug[] = [
     ),
   },
   {
-    name: 'a download goes on from its shortest partial file',
-    file: 'packages/models/src/hub/partial-file.ts',
-    find: 'other.bytes - one.bytes',
-    replace: 'one.bytes - other.bytes',
+    name: 'a download forgets what a killed process has left',
+    file: 'packages/models/src/hub/download.ts',
+    find: "await appendFile(partial, '');",
+    replace: "await appendFile(partial, '', { flag: 'w' });",
     shownBy: unit(
       'models/src/hub/hugging-face',
-      'resume from the longest abandoned partial file and remove the others',
+      'take over from a dead process, and restart if its partial file is corrupt',
     ),
   },
   {

@@ -1,6 +1,8 @@
 /** Every failure of `npm run native` is one sentence, and leaves what worked before working. */
 import assert from 'node:assert/strict';
-import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, test } from 'node:test';
 import type { Machine, Outcome } from './command.ts';
@@ -166,25 +168,28 @@ describe('lockstep-native installer', () => {
     );
   });
 
-  test("refuses to run twice at once, but takes over a dead installer's lock", (context) => {
+  test("refuses to run twice at once, but takes over a dead installer's lock", async (context) => {
     const machine = emptyMachine(context);
     addEarlierBuild(machine);
-    // `npm run setup:swiftshader` at work, which .ci/run starts beside this one.
-    writeFileSync(join(machine.store, 'swiftshader.lock'), `${process.pid}\n`);
-    assert.match(
-      runNative(machine, []).errors,
-      /\.whl was not found at any place of pip's settings/,
+    const holding = `import { tryLeaseWithLock } from '@lockstep/shared';
+      await tryLeaseWithLock(process.argv[1], {});
+      console.log('held');
+      process.stdin.resume();`;
+    const holder = spawn(
+      process.execPath,
+      ['--input-type=module', '--eval', holding, join(machine.store, 'tensorflow.lock')],
+      { cwd: import.meta.dirname },
     );
-    rmSync(join(machine.store, 'swiftshader.lock'));
-    writeFileSync(join(machine.store, 'tensorflow.lock'), `${process.pid}\n`);
+    context.after(() => holder.kill('SIGKILL'));
+    await once(holder.stdout, 'data');
     const outcome = runNative(machine, []);
     assert.match(
       outcome.errors,
-      new RegExp(`Another process \\(${process.pid}\\) is installing \\S+tensorflow; wait`),
+      new RegExp(`tensorflow is being installed by process ${holder.pid} on \\S+; wait`),
     );
     assert.equal(outcome.status, 1);
-    // Beyond the largest process id that Linux gives.
-    writeFileSync(join(machine.store, 'tensorflow.lock'), `${2 ** 22 + 1}\n`);
+    holder.kill('SIGKILL');
+    await once(holder, 'exit');
     mkdirSync(join(machine.store, 'tensorflow.tmp-interrupted'));
     assertRefused(
       machine,

@@ -15,8 +15,13 @@ import {
   writeFileSync,
 } from 'node:fs';
 import { basename, dirname, join, resolve } from 'node:path';
-import { threadId } from 'node:worker_threads';
-import { isHeldRename, LockstepError, renamePatientlySync, sha256 } from '@lockstep/shared';
+import {
+  isHeldRename,
+  LockstepError,
+  ownTemporaryOf,
+  renamePatientlySync,
+  sha256,
+} from '@lockstep/shared';
 import { cacheFolder, makeCacheFolder, writingToCache } from '../common/cache.ts';
 import { unpackingLimit as limit } from '../common/data-file.ts';
 import { archiveEnding, isParquet } from '../common/file-kinds.ts';
@@ -88,13 +93,12 @@ interface Budget {
 }
 
 async function unpackTo(destination: string, { path }: ListedFile, budget: Budget): Promise<void> {
-  const unfinished = `${destination}.${process.pid}-${threadId}`;
+  const unfinished = ownTemporaryOf(destination);
   const target = createTarget(path, join(unfinished, basename(path)), budget);
   try {
     inCache(path, () => {
       makeCacheFolder(dirname(destination));
       removeOld(dirname(destination));
-      rmSync(unfinished, { recursive: true, force: true });
       mkdirSync(join(unfinished, basename(path)), { recursive: true });
     });
     await (isParquet(path) ? unpackParquet : /\.zip$/i.test(path) ? unpackZip : unpackTar)(

@@ -10,7 +10,6 @@ import {
   freeBytesAt,
   isHeldRename,
   LockstepError,
-  renamePatientlySync,
   sha256,
   shellWord,
 } from '@lockstep/shared';
@@ -73,8 +72,8 @@ export function cachedSha256(
   try {
     if (path === undefined) return computed;
     makeCacheFolder(directory);
-    writeFileSync(`${path}.${process.pid}`, computed);
-    renamePatientlySync(`${path}.${process.pid}`, path);
+    // A reader that finds a part of it computes it again.
+    writeFileSync(path, computed);
   } catch {
     // The next run computes it again.
   }

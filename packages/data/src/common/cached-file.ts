@@ -17,8 +17,7 @@ import {
   writeSync,
 } from 'node:fs';
 import { dirname, join } from 'node:path';
-import { threadId } from 'node:worker_threads';
-import { renamePatientlySync } from '@lockstep/shared';
+import { ownTemporaryOf, renamePatientlySync } from '@lockstep/shared';
 import { makeCacheFolder, writingToCache } from './cache.ts';
 import { type DataFile, maximumResidentBytes, openByPosition, residentFile } from './data-file.ts';
 
@@ -151,7 +150,7 @@ interface UnfinishedFile {
  * if someone removes it, appending by its name would begin another one without the first bytes.
  */
 function createUnfinishedFile(path: string, prepareFolder = tidyCacheFolder): UnfinishedFile {
-  const unfinished = `${path}.${process.pid}${threadId === 0 ? '' : `-${threadId}`}`;
+  const unfinished = ownTemporaryOf(path);
   let descriptor: number | undefined;
   const close = (): void => {
     if (descriptor !== undefined) closeSync(descriptor);

@@ -3,10 +3,10 @@
  * once, and sentences for what cannot be read.
  */
 import assert from 'node:assert/strict';
-import { readFileSync, rmSync } from 'node:fs';
+import { readdirSync, readFileSync, rmSync } from 'node:fs';
 import { mkdtemp, readdir, rm, symlink, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
-import { join } from 'node:path';
+import { dirname, join } from 'node:path';
 import { after, before, describe, test } from 'node:test';
 import type { Recipe } from '@lockstep/shared';
 import { createWriter, openCached } from '../common/cached-file.ts';
@@ -339,7 +339,8 @@ describe('text data sets', () => {
     assert.ok(all.equals(read));
     const removed = createWriter(path, 'The tokens of this text', 0);
     removed.write(all);
-    rmSync(`${path}.${process.pid}`);
+    const unfinished = readdirSync(dirname(path)).find((name) => name.endsWith('.incomplete'));
+    rmSync(join(dirname(path), unfinished!));
     assert.throws(
       () => removed.end(false),
       /cannot be written/,

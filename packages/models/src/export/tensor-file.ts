@@ -1,17 +1,6 @@
 /** Writes a file of tensors piece by piece, so that a model need not fit into memory. */
-import { rm } from 'node:fs/promises';
-import { basename, dirname, join } from 'node:path';
-import {
-  elementCount,
-  isHeldRename,
-  LockstepError,
-  type Logger,
-  onDisk,
-  renamePatiently,
-  temporaryPrefix,
-  withFile,
-  writeAt,
-} from '@lockstep/shared';
+import { basename } from 'node:path';
+import { elementCount, LockstepError, type Logger, writeFileAtomically } from '@lockstep/shared';
 import { byteCount, type Dtype, encode, limits } from './dtypes.ts';
 
 export interface OutputTensor {
@@ -51,35 +40,27 @@ export async function writeTensorFile(
   { header, tensors, offsets }: TensorFile,
   log: Logger,
 ): Promise<number> {
-  const temporary = join(dirname(path), `${temporaryPrefix}${basename(path)}`);
   const size = header.length + offsets.at(-1)!;
   let loggedMs = performance.now();
-  const write = (): Promise<void> =>
-    withFile(temporary, 'w', async (file) => {
-      await writeAt(file, header, 0);
-      for (const [index, tensor] of tensors.entries()) {
-        let position = header.length + offsets[index]!;
-        for await (const piece of tensor.pieces()) {
-          checkRange(tensor, piece);
-          const bytes = encode(tensor.dtype, piece);
-          await writeAt(file, bytes, position);
-          position += bytes.length;
-        }
-        if (performance.now() - loggedMs < progressEveryMs) continue;
-        loggedMs = performance.now();
-        log.info(`Written ${Math.floor((100 * position) / size)} % of ${basename(path)}.`);
+  async function* content(): AsyncIterable<Uint8Array> {
+    yield header;
+    for (const [index, tensor] of tensors.entries()) {
+      let offset = offsets[index]!;
+      for await (const piece of tensor.pieces()) {
+        checkRange(tensor, piece);
+        const bytes = encode(tensor.dtype, piece);
+        yield bytes;
+        offset += bytes.length;
       }
-      // Gaps between tensors and after the last one read as zeros.
-      await file.truncate(size);
-      await file.sync();
-    });
-  try {
-    await onDisk(path, () => write().then(() => renamePatiently(temporary, path)));
-    return size;
-  } catch (error) {
-    if (!isHeldRename(error)) await rm(temporary, { force: true }).catch(() => {});
-    throw error;
+      // Zeros fill the gap up to the next tensor, or to the end.
+      yield new Uint8Array(offsets[index + 1]! - offset);
+      if (performance.now() - loggedMs < progressEveryMs) continue;
+      loggedMs = performance.now();
+      log.info(`Written ${Math.floor((100 * offset) / size)} % of ${basename(path)}.`);
+    }
   }
+  await writeFileAtomically(path, content());
+  return size;
 }
 
 function checkRange({ name, dtype }: OutputTensor, values: Float32Array): void {

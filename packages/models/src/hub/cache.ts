@@ -10,7 +10,6 @@
  *
  * A model whose commit is not known lies in a plain folder of Lockstep's own cache.
  */
-import { randomBytes } from 'node:crypto';
 import {
   constants,
   copyFile,
@@ -26,6 +25,7 @@ import {
   exists,
   LockstepError,
   makeDirectory,
+  ownTemporaryOf,
   renamePatiently,
   systemErrorCode,
 } from '@lockstep/shared';
@@ -93,15 +93,12 @@ async function linkOrCopy(from: string, to: string): Promise<void> {
   await link(from, to).catch(() => copyFile(from, to, constants.COPYFILE_FICLONE));
 }
 
-/**
- * Has `make` write a file under a name of its own, since other processes may do the same, and
- * renames it to `path`.
- */
+/** Has `make` write a file, as other processes may at the same time, and renames it to `path`. */
 async function placeAtomically(
   path: string,
   make: (temporary: string) => Promise<void>,
 ): Promise<void> {
-  const temporary = `${path}.${randomBytes(4).toString('hex')}.incomplete`;
+  const temporary = ownTemporaryOf(path);
   await makeDirectory(dirname(path));
   try {
     await make(temporary);

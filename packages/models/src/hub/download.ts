@@ -1,8 +1,9 @@
 /**
  * Downloads one file of the hub into a partial file, which one process holds at a time, and puts it
- * in place only when whole.
+ * in place only when whole. Other processes, also of other hosts, wait for it.
  */
-import { type FileHandle, rm } from 'node:fs/promises';
+import { statSync } from 'node:fs';
+import { appendFile, type FileHandle, rm } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import {
   closeCache,
@@ -20,12 +21,11 @@ import {
   resumeDownload,
   sizeText,
   syncDirectory,
-  systemErrorCode,
+  tryLeaseWithLock,
   withFile,
 } from '@lockstep/shared';
 import { askContent, backoffsMs, type Content, type Hub } from './client.ts';
 import { hasHash } from './file-hash.ts';
-import { claimPartial, releasePartial } from './partial-file.ts';
 import { isSet } from './settings.ts';
 import { cannotFetch } from './source.ts';
 
@@ -50,30 +50,36 @@ class BrokenConnection extends Error {}
 export async function download(request: Download, log: Logger): Promise<void> {
   const { file, hash, bytes, destination } = request;
   const progress = createProgressBar(file, log, !isSet('HF_HUB_DISABLE_PROGRESS_BARS'));
-  await makeDirectory(dirname(destination));
-  closeCache();
-  const partial = await claimPartial(destination, (done) => progress.update(done, bytes)).finally(
-    progress.clear,
-  );
-  if (partial === undefined) return;
-  try {
-    await withFile(partial, 'r+', (handle) => fill(handle, partial, request, progress));
-    await renamePatiently(partial, destination);
-    await syncDirectory(dirname(destination));
-  } catch (error) {
-    const isKept =
-      hash !== undefined &&
-      (isHeldRename(error) || (error instanceof LockstepError && error.code === 'init-invalid'));
-    await (isKept ? releasePartial(partial, destination) : rm(partial, { force: true })).catch(
-      () => {},
-    );
-    // A process that was suspended for long finds that another has taken its download over.
-    if (systemErrorCode(error) === 'ENOENT' && !(await exists(partial)))
-      return await download(request, log);
-    throw error;
-  } finally {
-    progress.clear();
+  // Not huggingface_hub's own `.incomplete`, which it guards with a lock of its own.
+  const partial = `${destination}.lockstep.incomplete`;
+  const onWatch = (): void =>
+    progress.update(statSync(partial, { throwIfNoEntry: false })?.size ?? 0, bytes);
+  while (!(await exists(destination))) {
+    await makeDirectory(dirname(destination));
+    closeCache();
+    const lease = await tryLeaseWithLock(`${destination}.lockstep.lock`, { onWatch });
+    if ('holder' in lease) continue;
+    try {
+      if (await exists(destination)) return;
+      await appendFile(partial, '');
+      await withFile(partial, 'r+', (handle) => fill(handle, partial, request, progress));
+      // A process that was suspended for long finds that another has taken its download over.
+      if (!(await lease.isHeld())) continue;
+      await renamePatiently(partial, destination);
+      await syncDirectory(dirname(destination));
+    } catch (error) {
+      if (!(await lease.isHeld())) continue;
+      const isKept =
+        hash !== undefined &&
+        (isHeldRename(error) || (error instanceof LockstepError && error.code === 'init-invalid'));
+      if (!isKept) await rm(partial, { force: true }).catch(() => {});
+      throw error;
+    } finally {
+      progress.clear();
+      await lease.release();
+    }
   }
+  progress.clear();
 }
 
 const nameOf = ({ file, bytes }: Download): string =>

@@ -3,7 +3,6 @@
  * every way in which it can fail.
  */
 import assert from 'node:assert/strict';
-import { spawnSync } from 'node:child_process';
 import { createHash } from 'node:crypto';
 import {
   existsSync,
@@ -11,10 +10,8 @@ import {
   readdirSync,
   readFileSync,
   realpathSync,
-  renameSync,
   rmSync,
   statSync,
-  utimesSync,
   writeFileSync,
 } from 'node:fs';
 import { createServer, type ServerResponse } from 'node:http';
@@ -23,7 +20,7 @@ import { dirname, join } from 'node:path';
 import { describe, test, type TestContext } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { inspect } from 'node:util';
-import { type LockstepError, plainLogger, silentLogger } from '@lockstep/shared';
+import { type LockstepError, plainLogger, silentLogger, tryLeaseWithLock } from '@lockstep/shared';
 import { smallDisk } from '../../../shared/src/disk/testing.ts';
 import {
   fetchConfig,
@@ -33,7 +30,6 @@ import {
   listWeightFiles,
   pinRevision,
 } from './hugging-face.ts';
-import { claimPartial } from './partial-file.ts';
 import { type Files, serve, useMockHub } from './testing.ts';
 
 const source = 'hf:someone/tiny';
@@ -284,33 +280,25 @@ describe('Hugging Face downloads', () => {
     );
   });
 
-  test('resume from the longest abandoned partial file and remove the others', async (t) => {
-    const { blob } = await setUp(t);
-    write(dirname(blob), {});
-    for (const bytes of [100, 500, 300])
-      writeFileSync(`${blob}.lockstep-host-0-${bytes}.incomplete`, weights.subarray(0, bytes));
-    const partial = (await claimPartial(blob, () => assert.fail()))!;
-    assert.equal(readFileSync(partial).length, 500);
-    assert.equal(readdirSync(dirname(blob)).length, 1);
-  });
-
   test('take over from a dead process, and restart if its partial file is corrupt', async (t) => {
     const { hub, blob, folder, downloads } = await setUp(t);
-    const deadPid = spawnSync(process.execPath, ['--version']).pid;
-    for (const [left, isDead, ranges] of [
-      [weights.subarray(0, 500), true, [' bytes=500-']],
-      [weights, false, []],
-      [Buffer.alloc(500), true, [' bytes=500-', '']],
+    write(dirname(blob), {});
+    const lease = await tryLeaseWithLock(`${blob}.lockstep.lock`, { onWatch: () => assert.fail() });
+    assert.ok('release' in lease);
+    // What a killed process leaves, whose id is in use again.
+    const leftLease = readFileSync(`${blob}.lockstep.lock`);
+    await lease.release();
+    for (const [left, ranges] of [
+      [weights.subarray(0, 500), [' bytes=500-']],
+      [weights, []],
+      [Buffer.alloc(500), [' bytes=500-', '']],
     ] as const) {
-      write(dirname(blob), {});
-      const partial = (await claimPartial(blob, () => assert.fail()))!;
-      writeFileSync(partial, left);
-      if (isDead) renameSync(partial, partial.replace(`-${process.pid}-`, `-${deadPid}-`));
-      else utimesSync(partial, 1, 1);
+      writeFileSync(`${blob}.lockstep.lock`, leftLease);
+      writeFileSync(`${blob}.lockstep.incomplete`, left);
       await fetchModel(source, silentLogger);
       const asked = downloads().flatMap((line) => /^CDN \S+(.*)/.exec(line)?.[1] ?? []);
       assert.deepEqual([weightsIn(folder), asked], [weights, ranges]);
-      assert.ok(!readdirSync(dirname(blob)).some((name) => name.endsWith('.incomplete')));
+      assert.ok(!readdirSync(dirname(blob)).some((name) => name.includes('.')));
       for (const path of [blob, join(folder, 'model.safetensors')]) rmSync(path);
       hub.asAnotherProcess();
     }

@@ -2,6 +2,7 @@
  * Files and directories that are either whole or absent, and disk errors as sentences. The names of
  * unfinished ones begin with `.tmp-`.
  */
+import { randomBytes } from 'node:crypto';
 import { writeFileSync } from 'node:fs';
 import { type FileHandle, mkdir, open, readdir, rm, stat } from 'node:fs/promises';
 import { basename, dirname, join, resolve } from 'node:path';
@@ -227,6 +228,13 @@ export async function writeDirectoryAtomically(
     });
   });
 }
+
+/**
+ * A temporary path for a cache, in which processes write without a lock. A process id would not set
+ * it apart: containers that share the cache have the same ones.
+ */
+export const ownTemporaryOf = (path: string): string =>
+  `${path}.${randomBytes(6).toString('hex')}.incomplete`;
 
 const temporaryOf = (path: string): string =>
   join(dirname(path), `${temporaryPrefix}${basename(path)}`);

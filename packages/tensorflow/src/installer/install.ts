@@ -18,7 +18,7 @@ import type { Pin } from './pins.ts';
 import { checkKoffi, pinFor } from './platform.ts';
 import { importedNames, standInDll } from './python-stand-in.ts';
 import { openSources } from './sources.ts';
-import { checkSpace, describeFiles, exclusively, replaceFolder, wholeRecord } from './store.ts';
+import { checkSpace, describeFiles, exclusively, wholeRecord } from './store.ts';
 import { unpackWheel } from './unpack.ts';
 
 export interface Request {
@@ -48,28 +48,25 @@ export async function install(request: Request, context: Context): Promise<void>
   const { log, signal } = context;
   const { needs, wheels, isMetBy, obtain } = await makePlan(request, context);
   const target = join(storeDirectory(), kind);
-  await exclusively(kind, async () => {
+  await exclusively(kind, log, async (replace) => {
     const wasIncomplete = await supplyPackages(kind, log);
     const current = force ? undefined : await wholeRecord(kind);
     if (current !== undefined && isMetBy(current))
       return log.info(
         `${wasIncomplete ? 'Done' : 'Nothing to do'}: ${target} is TensorFlow ${current.tensorflow}.`,
       );
-    const record = await replaceFolder(
-      kind,
-      async (directory): Promise<TensorFlowRecord & Trial> => {
-        const libraries = await obtain(directory);
-        signal.throwIfAborted();
-        const trial = await tryInstallation(kind, { directory, libraries }, needs, log);
-        const files = await describeFiles(directory, [...libraries, ...cudaFiles(directory)]);
-        return {
-          ...trial,
-          wheels,
-          libraries: files.slice(0, libraries.length).map(({ path }) => path),
-          files,
-        };
-      },
-    );
+    const record = await replace(async (directory): Promise<TensorFlowRecord & Trial> => {
+      const libraries = await obtain(directory);
+      signal.throwIfAborted();
+      const trial = await tryInstallation(kind, { directory, libraries }, needs, log);
+      const files = await describeFiles(directory, [...libraries, ...cudaFiles(directory)]);
+      return {
+        ...trial,
+        wheels,
+        libraries: files.slice(0, libraries.length).map(({ path }) => path),
+        files,
+      };
+    });
     log.info(`Done: ${target} is TensorFlow ${record.tensorflow}.`);
     if (kind === 'cuda' && !record.gpu)
       log.info(

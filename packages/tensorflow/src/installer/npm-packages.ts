@@ -15,7 +15,7 @@ import {
 } from '../native/store/installation.ts';
 import { Failure } from './failure.ts';
 import { run } from './process.ts';
-import { describeFiles, exclusively, replaceFolder } from './store.ts';
+import { describeFiles, exclusively } from './store.ts';
 
 /** tfjs-node, and what it requires once it is installed, but for TF.js. As in package-lock.json. */
 export const npmPins = {
@@ -50,7 +50,7 @@ export async function supplyPackages(kind: NativeKind, log: Logger): Promise<boo
     for (const name of names) manifests.push(await unpack(name, directory));
     return { files: await describeFiles(directory, manifests) };
   };
-  await exclusively(packagesFolder(kind), () => replaceFolder(packagesFolder(kind), make));
+  await exclusively(packagesFolder(kind), log, (replace) => replace(make));
   return true;
 }
 

@@ -3,19 +3,22 @@
  * made beside it, as `tensorflow.tmp-XXXXXX`, and then takes its name. No link is made, since Windows
  * wants a privilege for that.
  */
-import { chmod, mkdir, mkdtemp, readdir, readFile, rm, stat, writeFile } from 'node:fs/promises';
+import { chmod, mkdir, mkdtemp, readdir, rm, stat, writeFile } from 'node:fs/promises';
 import { isAbsolute, join, relative, resolve } from 'node:path';
 import {
   freeBytesAt,
   ignoreInGit,
   ignoring,
   isHeldRename,
+  type Lease,
+  type Logger,
   portablePath,
   renamePatiently,
   sizeText,
   succeeds,
   systemErrorCode,
   temporaryPrefix,
+  tryLeaseWithLock,
 } from '@lockstep/shared';
 import {
   type BuildRecord,
@@ -25,46 +28,33 @@ import {
 import { storeDirectory } from '../native/store/store-directory.ts';
 import { Failure } from './failure.ts';
 
-function isAlive(pid: number): boolean {
-  try {
-    return process.kill(pid, 0);
-  } catch (error) {
-    return systemErrorCode(error) === 'EPERM';
-  }
-}
+/** Lets `make` fill a new folder and return its record, and then puts that folder in place. */
+type Replace = <Kept extends BuildRecord>(
+  make: (directory: string) => Promise<Kept>,
+) => Promise<Kept>;
 
-/**
- * Runs `work` as the only process that changes the folder `name`. A lock whose process has died is
- * taken over.
- */
+/** Runs `work` as the only process that changes the folder `name`. */
 export async function exclusively<Result>(
   name: string,
-  work: () => Promise<Result>,
+  log: Pick<Logger, 'info'>,
+  work: (replace: Replace) => Promise<Result>,
 ): Promise<Result> {
   const made = await mkdir(storeDirectory(), { recursive: true });
   // The store may lie in anybody's project, and LOCKSTEP_NATIVE_DIR may name a folder with other files.
   await ignoreInGit(storeDirectory(), made === undefined ? [`/${name}`, `/${name}.*`] : ['*']);
-  const lock = join(storeDirectory(), `${name}.lock`);
-  for (
-    let attempt = 0;
-    !(await succeeds(writeFile(lock, `${process.pid}\n`, { flag: 'wx' }), 'EEXIST'));
-    attempt += 1
-  ) {
-    const owner = Number(await readFile(lock, 'utf8').catch(() => ''));
-    if (attempt > 3 || (owner > 0 && isAlive(owner))) {
-      const problem = `Another process (${owner}) is installing ${join(storeDirectory(), name)}`;
-      throw new Failure(
-        `${problem}; wait for that process, or remove ${lock} if it is not an installer.`,
-      );
-    }
-    await rm(lock, { force: true });
-  }
+  const path = join(storeDirectory(), name);
+  const lease = await tryLeaseWithLock(`${path}.lock`, {
+    onWatch: (holder, seconds) =>
+      log.info(`Waiting up to ${seconds} s to see whether ${holder} still installs ${path}`),
+  });
+  if ('holder' in lease)
+    throw new Failure(`${path} is being installed by ${lease.holder}; wait until that has ended.`);
   try {
     await takeFinished(name);
     await sweep(name);
-    return await work();
+    return await work((make) => replaceFolder(name, lease, make));
   } finally {
-    await rm(lock, { force: true });
+    await lease.release();
   }
 }
 
@@ -133,12 +123,10 @@ export function describeFiles(
   );
 }
 
-/**
- * Lets `make` fill a new folder and return its record, and then makes that the folder `name`. If it
- * throws, the folder `name` has not changed. A new one that lacks only its rename is kept.
- */
-export async function replaceFolder<Kept extends BuildRecord>(
+/** If it throws, the folder `name` has not changed. A new one that lacks only its rename is kept. */
+async function replaceFolder<Kept extends BuildRecord>(
   name: string,
+  lease: Lease,
   make: (directory: string) => Promise<Kept>,
 ): Promise<Kept> {
   await refuseForeign(name);
@@ -147,12 +135,16 @@ export async function replaceFolder<Kept extends BuildRecord>(
     // mkdtemp's 0700 would keep it from workers of another user. A disk without modes may refuse.
     await ignoring(chmod(directory, 0o755), 'EPERM', 'ENOTSUP');
     const record = await make(directory);
+    if (!(await lease.isHeld()))
+      throw new Failure(
+        'Another installer took over while this one was suspended; run the command again.',
+      );
     await writeFile(join(directory, 'build.json'), `${JSON.stringify(record, null, 2)}\n`);
     await swap(directory, join(storeDirectory(), name));
     await sweep(name);
     return record;
   } catch (error) {
-    if (!isHeldRename(error)) await sweep(name);
+    if (!isHeldRename(error) && (await lease.isHeld())) await sweep(name);
     throw error;
   }
 }
