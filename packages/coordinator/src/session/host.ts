@@ -10,12 +10,14 @@ import {
   createCarriers,
   createThreads,
   exists,
+  freeMemoryBytes,
   type ListenOptions,
   type Logger,
   type OwnThreads,
   readToken,
   removeDirectory,
   type ServerTransport,
+  system,
   systemClock,
   threadsBeside,
 } from '@lockstep/shared';
@@ -56,6 +58,8 @@ export interface Host {
   ): Promise<Reporting>;
   /** Whether the kernel has killed a process of this container or job for memory, since the start. */
   hasLackedMemory?(): boolean;
+  /** The free memory of this container or machine, where the kernel kills for a lack of it. */
+  readonly freeBytes?: (() => number) | undefined;
   createCarriers(): Carriers;
   createThreads?(): OwnThreads;
   /** Starts the workers of `--spawn`. Without a run directory, their logs are temporary. */
@@ -145,6 +149,7 @@ export function createHost(
         cleanups,
       ),
     hasLackedMemory: () => countMemoryKills() > earlierKills,
+    freeBytes: system.isLinux ? freeMemoryBytes : undefined,
     createCarriers: () => createCarriers(options.carrier),
     // All cores: local workers wait while the weights are updated.
     createThreads: () =>

@@ -69,6 +69,7 @@ export async function openSession(
       carriers,
       clock: host.clock,
       threads: host.createThreads?.(),
+      freeBytes: host.freeBytes,
       isTraced: files && host.isTraced,
       emit: events.emit,
       judge: (line) => judgeEvaluation(callbacks, line),

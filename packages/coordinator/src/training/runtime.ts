@@ -63,6 +63,7 @@ export interface RuntimeOptions extends TrainerOptions {
   readonly emit: (event: TrainingEvent) => void;
   readonly giveUpCheckpoint?: (() => void) | undefined;
   readonly isLocal?: InboundContext['isLocal'];
+  readonly freeBytes?: (() => number) | undefined;
   readonly participants?: ((workers: State['workers']) => void) | undefined;
   /** Whether to emit the events for the timeline of `--trace`. */
   readonly isTraced?: boolean | undefined;
@@ -438,7 +439,9 @@ export class Runtime {
     }
     this.events.hold();
     this.applied(effect.cursor.step, round);
-    return { type: 'committed' };
+    const isFirstStep = effect.cursor.step === this.state.startStep;
+    const freeBytes = isFirstStep ? this.options.freeBytes?.() : undefined;
+    return { type: 'committed', ...(freeBytes !== undefined && { freeBytes }) };
   }
 
   private applied(step: number, round: CommittedRound): void {

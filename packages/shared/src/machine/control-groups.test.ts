@@ -1,6 +1,13 @@
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
-import { cpuQuotaCores, memoryLimitBytes, type ReadFile } from './control-groups.ts';
+import {
+  countAllowedCores,
+  cpuQuotaCores,
+  memoryHeadroomBytes,
+  memoryLimitBytes,
+  parseCores,
+  type ReadFile,
+} from './control-groups.ts';
 
 /** `files` are named from /sys/fs/cgroup. */
 const system =
@@ -38,8 +45,64 @@ describe('memoryLimitBytes', () => {
     assert.equal(memoryLimitBytes(system('4:memory:/docker/ab\n', files)), 2000);
   });
 
+  test('ignores a reservation, and finds the limit of a cgroup v1 above the container', () => {
+    const files = {
+      'memory/memory.limit_in_bytes': '9223372036854771712',
+      'memory/memory.soft_limit_in_bytes': 500,
+      'memory/memory.stat': 'rss 7\nhierarchical_memory_limit 2000\nhierarchical_memsw_limit 900',
+    };
+    assert.equal(memoryLimitBytes(system('4:memory:/ecs/task/ab\n', files)), 2000);
+  });
+
   test('a system without control groups has no limit', () => {
     assert.equal(memoryLimitBytes(system('', {})), Infinity);
+    assert.equal(memoryHeadroomBytes(system('', {})), Infinity);
+  });
+});
+
+describe('memoryHeadroomBytes', () => {
+  test('counts the page cache as free, but not shared memory', () => {
+    const second = {
+      'memory.max': 2000,
+      'memory.current': 1990,
+      'memory.stat':
+        'file 1600\nshmem 100\ninactive_file 1000\nactive_file 500\nslab_reclaimable 40',
+    };
+    assert.equal(memoryHeadroomBytes(system('0::/\n', second)), 1550);
+    const first = {
+      'memory/memory.limit_in_bytes': 2000,
+      'memory/memory.usage_in_bytes': 1990,
+      'memory/memory.stat': 'inactive_file 1\ntotal_inactive_file 1000\ntotal_active_file 500',
+    };
+    assert.equal(memoryHeadroomBytes(system('4:memory:/docker/ab\n', first)), 1510);
+  });
+
+  test('counts what other tasks of the job use, and is never negative', () => {
+    const files = {
+      'job/memory.max': 4000,
+      'job/memory.current': 3700,
+      'job/task/memory.max': 2000,
+      'job/task/memory.current': 100,
+    };
+    assert.equal(memoryHeadroomBytes(system('0::/job/task\n', files)), 300);
+    const throttled = { ...files, 'job/memory.high': 3000 };
+    assert.equal(memoryHeadroomBytes(system('0::/job/task\n', throttled)), 0);
+  });
+});
+
+describe('the affinity mask', () => {
+  test("parses Linux's CPU lists", () => {
+    assert.deepEqual(parseCores('0'), [0]);
+    assert.deepEqual(parseCores('0-3,8,10-11\n'), [0, 1, 2, 3, 8, 10, 11]);
+    assert.deepEqual(parseCores(''), []);
+  });
+
+  test('counts only the cores that are online', () => {
+    const files = {
+      '/proc/self/status': 'Cpus_allowed:\tfffc\nCpus_allowed_list:\t2-15\nMems_allowed_list:\t0',
+      '/sys/devices/system/cpu/online': '0-3,6',
+    };
+    assert.equal(countAllowedCores(system('', files)), 3);
   });
 });
 

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
-import { parseCores, shareOut } from './cpu-affinity.ts';
+import { shareOut } from './cpu-affinity.ts';
 
 describe('CPU affinity of spawned workers', () => {
   test('pins workers only if they divide evenly among the cores', () => {
@@ -8,10 +8,5 @@ describe('CPU affinity of spawned workers', () => {
     assert.deepEqual(shareOut(4, [2, 5]), [2, 5, 2, 5]);
     for (const workers of [1, 3, 5]) assert.deepEqual(shareOut(workers, [0, 1]), []);
     assert.deepEqual(shareOut(2, []), []);
-  });
-
-  test("parses Linux's CPU lists", () => {
-    assert.deepEqual(parseCores('0'), [0]);
-    assert.deepEqual(parseCores('0-3,8,10-11'), [0, 1, 2, 3, 8, 10, 11]);
   });
 });

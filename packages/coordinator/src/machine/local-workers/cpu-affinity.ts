@@ -6,7 +6,7 @@
  * bound, since their libraries use many threads.
  */
 import { execFile } from 'node:child_process';
-import { system } from '@lockstep/shared';
+import { parseCores, system } from '@lockstep/shared';
 
 /**
  * The CPU core to bind each worker to; none if `workers` do not fill the cores evenly, or `taskset`
@@ -31,12 +31,4 @@ export async function coresFor(workers: number): Promise<readonly number[]> {
 export function shareOut(workers: number, cores: readonly number[]): readonly number[] {
   if (cores.length === 0 || workers % cores.length !== 0) return [];
   return Array.from({ length: workers }, (_, index) => cores[index % cores.length]!);
-}
-
-/** The numbers in a list in Linux's format: `0-3,8`. */
-export function parseCores(list: string): number[] {
-  return list.split(',').flatMap((range) => {
-    const [first, last = first] = range.split('-').map(Number);
-    return Array.from({ length: last! - first! + 1 }, (_, index) => first! + index);
-  });
 }

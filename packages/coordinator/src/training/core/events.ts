@@ -146,8 +146,11 @@ export type Event =
       readonly reason: string;
     }
   | { readonly type: 'down'; readonly peer: PeerId }
-  /** Answers `commit`: the optimizers have changed the weights. */
-  | { readonly type: 'committed' }
+  /**
+   * Answers `commit`: the optimizers have changed the weights. `freeBytes`: the memory that this has
+   * left, in the first step.
+   */
+  | { readonly type: 'committed'; readonly freeBytes?: number }
   /**
    * Answers `commit`: the loss or the gradient was not finite, and nothing was changed. `stats`:
    * losses and norms, for `skip`.

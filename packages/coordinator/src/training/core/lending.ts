@@ -24,6 +24,12 @@ import { type Choice, isIdle, readyWorkers, type State, type Worker } from './st
 const longRoundMs = 1000;
 
 /**
+ * The memory that a loan to a CPU adds to that of a star's first step: eight times the weights. For
+ * a GPT with Adam, seven times were measured.
+ */
+const replicaBytesPerParameter = 8 * 4;
+
+/**
  * Selects the members for a loan: idle workers and current members, at most one for each shard.
  * Quarantined workers are used only if there are no others.
  */
@@ -83,6 +89,15 @@ export function mayLend(state: State): boolean {
   );
 }
 
+/**
+ * Whether a replica fits beside what the star has taken. It cannot just be tried: Kubernetes and
+ * systemd end the coordinator together with a worker that runs out of memory.
+ */
+function hasMemoryForReplica({ plan, parameterCount, freeBytes }: State): boolean {
+  const mayBeElsewhere = plan.lending?.isOpen === true && plan.hasLocalWorkers !== true;
+  return mayBeElsewhere || replicaBytesPerParameter * parameterCount <= freeBytes;
+}
+
 type Chosen = Pick<Choice, 'way'> & { readonly message: UserMessage };
 
 /** Chooses star or replicas. Returns undefined if a round in a star must be timed first. */
@@ -122,6 +137,8 @@ function choose(state: State, { topology, prefersStar }: Lending): Chosen | unde
   if (state.hasLackedMemory)
     return star('memory has run out, and a replica would hold the model and its optimizer again');
   if (state.computeMs === undefined) return undefined;
+  if (!hasMemoryForReplica(state))
+    return star('memory is short, and a replica would hold the model and its optimizer again');
   // Hysteresis: the limit doubles while replicas train, so that times near it do not flip the
   // topology back and forth.
   const isLong = state.computeMs > longRoundMs * (state.choice?.way === 'replicas' ? 2 : 1);

@@ -460,6 +460,30 @@ describe('training on replicas (a loan)', () => {
   });
 });
 
+test('a sole worker on a CPU stays in a star if its first step leaves no memory for a replica', () => {
+  const choiceWith = (freeBytes: number, isOpen = false, hasLocalWorkers = false) => {
+    const state = create({
+      workersWanted: 1,
+      totalSteps: 9,
+      checkpointEverySteps: 0,
+      lending: { ...lending, topology: 'auto', isOpen },
+      hasLocalWorkers,
+    });
+    emit(state, { ...hello('a'), isLocal: hasLocalWorkers } as Event);
+    emit(state, ready(state, 'a', { parameterCount: 25e6 }));
+    while (state.choice === undefined) {
+      step(state, { ...result(state, 'a', [0, 1, 2, 3]), computeSeconds: 0.01 } as Event, 0);
+      emit(state, { type: 'committed', freeBytes });
+    }
+    return `${state.choice.way}: ${state.choice.reason}`;
+  };
+  assert.match(choiceWith(2e8), /^star: .*memory is short/);
+  assert.match(choiceWith(2e8, true, true), /^star: .*memory is short/);
+  assert.match(choiceWith(2e9), /^replicas/);
+  // This worker may have the memory of another host.
+  assert.match(choiceWith(2e8, true), /^replicas/);
+});
+
 test('the default topology uses replicas on GPUs, across hosts and for one fast worker', () => {
   const onGpu = { isNormInBlocks: true, hasDeviceReplica: true };
   /** Stands for the READY of workers that each listen at an address of their own. */

@@ -98,6 +98,7 @@ function handle(state: State, event: Event): void {
     case 'down':
       return removeWorker(state, event.peer, 'disconnected', 'its connection was lost');
     case 'committed':
+      state.freeBytes = event.freeBytes ?? state.freeBytes;
       return commitRound(state);
     case 'diverged':
       return repeatOrSkip(state, event);

@@ -1,5 +1,5 @@
 import { availableParallelism } from 'node:os';
-import { cpuQuotaCores } from '../../machine/control-groups.ts';
+import { countAllowedCores, cpuQuotaCores } from '../../machine/control-groups.ts';
 
 /** Most threads for long arrays. More would wait for memory. */
 const maximumThreads = 16;
@@ -17,5 +17,9 @@ export function threadsBeside(computing: number, cores = usableCores()): number 
  * taskset.
  */
 export function usableCores(): number {
-  return Math.min(availableParallelism(), cpuQuotaCores());
+  const quota = cpuQuotaCores();
+  if (quota === Infinity) return availableParallelism();
+  // Node 22 rounds a quota down, and 22.12 multiplies it by the group's weight. A sandbox may show
+  // no affinity mask.
+  return Math.min(quota, countAllowedCores() || availableParallelism());
 }
