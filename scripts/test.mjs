@@ -74,11 +74,11 @@ if (files.length === 0) {
   console.error(`No test files in ${positionals.join(', ')}.`);
   process.exit(1);
 }
+const temporary = makeTemporaryFolder(root);
 /** The bundles lie in node_modules, where they find the packages that they import. */
 const cache = join(root, 'node_modules/.cache');
 mkdirSync(cache, { recursive: true });
 const own = mkdtempSync(join(cache, 'tests-'));
-const temporary = makeTemporaryFolder();
 /** Of files that train in their own process. */
 const longestGroup = 6;
 /** A longer process of unit tests, or of those of the repository, would still run when all others have ended. */
@@ -150,15 +150,27 @@ const environmentOf = (members) => ({
   ...(members[0].startsWith('packages/compiler/') && { TEST_OWN_LANES: '1' }),
 });
 let processCount = 0;
+// When the reader has gone, as in `| head`, no further process starts. Those that run are not killed,
+// since only they can end their programs.
+let hasReader = true;
+process.stderr.on('error', () => {});
+process.stdout.on('error', () => {
+  hasReader = false;
+  // As a shell reports SIGPIPE.
+  process.exitCode = 141;
+});
 
 try {
   const processes = await runAll(groupFiles(files));
   console.log(summarize(processes, { command, seconds: process.uptime() }));
   const outcomes = processes.flatMap((each) => each.outcomes);
-  if (!hasNamedFiles && !isLong && values['test-name-pattern'].length === 0)
+  if (hasReader && !hasNamedFiles && !isLong && values['test-name-pattern'].length === 0)
     recordTimes(root, outcomes);
   if (hasFailure(outcomes)) process.exitCode = 1;
-  else if (outcomes.every(({ passed, skipReasons }) => passed + skipReasons.length === 0)) {
+  else if (
+    hasReader &&
+    outcomes.every(({ passed, skipReasons }) => passed + skipReasons.length === 0)
+  ) {
     console.error('No test has run. Check the files and --test-name-pattern.');
     process.exitCode = 1;
   }
@@ -183,6 +195,7 @@ async function runAll(groups) {
   const waiting = (await bundleGroups(groups, report)).values();
   const work = async () => {
     for (const { members, bundle } of waiting) {
+      if (!hasReader) return;
       const ended = await runProcess(bundle, { ...processOptions, env: environmentOf(members) });
       if (members.length > 1 && !existsSync(`${bundle}.loaded`)) unloaded.push({ members, ended });
       else report(members, ended);

@@ -1,8 +1,18 @@
 // Decides what tests see of the machine. A variable reaches them only if it is listed here, they get
 // a home and a temporary folder of their own, and they see no GPU.
-import { chmodSync, existsSync, mkdirSync, mkdtempSync } from 'node:fs';
+import { randomUUID } from 'node:crypto';
+import {
+  accessSync,
+  chmodSync,
+  constants,
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  rmSync,
+  writeFileSync,
+} from 'node:fs';
 import { homedir, tmpdir } from 'node:os';
-import { join } from 'node:path';
+import { dirname, join } from 'node:path';
 
 /** Names of variables, where `*` stands for any text. Windows ignores their case. */
 const anyOf = (names) =>
@@ -29,12 +39,37 @@ const longestTemporaryFolder = 63;
 const select = (environment, pattern) =>
   Object.fromEntries(Object.entries(environment).filter(([name]) => pattern.test(name)));
 
-/** Makes the temporary folder of a run of the tests. The caller removes it. */
-export function makeTemporaryFolder() {
-  const usual = join(tmpdir(), 'ls-');
-  const isTooLong = Buffer.byteLength(`${usual}XXXXXX`) > longestTemporaryFolder;
-  // Windows has no sockets with a path.
-  const folder = mkdtempSync(isTooLong && process.platform !== 'win32' ? '/tmp/ls-' : usual);
+/** Whether tests can have sockets below `parent`, and run the programs that they write there. */
+function suitsTests(parent) {
+  if (Buffer.byteLength(join(parent, 'ls-XXXXXX')) > longestTemporaryFolder) return false;
+  const program = join(parent, `ls-${randomUUID()}`);
+  try {
+    writeFileSync(program, '', { mode: 0o700 });
+    // This fails on a file system that is mounted with noexec.
+    accessSync(program, constants.X_OK);
+    return true;
+  } catch {
+    return false;
+  } finally {
+    if (existsSync(program)) rmSync(program);
+  }
+}
+
+/**
+ * Makes the temporary folder of a run of the tests, or exits. The caller removes it. `root`: the
+ * clone, whose file system allows programs.
+ */
+export function makeTemporaryFolder(root) {
+  const parents = [...new Set([tmpdir(), '/tmp', '/var/tmp', homedir(), dirname(root)])];
+  // Windows has neither sockets with a path nor noexec.
+  const parent = process.platform === 'win32' ? tmpdir() : parents.find(suitsTests);
+  if (parent === undefined) {
+    console.error(
+      `Tests cannot use ${parents.join(', ')}. Set TMPDIR to a writable folder with a short path, on a file system without noexec.`,
+    );
+    process.exit(1);
+  }
+  const folder = mkdtempSync(join(parent, 'ls-'));
   // As /tmp itself: some tests of root start programs as another user.
   chmodSync(folder, 0o1777);
   mkdirSync(join(folder, 'home'), { mode: 0o700 });

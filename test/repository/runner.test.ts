@@ -1,9 +1,11 @@
 /** scripts/test.mjs on the files of runner-cases/, which pass, fail, crash and hang. */
 import assert from 'node:assert/strict';
+import { execFileSync } from 'node:child_process';
 import { mkdir, readdir, rm } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { describe, test, type TestContext } from 'node:test';
 import { writeFiles } from '../../packages/data/src/testing.ts';
+import { smallDisk } from '../../packages/shared/src/disk/testing.ts';
 import { launch, root, temporaryDirectory, within } from '../support/harness.ts';
 
 const fileOf = (name: string): string => `test/repository/runner-cases/${name}.ts`;
@@ -83,6 +85,23 @@ describe('the test runner', () => {
     );
     assert.equal(seen['CUDA_VISIBLE_DEVICES'], '-1');
     assert.deepEqual([await readdir(home), await readdir(temporary)], [[], []]);
+  });
+
+  test('gives tests another temporary folder than one with noexec', async (t) => {
+    const disk = smallDisk(t, 1024);
+    if (disk === undefined) return;
+    execFileSync('mount', ['-o', 'remount,noexec', disk]);
+    const environment = { TMPDIR: disk, TSX_DISABLE_CACHE: '1' };
+    const { code, output } = await runTests(t, [fileOf('sees-machine')], environment);
+    assert.equal(code, 0, output);
+    assert.ok(!output.includes(`"TMPDIR":"${disk}`), output);
+  });
+
+  test('ends quietly when nobody reads its output', async (t) => {
+    const runner = launch(t, [process.execPath, 'scripts/test.mjs', fileOf('passes')]);
+    runner.child.stdout!.destroy();
+    const { code } = await within(runner, 'the end of the tests', runner.exited);
+    assert.deepEqual([code, runner.output()], [141, '']);
   });
 
   test('names a program that outlives its tests', async (t) => {
