@@ -275,7 +275,7 @@ const entryPoints = [
 ];
 const external = ['shared', 'models', 'data', 'outputs']
   .flatMap((name) => Object.keys(require(`@lockstep/${name}/package.json`).dependencies))
-  .filter((name) => !/tfjs|tokenizers|@lockstep/.test(name));
+  .filter((name) => !/tfjs|tokenizers|omggif|midi-file|@lockstep/.test(name));
 // Decoders and scores are loaded when they are needed, which is never in a browser.
 const lazyPackages = ['data', 'outputs'].map((name) => join(root, 'packages', name));
 const withoutReaders = {

@@ -2,12 +2,11 @@
  * Writes a piece as a Standard MIDI File of format 1: a track of tempos and time signatures, and
  * one for each channel.
  */
+import { type MidiEvent, writeMidi as encodeMidi } from 'midi-file';
 import { type Change, isPitched, type Note, type Piece } from './piece.ts';
 
-interface Message {
-  readonly tick: number;
-  readonly bytes: readonly number[];
-}
+/** An event whose `deltaTime` still counts from the start of the piece. */
+type Message = MidiEvent;
 
 interface Channel {
   readonly number: number;
@@ -19,9 +18,6 @@ interface Channel {
 }
 
 const drumChannel = 9;
-const noteOff = 0x80;
-const noteOn = 0x90;
-const programChange = 0xc0;
 
 /** Times that are whole steps stay exact. */
 export function writeMidi({ notes, tempos, meters }: Piece, stepsPerBeat: number): Uint8Array {
@@ -39,34 +35,36 @@ export function writeMidi({ notes, tempos, meters }: Piece, stepsPerBeat: number
     const tick = tickOf(note.start);
     const end = tickOf(note.start + note.length);
     const channel = isPitched(note) ? channelFor(note, tick, melodic) : channels[drumChannel]!;
-    const { number, messages } = channel;
+    const key = { channel: channel.number, noteNumber: note.pitch };
     if (isPitched(note) && channel.program !== note.instrument)
-      messages.push({ tick, bytes: [programChange + number, note.instrument] });
-    messages.push(
-      { tick, bytes: [noteOn + number, note.pitch, note.velocity] },
-      { tick: end, bytes: [noteOff + number, note.pitch, 64] },
+      channel.messages.push({
+        deltaTime: tick,
+        type: 'programChange',
+        channel: channel.number,
+        programNumber: note.instrument,
+      });
+    channel.messages.push(
+      { deltaTime: tick, type: 'noteOn', ...key, velocity: note.velocity },
+      { deltaTime: end, type: 'noteOff', ...key, velocity: 64 },
     );
     channel.ends.set(note.pitch, end);
     [channel.program, channel.end] = [note.instrument, Math.max(channel.end, end)];
   }
   const conductor = [
-    ...meters.flatMap((meter) =>
-      timeSignatureOf(meter).map((bytes) => ({ tick: tickOf(meter.start), bytes })),
-    ),
-    ...tempos.map(({ start, value }) => ({
-      tick: tickOf(start),
-      bytes: [0xff, 0x51, 3, ...bigEndian(Math.round(60e6 / value), 3)],
+    ...meters.flatMap((meter) => timeSignatureOf(meter, tickOf(meter.start))),
+    ...tempos.map(({ start, value }): Message => ({
+      deltaTime: tickOf(start),
+      type: 'setTempo',
+      microsecondsPerBeat: Math.round(60e6 / value),
     })),
   ];
   const tracks = [
     conductor,
     ...channels.map(({ messages }) => messages).filter((messages) => messages.length > 0),
   ];
-  const header = chunk(
-    'MThd',
-    [1, tracks.length, ticksPerBeat].flatMap((value) => bigEndian(value, 2)),
-  );
-  return Uint8Array.from([header, ...tracks.map(trackOf)].flat());
+  const header = { format: 1, numTracks: tracks.length, ticksPerBeat } as const;
+  /*! midi-file: (c) 2016 Carter Thaxton, MIT licence, https://github.com/carter-thaxton/midi-file */
+  return Uint8Array.from(encodeMidi({ header, tracks: tracks.map(trackOf) }));
 }
 
 /**
@@ -93,36 +91,21 @@ function channelFor(
  * The message for a meter, in the longest of quarter to 32nd notes that fit. None if its numerator
  * does not fit a byte.
  */
-function timeSignatureOf({ value: beats }: Change): number[][] {
+function timeSignatureOf({ value: beats }: Change, deltaTime: number): Message[] {
   const halvings = [0, 1, 2, 3].find((each) => Number.isInteger(beats * (1 << each))) ?? 3;
   const numerator = Math.round(beats * (1 << halvings));
-  return numerator > 255 ? [] : [[0xff, 0x58, 4, numerator, 2 + halvings, 24, 8]];
+  const signature = { numerator, denominator: 4 << halvings, metronome: 24, thirtyseconds: 8 };
+  return numerator > 255 ? [] : [{ deltaTime, type: 'timeSignature', ...signature }];
 }
 
 /**
  * The sort is stable, and notes come in order: so at one tick, a note ends before the next begins.
  */
-function trackOf(messages: readonly Message[]): number[] {
-  const sorted = messages.toSorted((a, b) => a.tick - b.tick);
-  const events = sorted.flatMap(({ tick, bytes }, index) => [
-    ...variableLength(tick - (sorted[index - 1]?.tick ?? 0)),
-    ...bytes,
-  ]);
-  return chunk('MTrk', [...events, 0, 0xff, 0x2f, 0]);
-}
-
-const chunk = (name: string, bytes: readonly number[]): number[] => [
-  ...new TextEncoder().encode(name),
-  ...bigEndian(bytes.length, 4),
-  ...bytes,
-];
-
-const bigEndian = (value: number, length: number): number[] =>
-  Array.from({ length }, (_, index) => (value >>> (8 * (length - 1 - index))) & 0xff);
-
-/** Seven bits a byte, with the high bit set in all but the last. */
-function variableLength(value: number): number[] {
-  const bytes = [value & 0x7f];
-  for (let rest = value >>> 7; rest > 0; rest >>>= 7) bytes.unshift(0x80 | (rest & 0x7f));
-  return bytes;
+function trackOf(messages: readonly Message[]): MidiEvent[] {
+  const sorted = messages.toSorted((a, b) => a.deltaTime - b.deltaTime);
+  const events = sorted.map((message, index) => ({
+    ...message,
+    deltaTime: message.deltaTime - (sorted[index - 1]?.deltaTime ?? 0),
+  }));
+  return [...events, { deltaTime: 0, type: 'endOfTrack' }];
 }

@@ -7,8 +7,8 @@ const mostColours = 256;
 const shifts = [16, 8, 0] as const;
 
 export interface Palette {
-  /** Red, green and blue of each of the 256 entries. */
-  readonly levels: Uint8Array;
+  /** The 256 entries, as 0xRRGGBB. */
+  readonly palette: number[];
   /** The entry for each colour of the images. */
   readonly indexOf: ReadonlyMap<number, number>;
 }
@@ -42,10 +42,10 @@ export function paletteFor(images: readonly Uint32Array[]): Palette {
       colours.filter((colour) => isLow === levelOf(colour, channel) <= means[channel]!);
     boxes.splice(index, 1, boxOf(half(true), counts), boxOf(half(false), counts));
   }
-  const levels = new Uint8Array(3 * mostColours);
-  levels.set(boxes.flatMap(({ means }) => means.map(Math.round)));
   return {
-    levels,
+    palette: Array.from({ length: mostColours }, (_, index) =>
+      (boxes[index]?.means ?? []).reduce((colour, mean) => (colour << 8) | Math.round(mean), 0),
+    ),
     indexOf: new Map(
       boxes.flatMap(({ colours }, index) => colours.map((colour) => [colour, index] as const)),
     ),
