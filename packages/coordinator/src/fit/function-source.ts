@@ -1,5 +1,5 @@
 /** The source text of a script's functions and classes, in a form that workers can evaluate. */
-import { Script } from 'node:vm';
+import { parseFunction, type SyntaxNode } from '@lockstep/models/core';
 
 export interface Source {
   readonly expression: string;
@@ -20,57 +20,83 @@ export const textOf = (code: unknown): string => Function.prototype.toString.cal
 /** Turns `#x` into `$private_x`. No constructor runs for a copy, so it cannot have private fields. */
 export const privateName = (name: string): string => `$private_${name.slice(1)}`;
 
-function compiles(expression: string): boolean {
-  try {
-    return Boolean(new Script(`'use strict'; (${expression})`));
-  } catch {
-    return false;
-  }
+/** A part of a text, and what takes its place. */
+interface Edit {
+  readonly start: number;
+  readonly end: number;
+  readonly text: string;
 }
 
-/**
- * Whether an expression uses the `this` of the code around it. The parser is asked, with `new.target`
- * in place of `this`: the same functions bind both, but an unbound `new.target` is a syntax error.
- */
-function usesOuterThis(expression: string): boolean {
-  const replaced = expression.replace(/(?<![\w$#]|[^.]\.)this(?![\w$])/g, 'new.target');
-  // A function that is no arrow makes `new.target` valid, unless `this` was the name of a property.
-  return (
-    replaced !== expression && !compiles(replaced) && compiles(`function () { (${replaced}); }`)
-  );
-}
+const isWithin = (inner: Omit<Edit, 'text'>, outer: Omit<Edit, 'text'>): boolean =>
+  outer.start <= inner.start && inner.end <= outer.end;
 
-/**
- * Has a class extend `parentVariable`. V8 keeps no variable that only an `extends` clause reads, and
- * the clause may be a call that makes another class each time. The clause ends at the first brace
- * that leaves valid code on both sides, as in `class A extends mix({ a: 1 }) { ... }`.
- */
-function withParentVariable(text: string): string {
-  const head = /^class\b[^{]*?\bextends\b/.exec(text)?.[0];
-  if (head === undefined) return text;
-  for (const { index } of text.matchAll(/\{/g)) {
-    const replaced = `${head} ${parentVariable} ${text.slice(index)}`;
-    if (compiles(text.slice(head.length, index)) && compiles(replaced)) return replaced;
-  }
-  return text;
+/** The part of a node that has a `this` of its own. */
+function scopesOfThis(node: SyntaxNode): SyntaxNode[] {
+  if (node.type === 'PropertyDefinition') return node.value ? [node.value] : [];
+  return /^(Function|StaticBlock)/.test(node.type) ? [node] : [];
 }
 
 function parse(given: string): Source | undefined {
-  const used = new Set(given.match(/(?<=[\w$)\]?]\.)#[\w$]+/g));
-  const ordinary = given
-    .replaceAll(/#[\w$]+/g, (name) => (used.has(name) ? privateName(name) : name))
-    .replaceAll(/\bimport\.meta\b/g, () => importMetaVariable);
-  const text = withParentVariable(ordinary);
-  // The source of a method or an accessor is an expression only within an object.
-  const within = `Object.values(Object.getOwnPropertyDescriptors({ ${text} })).map((it) => it.value ?? it.get ?? it.set)[0]`;
-  const expression = [text, within].find(compiles);
-  if (expression === undefined) return undefined;
+  const syntax = parseFunction(given);
+  if (syntax === undefined) return undefined;
+  const { nodes, tokens, comments, isMethod } = syntax;
+  const names = nodes.filter((node) => node.type === 'PrivateIdentifier');
+  // A private method on its own is renamed in any case, since an object cannot have one.
+  const keys = new Set(nodes.slice(1).map((node) => 'key' in node && node.key));
+  // The hashes of stored runs cover comments, with the names in them replaced too.
+  const remarks = comments.map(({ start, end }) => ({ start, end, text: given.slice(start, end) }));
+  const used = new Set([
+    ...names.filter((node) => !keys.has(node)).map(({ name }) => `#${name}`),
+    ...remarks.flatMap(({ text }) => text.match(/(?<=[\w$)\]?]\.)#[\w$]+/g) ?? []),
+  ]);
+  const rename = (name: string): string => (used.has(name) ? privateName(name) : name);
+  const edits: Edit[] = remarks.map((remark) => ({
+    ...remark,
+    text: remark.text
+      .replaceAll(/#[\w$]+/g, rename)
+      .replaceAll(/\bimport\.meta\b/g, () => importMetaVariable),
+  }));
+  // A node precedes those within it, and the first edit of a place counts.
+  for (const node of nodes)
+    if (node.type === 'BinaryExpression' && node.left.type === 'PrivateIdentifier')
+      edits.push({ ...node.left, text: `'${rename(`#${node.left.name}`)}'` });
+    else if (node.type === 'PrivateIdentifier')
+      edits.push({ ...node, text: rename(`#${node.name}`) });
+    else if (node.type === 'MetaProperty' && node.meta.name === 'import')
+      edits.push({ ...node, text: importMetaVariable });
+  // V8 keeps no variable that only an `extends` clause reads, and the clause may be a call that
+  // makes another class each time.
+  const root = nodes[0]!;
+  const hasParent = root.type === 'ClassExpression' && Boolean(root.superClass);
+  if (hasParent) {
+    const start = tokens.find(({ type }) => type.keyword === 'extends')!.end;
+    edits.push({ start, end: root.body.start, text: ` ${parentVariable} ` });
+  }
+  const text = applyEdits(given, edits);
+  const hidden = [...nodes.flatMap(scopesOfThis), ...edits];
   return {
-    expression,
-    usesOuterThis: usesOuterThis(expression),
+    // The source of a method or an accessor is an expression only within an object.
+    expression: isMethod
+      ? `Object.values(Object.getOwnPropertyDescriptors({ ${text} })).map((it) => it.value ?? it.get ?? it.set)[0]`
+      : text,
+    usesOuterThis: nodes.some(
+      (node) => node.type === 'ThisExpression' && !hidden.some((part) => isWithin(node, part)),
+    ),
     privateNames: new Set([...used].map(privateName)),
-    hasParent: text !== ordinary,
+    hasParent,
   };
+}
+
+/** An edit within another is left out. */
+function applyEdits(given: string, edits: readonly Edit[]): string {
+  let edited = '';
+  let position = 0;
+  for (const { start, end, text } of edits.toSorted((a, b) => a.start - b.start || b.end - a.end)) {
+    if (start < position) continue;
+    edited += given.slice(position, start) + text;
+    position = end;
+  }
+  return edited + given.slice(position);
 }
 
 const sources = new Map<string, Source | undefined>();
@@ -79,8 +105,8 @@ const sources = new Map<string, Source | undefined>();
  * Turns the text of a function or a class into an `expression` that a worker can evaluate on its own.
  * Undefined for a bound or a native function, which has no text. The text is kept, except that:
  *
- * - a private name that is used after a dot, `#x`, becomes `$private_x` everywhere, and is listed in
- *   `privateNames` in that new form;
+ * - a private name that is used, `#x`, becomes `$private_x`, and is listed in `privateNames` in that
+ *   new form;
  * - `import.meta` becomes `$lockstepImportMeta`;
  * - whatever a class extends becomes `$lockstepParent`, and `hasParent` is true;
  * - a method or an accessor, which is no expression, is put into an object and taken out again.
@@ -116,7 +142,7 @@ export function lineageOf(type: unknown): Source[] {
 export function expressionOf(code: object): string {
   const [own, ...ancestors] = lineageOf(code);
   return own!.expression.replaceAll(
-    /\$private_[\w$]+/g,
+    /\$private_[\p{ID_Continue}$]+/gu,
     (name) =>
       name + '$'.repeat(ancestors.filter(({ privateNames }) => privateNames.has(name)).length),
   );

@@ -95,8 +95,7 @@ export function guessSplit(
   code: LoadedRecipe['code'],
   { epsilon }: Pick<Options, 'epsilon'>,
 ): Split {
-  const files = [...(code?.files.values() ?? [])];
-  const isNamed = files.some((bytes) => Buffer.from(bytes).includes('batchNormalization'));
+  const isNamed = code?.mentions('batchNormalization') === true;
   // A private run has no batch normalization.
   return isNamed && epsilon === undefined ? { normalizes: true } : {};
 }

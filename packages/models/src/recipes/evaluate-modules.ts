@@ -10,7 +10,7 @@ import { invalidRecipe, LockstepError } from '@lockstep/shared';
 import * as authoring from './authoring.ts';
 import { endFixedRandom, fixingRandom, noteWeights, withFixedRandom } from './fixed-random.ts';
 import { linkedText, type RecipeModule } from './recipe-modules.ts';
-import { importable, isTensorFlow, rule, whereHint } from './recipe-source.ts';
+import { importable, isTensorFlow, rule } from './recipe-source.ts';
 import {
   exportingNamespace,
   exportingValue,
@@ -59,23 +59,6 @@ const positionKey = Symbol.for('lockstep.positionInFiles');
  */
 export const positionInFiles = (variable: object): number | undefined =>
   Reflect.get(variable, positionKey) as number | undefined;
-
-/** Whether a module may assign to a variable that it exports, which its importers would see. */
-function exportsVariables({ code }: RecipeModule): boolean {
-  const text = code.pieces.join('');
-  const listed =
-    text
-      .match(/(?<=\bexport\s*\{)[^}]*/g)
-      ?.join()
-      .match(/[\w$]+/g) ?? [];
-  const declared = new Set(
-    text
-      .match(/(?<=\b(let|var)\b)[^;]*/g)
-      ?.join()
-      .match(/[\w$]+/g),
-  );
-  return /\bexport\s+(let|var)\b/.test(text) || listed.some((name) => declared.has(name));
-}
 
 function dataUrl(text: string): string {
   // Base64 and `encodeURIComponent` change more characters, so URLs within URLs would become
@@ -130,15 +113,13 @@ export async function evaluateModules(modules: readonly RecipeModule[]): Promise
    * The URL by which other modules import one that has run. A long data: URL is replaced by a short
    * one with a snapshot of the exports, unless those may still change.
    */
-  function shortened(module: RecipeModule, url: string): string {
-    const { file, code, imports } = module;
-    const text = code.pieces.join('');
+  function shortened({ file, code, imports }: RecipeModule, url: string): string {
     const passesOn =
-      /\bexport\s*[*{]/.test(text) && [...imports.values()].some((each) => changing.has(each));
-    if (passesOn || exportsVariables(module)) changing.add(file);
+      (code.exportsList || code.exportsAll) &&
+      [...imports.values()].some((each) => changing.has(each));
+    if (passesOn || code.exportsVariables) changing.add(file);
     // Two paths of `export *` to one value must end at the same variable.
-    if (url.length <= longestNestedUrl || changing.has(file) || /\bexport\s*\*/.test(text))
-      return url;
+    if (url.length <= longestNestedUrl || changing.has(file) || code.exportsAll) return url;
     return dataUrl(exportingNamespace(values.get(file) as object));
   }
 
@@ -198,14 +179,12 @@ function failure(error: unknown, url: string, subject: string): LockstepError {
   const message = (error instanceof Error ? error.message : String(error))
     .split('\n')[0]!
     .replace(/\.$/, '');
-  if (!(error instanceof SyntaxError))
+  const missing = /does not provide an export named '?(\w+)/.exec(message)?.[1];
+  if (missing === undefined)
     return invalidRecipe(
       `${subject} failed while loading${lineOf(error, url)}: ${message}.`,
       error,
     );
-  const missing = /does not provide an export named '?(\w+)/.exec(message)?.[1];
-  if (missing === undefined)
-    return invalidRecipe(`${subject} cannot be parsed: ${message} (${whereHint(subject)}).`, error);
   return invalidRecipe(
     message.includes(authoringUrl)
       ? `${subject} imports '${missing}', which is not available to recipes. Import defineRecipe, and use 'import type' for types.`

@@ -8,6 +8,7 @@ import { fileURLToPath, pathToFileURL } from 'node:url';
 import { LockstepError, portablePath } from '@lockstep/shared';
 import { recipeModules } from './browser-modules.ts';
 import { loadRecipe } from './recipe-file.ts';
+import { readRecipeSource } from './recipe-source.ts';
 
 const folder = await mkdtemp(path.join(tmpdir(), 'lockstep-recipe-'));
 after(() => rm(folder, { recursive: true }));
@@ -312,7 +313,7 @@ describe('recipe files', () => {
     );
     assert.match(
       await refused('b', { 'two.mjs': 'export const two = 1 2;' }),
-      /b\/two\.mjs cannot be parsed: .*node --check \S*b\/two\.mjs/,
+      /b\/two\.mjs cannot be parsed in line 1: Unexpected token\.$/,
     );
     assert.match(
       await refused('c', { 'two.mjs': 'export const one = 1;' }),
@@ -396,11 +397,11 @@ describe('recipe files', () => {
     assert.match(await refusal(folder), /is not JavaScript or TypeScript/);
     assert.match(
       await refusal(await write('unclosed.mjs', '\nexport default {')),
-      /unclosed\.mjs cannot be parsed \('node --check .*unclosed\.mjs' shows where\)\.$/,
+      /unclosed\.mjs cannot be parsed in line 2: Unexpected token\.$/,
     );
     assert.match(
       await refusal(await write('broken.mjs', 'export default { a: 1 2 };')),
-      /broken\.mjs cannot be parsed: .*node --check .*broken\.mjs/,
+      /broken\.mjs cannot be parsed in line 1: Unexpected token\.$/,
     );
     assert.match(
       await refusal(await write('named.mjs', 'export const recipe = 1;')),
@@ -430,6 +431,52 @@ describe('recipe files', () => {
     const { recipe } = await loadRecipe(file);
     assert.equal(recipe.name, 'lsgan');
     assert.doesNotMatch(await readFile(file, 'utf8'), /^\s*import\b|\brequire\(/m);
+  });
+});
+
+describe('comments, strings and patterns are not taken for code', () => {
+  const sized = `import size from './size.js';\n${text().replace('batchSize: 4', 'batchSize: size')}`;
+
+  test('every require of a file is found, and no other', async () => {
+    const variants = [
+      "const all = `${1}/*.png`; module.exports = require('./five'); /** */",
+      'module.exports = require(`./five`);',
+      "module.exports = require('./five' /* five */);",
+      "const word = `it's`; module.exports = require('./five');",
+      'const quote = /"/; module.exports = require("./five");',
+      "module.exports = Math.max(...[0], ...require('./five').toString());",
+      "const help = `\nrequire('./throws')`; module.exports = require('./five');",
+      "with ({}) module.exports = require('./five'); return;",
+    ];
+    for (const [index, code] of variants.entries()) {
+      const { recipe } = await loadWith(`requires-${index}`, {
+        'recipe.ts': sized,
+        'size.js': code,
+        'five.js': 'module.exports = 5;',
+        'throws.js': 'throw 1;',
+      });
+      assert.equal(recipe.batchSize, 5, code);
+    }
+  });
+
+  test("a package may speak of 'process'", async () => {
+    const { recipe, code } = await loadWith('speaks', {
+      ...withPackages,
+      'node_modules/@scope/two/two.mjs':
+        "// No process.env, no batchNormalization.\nconst job = { process: 'process.x' };\nexport const two = job.process.length - 7;",
+    });
+    assert.equal(recipe.batchSize, 8);
+    assert.deepEqual([code!.mentions('job'), code!.mentions('batchNormalization')], [true, false]);
+  });
+
+  test('TypeScript that imports TensorFlow.js is compiled only if it must be', async () => {
+    const isCompiled = async (source: string): Promise<boolean> =>
+      (await readRecipeSource(source, '.ts', 'Recipe')).isCompiled;
+    const tf = "import { /* it's used */ add } from '@tensorflow/tfjs'; add();";
+    assert.equal(await isCompiled(tf), false);
+    assert.equal(await isCompiled(`${tf} enum Kind { A }`), true);
+    assert.equal(await isCompiled(`${tf} import { T } from './t'; let a: T;`), true);
+    assert.equal(await isCompiled(`/*\n${tf.slice(-33)}\n*/ import { a } from './a';`), false);
   });
 });
 

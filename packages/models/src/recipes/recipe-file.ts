@@ -52,6 +52,8 @@ export interface RecipeFiles extends Pick<RecipeModules, 'hashOfBytes'> {
   readonly ownBytes: Uint8Array;
   /** The files of a copy that loads anywhere, by their paths in it. The recipe is the last. */
   readonly files: ReadonlyMap<string, Uint8Array>;
+  /** Whether the code of any file, comments aside, has this name or string. */
+  mentions(name: string): boolean;
 }
 
 /**
@@ -79,7 +81,8 @@ export async function readRecipeFiles(path: string): Promise<RecipeFiles> {
 }
 
 function toRecipeFiles({ modules, hash, hashOfBytes }: RecipeModules): RecipeFiles {
-  return { hash, hashOfBytes, ownBytes: modules.at(-1)!.bytes, files: copyOf(modules) };
+  const mentions = (name: string): boolean => modules.some(({ code }) => code.mentions(name));
+  return { hash, hashOfBytes, ownBytes: modules.at(-1)!.bytes, files: copyOf(modules), mentions };
 }
 
 /**

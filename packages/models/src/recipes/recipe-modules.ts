@@ -15,6 +15,7 @@ import {
   readRecipeSource,
   type RecipeCode,
   rule,
+  scriptRecipe,
 } from './recipe-source.ts';
 
 export interface RecipeModule {
@@ -45,14 +46,6 @@ export interface RecipeModules {
  * file, is refused before it is parsed.
  */
 export const maximumRecipeBytes = 1024 * 1024;
-/**
- * A recipe that `fit` has written begins with this line. It may be larger than others, since it holds
- * the constants of the script's layers, such as masks and tables of positions.
- */
-export const scriptRecipe: { readonly firstLine: string; readonly maximumBytes: number } = {
-  firstLine: "// Lockstep's fit has written this recipe for the model of a script.",
-  maximumBytes: 128 * 1024 * 1024,
-};
 const bundleIt =
   'bundle what the recipe needs of the package into a file beside it (esbuild --bundle --format=esm).';
 const extensions = ['.ts', '.mts', '.mjs', '.js', '.cjs'];
@@ -168,10 +161,10 @@ function hashOf(
   return sha256(`recipe of ${lines.length} files\n${all.toSorted().join('')}`);
 }
 
-function checkPackageFile({ isModule, pieces }: RecipeCode, subject: string): void {
+function checkPackageFile({ isModule, readsProcess }: RecipeCode, subject: string): void {
   if (!isModule)
     throw invalidRecipe(`${subject} is CommonJS, without 'import' and 'export': ${bundleIt}`);
-  if (pieces.some((piece) => /\bprocess\.\w/.test(piece)))
+  if (readsProcess)
     throw invalidRecipe(
       `${subject} reads 'process', which differs between machines and is not in an exported page: ${bundleIt}`,
     );

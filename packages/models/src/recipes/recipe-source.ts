@@ -6,8 +6,8 @@
  * numbers, and TypeScript runs on Node 20.
  */
 import { isBuiltin } from 'node:module';
-import { parse } from 'es-module-lexer';
 import { invalidRecipe, memoryError } from '@lockstep/shared';
+import { nameOf, nodesOf, parseFile, stringOf, type SyntaxNode } from './syntax.ts';
 
 export interface RecipeCode {
   /** The text of the recipe's file before, between and after the specifiers of its imports. */
@@ -20,7 +20,25 @@ export interface RecipeCode {
   readonly usesTensorFlow: boolean;
   /** Whether its lines are no longer those of the file. */
   readonly isCompiled: boolean;
+  /** Whether it has `process.name`. A `process?.name` is taken for a look whether Node is there. */
+  readonly readsProcess: boolean;
+  /** Whether it exports a variable that is no constant. Its importers would see an assignment. */
+  readonly exportsVariables: boolean;
+  /** Whether it has an `export { ... }`, which may pass on what it imports. */
+  readonly exportsList: boolean;
+  readonly exportsAll: boolean;
+  /** Whether its code, comments aside, has this name or string. */
+  mentions(name: string): boolean;
 }
+
+/**
+ * A recipe that `fit` has written begins with this line. It may be larger than others, since it holds
+ * the constants of the script's layers, such as masks and tables of positions.
+ */
+export const scriptRecipe: { readonly firstLine: string; readonly maximumBytes: number } = {
+  firstLine: "// Lockstep's fit has written this recipe for the model of a script.",
+  maximumBytes: 128 * 1024 * 1024,
+};
 
 /** Whether a specifier names one of the packages that `@tensorflow/tfjs` consists of or runs on. */
 export const isTensorFlow = (specifier: string): boolean =>
@@ -42,66 +60,101 @@ export async function readRecipeSource(
   extension: string,
   subject: string,
 ): Promise<RecipeCode> {
+  // The rest of such a recipe is JSON, whose syntax tree could take gigabytes.
+  const isOfScript =
+    source.startsWith(`${scriptRecipe.firstLine}\nmodule.exports = require('lockstep').`) &&
+    source.endsWith('\n]);\n');
   const isTypeScript = extension === '.ts' || extension === '.mts';
   const { code, isCompiled = false } = isTypeScript
     ? await toJavaScript(source, subject)
     : { code: source };
-  const [imports, , , hasModuleSyntax] = lex(code, subject);
-  const isModule = extension === '.mjs' || extension === '.mts' || hasModuleSyntax;
-  const required = isModule ? [] : findRequired(code);
-  const usesTensorFlow = [...imports.map(({ specifier }) => specifier ?? ''), ...required].some(
-    isTensorFlow,
-  );
+  const nodes = isOfScript ? [] : parse(code, subject);
+  const isModule =
+    extension === '.mjs' ||
+    extension === '.mts' ||
+    nodes.some(({ type }) => /^(ImportDeclaration|Export)/.test(type));
+  const required = isOfScript ? ['lockstep'] : isModule ? [] : nodes.flatMap(requiredBy);
+  const usesTensorFlow = [...nodes.flatMap(importedBy), ...required].some(isTensorFlow);
   const pieces: string[] = [];
   const specifiers: string[] = [];
   let end = 0;
-  for (const { type, specifier = null, start, end: next } of imports) {
-    const line = code.slice(0, start).split('\n').length;
+  for (const node of nodes) {
+    const refusal = (what: string): Error =>
+      invalidRecipe(
+        `${subject} ${what} in line ${code.slice(0, node.start).split('\n').length}. ${rule}`,
+      );
+    if (node.type === 'MetaProperty' && node.meta.name === 'import')
+      throw refusal('uses import.meta');
+    if (!('source' in node && node.source)) continue;
+    const specifier = stringOf(node.source);
+    if (specifier === undefined) throw refusal('imports something');
     // Neither a dynamic import nor a module of Node, a URL or an absolute path.
     const isAllowed =
-      type !== 'dynamic' &&
-      type !== 'import-meta' &&
-      specifier !== null &&
+      node.type !== 'ImportExpression' &&
       (isBuiltin(specifier) ? usesTensorFlow : !/^(\/|[a-z][a-z\d+.-]*:)/i.test(specifier));
-    if (!isAllowed) {
-      const name = specifier === null ? 'something' : `'${specifier.slice(0, 128)}'`;
-      throw invalidRecipe(
-        `${subject} ${type === 'import-meta' ? 'uses import.meta' : `imports ${name}`} in line ${line}. ${rule}`,
-      );
-    }
-    pieces.push(code.slice(end, start));
+    if (!isAllowed) throw refusal(`imports '${specifier.slice(0, 128)}'`);
+    pieces.push(code.slice(end, node.source.start + 1));
     specifiers.push(specifier);
-    end = next;
+    end = node.source.end - 1;
   }
   pieces.push(code.slice(end));
-  return { pieces, specifiers, isModule, required, usesTensorFlow, isCompiled };
+  const names = new Set(nodes.map((node) => nameOf(node) ?? stringOf(node)));
+  return {
+    pieces,
+    specifiers,
+    isModule,
+    required,
+    usesTensorFlow,
+    isCompiled,
+    readsProcess: nodes.some(
+      (node) =>
+        node.type === 'MemberExpression' &&
+        !node.optional &&
+        !node.computed &&
+        /^((globalThis|global|self|window)\??\.)?process$/.test(
+          code.slice(node.object.start, node.object.end),
+        ),
+    ),
+    exportsVariables: exportsVariables(nodes),
+    exportsList: nodes.some(({ type }) => type === 'ExportSpecifier'),
+    exportsAll: nodes.some(({ type }) => type === 'ExportAllDeclaration'),
+    mentions: (name) => (isOfScript ? source.includes(name) : names.has(name)),
+  };
 }
 
-/** The other alternatives skip comments and strings. */
-const requirePattern =
-  /(?<![\w$.])require\(\s*(['"])([^'"\n]+)\1\s*\)|\/\/.*|\/\*[^]*?\*\/|"[^"\n]*"|'[^'\n]*'/g;
+const importedBy = (node: SyntaxNode): string | never[] =>
+  ('source' in node ? stringOf(node.source) : undefined) ?? [];
 
-const findRequired = (code: string): string[] =>
-  Array.from(code.matchAll(requirePattern), (match) => match[2]).filter(
-    (each) => each !== undefined,
+const requiredBy = (node: SyntaxNode): string | never[] =>
+  node.type === 'CallExpression' && nameOf(node.callee) === 'require'
+    ? (stringOf(node.arguments[0]) ?? [])
+    : [];
+
+function exportsVariables(nodes: readonly SyntaxNode[]): boolean {
+  const variablesOf = (node: SyntaxNode | null | undefined): SyntaxNode[] =>
+    node?.type === 'VariableDeclaration' && node.kind !== 'const'
+      ? node.declarations.flatMap(({ id }) => nodesOf(id))
+      : [];
+  const declared = new Set(nodes.flatMap(variablesOf).flatMap((node) => nameOf(node) ?? []));
+  return nodes.some((node) =>
+    node.type === 'ExportSpecifier'
+      ? declared.has(nameOf(node.local)!)
+      : node.type === 'ExportNamedDeclaration' && variablesOf(node.declaration).length > 0,
   );
+}
 
-function lex(code: string, subject: string): ReturnType<typeof parse> {
+function parse(code: string, subject: string): SyntaxNode[] {
   try {
-    return parse(code);
+    return parseFile(code);
   } catch (error) {
-    throw (
-      memoryError(error) ??
-      invalidRecipe(`${subject} cannot be parsed (${whereHint(subject)}).`, error)
+    // acorn ends its messages with line and column.
+    const [, what, line] = /^(.*) \((\d+):\d+\)$/s.exec((error as Error).message) ?? [];
+    if (what === undefined) throw error;
+    throw invalidRecipe(
+      `${subject} cannot be parsed in line ${line}: ${what.slice(0, 256)}.`,
+      error,
     );
   }
-}
-
-/**
- * Says how to find a syntax error: Node tells its line in a module only on its own command line.
- */
-export function whereHint(subject: string): string {
-  return `'node --check ${subject.replace(/^Recipe |^Package file /, '')}' shows where`;
 }
 
 /** The error of the type stripper, which throws plain objects. */
@@ -120,19 +173,19 @@ async function toJavaScript(
   subject: string,
 ): Promise<{ readonly code: string; readonly isCompiled?: boolean }> {
   const stripping = withoutTypes(source, subject, 'strip-only');
-  if (!/^import\s(?!type\s)[^;'"]*['"]@tensorflow\//m.test(source))
-    return { code: await stripping };
-  const stripped = await stripping.catch(() => undefined);
+  if (!source.includes('@tensorflow/')) return { code: await stripping };
+  const importsOf = (code: string): string[] =>
+    parse(code, subject)
+      .filter((node) => node.type === 'ImportDeclaration')
+      .flatMap((node) => [
+        stringOf(node.source)!,
+        ...node.specifiers.map(({ local }) => local.name),
+      ]);
+  const imports = await stripping.then(importsOf).catch(() => undefined);
+  if (imports?.some(isTensorFlow) === false) return { code: await stripping };
   const compiled = await withoutTypes(source, subject, 'transform');
-  const imported = (code: string): string =>
-    String(
-      code
-        .match(/^import\s[^;'"]*['"]/gm)
-        ?.join()
-        .match(/[\w$]+/g),
-    );
-  return stripped !== undefined && imported(stripped) === imported(compiled)
-    ? { code: stripped }
+  return imports?.join() === importsOf(compiled).join()
+    ? { code: await stripping }
     : { code: compiled, isCompiled: true };
 }
 

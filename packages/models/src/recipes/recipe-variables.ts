@@ -7,6 +7,7 @@ import type { LayersModel, Tf } from '@lockstep/shared';
 import { isOwnClass } from '../inference/built-in-class.ts';
 import { visibleVariables } from './outer-variables.ts';
 import { placeOfSource } from './recipe-file.ts';
+import { nameOf, parseFunction, type SyntaxNode } from './syntax.ts';
 
 type Layer = LayersModel['layers'][number];
 
@@ -92,21 +93,28 @@ function describeVariables(tf: Tf, functions: readonly unknown[], layers: readon
   return { variables, code };
 }
 
+/** What an expression changes, if it is an assignment or a call such as `push`. */
+function targetOf(node: SyntaxNode): SyntaxNode | undefined {
+  if (node.type === 'UpdateExpression') return node.argument;
+  if (node.type === 'AssignmentExpression') return node.left;
+  if (node.type !== 'CallExpression' || node.callee.type !== 'MemberExpression') return undefined;
+  const mutators = /^(push|pop|shift|unshift|splice|set|add|delete)$/;
+  return mutators.test(nameOf(node.callee.property) ?? '') ? node.callee.object : undefined;
+}
+
 /** Finds the first statement in these functions that looks as if it changed a variable. */
 function findChange(code: Iterable<object>, name: string): string | undefined {
-  const variable = `(?<![\\w$.])(?<!(?:let|const|var) )${name.replaceAll(/[^\w]/g, '\\$&')}(?![\\w$])`;
-  const member = String.raw`(?:\.[\w$]+|\[[^\]]*\])*`;
-  const mutation = String.raw`\+\+|--|[-+*/%^|&?]{1,2}=|\.(?:push|pop|shift|unshift|splice|set|add|delete)\(`;
+  const changes = [...code].map(sourceOf).flatMap((source) =>
+    (parseFunction(source)?.nodes ?? []).flatMap((node) => {
+      const { start = 0, end = 0 } = targetOf(node) ?? {};
+      const path = `${source.slice(start, end).replaceAll('[', '.')}.`;
+      return path.startsWith(`${name}.`) ? [{ source, node }] : [];
+    }),
+  );
   // A plain assignment comes last, since a constructor has one too.
-  for (const pattern of [
-    String.raw`(?:\+\+|--)${variable}|${variable}${member}\s*(?:${mutation})`,
-    String.raw`${variable}${member}\s*=(?![=>])`,
-  ])
-    for (const source of [...code].map(sourceOf)) {
-      const offset = source.search(new RegExp(pattern));
-      if (offset >= 0) return placeOfSource(source, offset);
-    }
-  return undefined;
+  const first =
+    changes.find(({ node }) => !('operator' in node && node.operator === '=')) ?? changes[0];
+  return first && placeOfSource(first.source, first.node.start);
 }
 
 /**
