@@ -398,7 +398,7 @@ const changeableTable = {
     describe:
       'Keep a copy of the run directory at s3://BUCKET/PREFIX. --resume fetches it if the directory is gone. none turns off the mirror of a resumed run',
     placeholder: 'URL',
-    check: matching(/^(none|s3:\/\/[^/]+(\/.*)?)$/, 's3://BUCKET/PREFIX or none'),
+    check: matching(/^(none|s3:\/\/(?![^/]*:.*@)[^/]+(\/.*)?)$/, 's3://BUCKET/PREFIX or none'),
   },
   checkpointEvery: {
     group: 'start',

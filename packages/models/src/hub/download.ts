@@ -43,7 +43,7 @@ export interface Download {
 /** The most that is downloaded of a file whose length the server does not say. */
 const maximumUnknownBytes = 2 ** 26;
 
-/** The connection ended before the file did. */
+/** The connection ended, or fell silent, before the file did. */
 class BrokenConnection extends Error {}
 
 /** Downloads the file. Throws `init-invalid`, or errors of the operating system. */
@@ -99,15 +99,19 @@ async function fill(
     `Fetching ${name} from ${hub.origin}${done > 0 ? `, resuming after ${sizeText(done)}` : ''}`,
   );
   let { bytes } = request;
+  let hasStalled = false;
   const isIntact = await resumeDownload(handle, {
     bytes,
     async open(start): Promise<DownloadPart> {
-      const content = await askContent(hub, revision, file, start, log);
+      const content = await askContent(hub, revision, file, { start, hasStalled }, log);
       bytes = request.bytes ?? content.bytes;
       return { start: content.start, pieces: piecesOf({ ...content, bytes }, request) };
     },
     verify: hash === undefined ? undefined : () => hasHash(partial, hash),
-    retryAfterMs: (failure) => retryAfterMs(failure, request, log),
+    retryAfterMs: (failure) => {
+      hasStalled = failure.stalls > 0;
+      return retryAfterMs(failure, request, log);
+    },
     onProgress: (doneBytes) => update(doneBytes, bytes),
     onRestart: () =>
       log.warn(`${name} has the wrong hash after resuming. Fetching all of it again.`),
@@ -129,13 +133,13 @@ function retryAfterMs(
   if (!(error instanceof BrokenConnection)) throw error;
   const { hub, hash } = request;
   const problem = `the connection to ${hub.origin} ended after ${sizeText(doneBytes)} of ${nameOf(request)}`;
-  if (stalls === backoffsMs.length - 1)
+  if (stalls === backoffsMs.length)
     cannotFetch(
       hub.source,
       `${problem}. Try again${hash === undefined ? '' : ': the download will resume'}`,
     );
   log.warn(`Trying again: ${problem}.`);
-  return stalls === 0 ? 0 : backoffsMs[stalls - 1]!;
+  return backoffsMs[stalls]!;
 }
 
 /** Reads the body of one answer. Throws if the disk lacks room for it, or it has the wrong length. */

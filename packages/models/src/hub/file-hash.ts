@@ -3,16 +3,16 @@ import { createReadStream } from 'node:fs';
 import { stat } from 'node:fs/promises';
 
 /**
- * Whether a file has the hash by which the hub knows it: a SHA-256, or a SHA-1 as git computes it
- * (some mirrors: of the bytes alone).
+ * Whether a file has the hash by which the hub knows it: a SHA-256 or a SHA-1, of the bytes alone
+ * (large files), or as git computes it.
  */
 export async function hasHash(path: string, hash: string): Promise<boolean> {
   const { size } = await stat(path);
-  const candidates =
-    hash.length === 64
-      ? [createHash('sha256')]
-      : [createHash('sha1').update(`blob ${size}\0`), createHash('sha1')];
-  for await (const piece of createReadStream(path, { highWaterMark: 2 ** 20 }))
-    for (const each of candidates) each.update(piece as Buffer);
-  return candidates.some((each) => each.digest('hex') === hash);
+  for (const header of ['', `blob ${size}\0`]) {
+    const digest = createHash(hash.length === 64 ? 'sha256' : 'sha1').update(header);
+    for await (const piece of createReadStream(path, { highWaterMark: 2 ** 20 }))
+      digest.update(piece as Buffer);
+    if (digest.digest('hex') === hash) return true;
+  }
+  return false;
 }

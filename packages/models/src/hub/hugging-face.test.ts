@@ -22,6 +22,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { inspect } from 'node:util';
 import { type LockstepError, plainLogger, silentLogger, tryLeaseWithLock } from '@lockstep/shared';
 import { smallDisk } from '../../../shared/src/disk/testing.ts';
+import { backoffsMs } from './client.ts';
 import {
   fetchConfig,
   fetchFile,
@@ -36,6 +37,9 @@ const source = 'hf:someone/tiny';
 const weights = Buffer.from(Array.from({ length: 3000 }, (_, index) => index % 251));
 const sha256 = createHash('sha256').update(weights).digest('hex');
 const tiny = { 'config.json': '{}', 'tokenizer.json': '{"a":1}', 'model.safetensors': weights };
+
+// Retries are counted here, and not waited for.
+backoffsMs.fill(0);
 
 async function setUp(t: TestContext, files: Files = tiny) {
   const hub = await useMockHub(t);
@@ -127,6 +131,10 @@ describe('Hugging Face cache', () => {
     assert.ok(
       (await fetchTokenizer(source, silentLogger)).startsWith(join(caches, 'own', 'models--')),
     );
+    process.env['HF_HUB_CACHE'] = '${XDG_CACHE_HOME}/$HF_OWN/$HF_UNSET';
+    process.env['HF_OWN'] = 'own';
+    const path = await fetchTokenizer(source, silentLogger);
+    assert.ok(path.startsWith(join(caches, 'own', '$HF_UNSET', 'models--')), path);
   });
 
   test('is used at once when the hub is down, overloaded or set offline', async (t) => {
@@ -184,6 +192,17 @@ describe('Hugging Face revisions', () => {
     assert.equal(await fetchModel(pinned, silentLogger), folder);
   });
 
+  test('takes commits of 64 digits, names that begin with _, and tags with +', async (t) => {
+    const { hub } = await setUp(t);
+    const commit = hub.publish('_some/_tiny', tiny, 'v1.0+fp16', 'sha256');
+    const tagged = 'hf:_some/_tiny@v1.0+fp16';
+    const folder = await fetchModel(tagged, silentLogger);
+    assert.equal(await pinRevision(tagged, silentLogger), `hf:_some/_tiny@${commit}`);
+    process.env['HF_HUB_OFFLINE'] = '1';
+    for (const name of [tagged, `hf:_some/_tiny@${commit}`])
+      assert.equal(await fetchModel(name, silentLogger), folder);
+  });
+
   test('resolves tags and pull requests, and reports an unknown revision', async (t) => {
     const { hub } = await setUp(t);
     const commit = hub.publish('someone/tiny', { 'config.json': '{"pr":3}' }, 'refs/pr/3');
@@ -225,6 +244,16 @@ describe('partial Hugging Face downloads', () => {
     if (process.platform === 'win32') return;
     hub.asAnotherProcess();
     assert.deepEqual(await listWeightFiles(source, silentLogger), files);
+  });
+
+  test('a model is not cached until all its shards are', async (t) => {
+    const { hub, folder, answer } = await setUp(t, { ...sharded, 'two.safetensors': '22' });
+    answer('CDN two', (response) => response.writeHead(403).end());
+    await refused(/two\.safetensors/);
+    hub.asAnotherProcess();
+    answer('', (response) => response.writeHead(429).end(), 1);
+    await fetchModel(source, silentLogger);
+    assert.equal(readFileSync(join(folder, 'two.safetensors'), 'utf8'), '22');
   });
 
   test('a shard that is missing is found before any is downloaded', async (t) => {
@@ -328,20 +357,22 @@ describe('Hugging Face downloads', () => {
   });
 
   test('wait after HTTP 429 as long as the hub asks, within limits', async (t) => {
-    const { hub, logged, log, answer } = await setUp(t);
+    const { hub, answer } = await setUp(t);
     answer('HEAD', (response) => response.writeHead(429, { 'retry-after': '3600' }).end());
     await refused(
       /status 429 \(too many requests\)\. Try again later, or set HF_TOKEN: accounts have higher rate limits\.$/,
     );
     assert.equal(hub.requests.length, 1);
     for (const [headers, seconds] of [
-      [{ ratelimit: '"resolvers";r=0;t=1' }, 1],
+      [{ ratelimit: '"resolvers";r=0;t=55' }, 55],
       [{ 'retry-after': new Date(0).toUTCString() }, 0],
     ] as const) {
       hub.asAnotherProcess();
       answer('HEAD', (response) => response.writeHead(429, headers).end(), 1);
-      await pinRevision(source, log);
-      assert.match(logged.pop()!, new RegExp(`Trying again in ${seconds} s\\.$`));
+      // The logger throws, which ends the request before its pause.
+      await assert.rejects(pinRevision(source, plainLogger(assert.fail)), {
+        message: new RegExp(`Trying again in ${seconds} s\\.$`),
+      });
     }
   });
 
@@ -361,6 +392,118 @@ describe('Hugging Face downloads', () => {
       [plainFolder, source],
     );
     assert.deepEqual([weightsIn(plainFolder), readdirSync(plainFolder).length], [weights, 3]);
+  });
+});
+
+describe('Hugging Face mirrors and poor networks', () => {
+  const redirectTo = (t: TestContext, origin: string): Promise<string> =>
+    serve(t, ({ url }, response) => response.writeHead(308, { location: origin + url }).end());
+
+  test('a redirect to the hub is followed, without the token or the password', async (t) => {
+    const { hub, folder, answer } = await setUp(t);
+    const mirror = await redirectTo(t, hub.environment.HF_ENDPOINT);
+    process.env['HF_TOKEN'] = 'hf_secret';
+    for (const endpoint of [mirror, mirror.replace('//', '//ada:secret@')]) {
+      process.env['HF_ENDPOINT'] = endpoint;
+      const sent = new Set<unknown>();
+      hub.intercept = (_line, _response, { headers }) => (sent.add(headers.authorization), false);
+      assert.equal(await fetchModel(source, silentLogger), folder);
+      assert.deepEqual([...sent], [undefined]);
+    }
+    answer('', (response) => response.writeHead(401).end());
+    await assert.rejects(fetchModel('hf:someone/gated', silentLogger), {
+      message: new RegExp(`gets no token.* HF_ENDPOINT to ${hub.environment.HF_ENDPOINT}\\.$`),
+    });
+  });
+
+  test('a file server may redirect to addresses that are signed for GET', async (t) => {
+    const { plainFolder } = await setUp(t);
+    const store = await serve(t, ({ url, method }, response) => {
+      const content = (tiny as Files)[url!.split('/').at(-1)!];
+      response.writeHead(method === 'GET' && content !== undefined ? 200 : 403).end(content);
+    });
+    process.env['HF_ENDPOINT'] = await redirectTo(t, store);
+    assert.equal(await fetchModel(source, silentLogger), plainFolder);
+    assert.deepEqual(weightsIn(plainFolder), weights);
+  });
+
+  test('redirects that lead nowhere are refused', async (t) => {
+    const { answer } = await setUp(t);
+    answer('', (response) => response.writeHead(302, { location: response.req.url }).end());
+    await refused(/redirects the request for config\.json more than 20 times/);
+    answer('', (response) => response.writeHead(302, { location: 'data:,{}' }).end());
+    await refused(/answers with the status 302 when asked for config\.json/);
+  });
+
+  test('the password of HF_ENDPOINT logs in, and is never shown', async (t) => {
+    const { hub, folder, logged, log } = await setUp(t);
+    const logIn = (login: string): void =>
+      void (process.env['HF_ENDPOINT'] = hub.environment.HF_ENDPOINT.replace('//', `//${login}@`));
+    hub.intercept = (line, response, { headers }) => {
+      const expected = line.startsWith('CDN') ? undefined : `Basic ${btoa('ada:secret/%')}`;
+      return headers.authorization !== expected && (response.writeHead(401).end(), true);
+    };
+    for (const login of ['ada:secret', 'ada:secret/%']) {
+      logIn(login);
+      await assert.rejects(fetchModel(source, log), (error: Error) => {
+        assert.doesNotMatch(inspect(error), /secret/);
+        return /HF_ENDPOINT/.test(error.message) && /password/.test(error.message);
+      });
+    }
+    logIn('ada:secret%2F%');
+    assert.equal(await fetchModel(source, log), folder);
+    assert.doesNotMatch(logged.join(), /secret/);
+  });
+
+  test('resets and the status 408 are tried again, at every host', async (t) => {
+    const { hub, folder } = await setUp(t);
+    const counts = new Map<string, number>();
+    hub.intercept = (line, response, { socket }) => {
+      const count = counts.get(line) ?? 0;
+      counts.set(line, count + 1);
+      if (count < 2) socket.resetAndDestroy();
+      else if (count === 2) response.writeHead(408).end();
+      return count <= 2;
+    };
+    assert.deepEqual(weightsIn(await fetchModel(source, silentLogger)), weightsIn(folder));
+    assert.equal(counts.get('CDN model.safetensors'), 4);
+  });
+
+  test('a hub that never answers is given up sooner than one that has', async (t) => {
+    const { hub, answer } = await setUp(t);
+    answer('', (response) => response.destroy());
+    await refused(/does not answer/);
+    assert.equal(hub.requests.length, 4);
+    answer('CDN', (response) => response.destroy());
+    await refused(/does not answer/);
+    assert.equal(hub.requests.filter((line) => line.startsWith('CDN')).length, 7);
+  });
+
+  test('the variables say how long the hub may be silent', async (t) => {
+    const { folder, answer } = await setUp(t);
+    for (const [name, start] of [
+      ['HF_HUB_ETAG_TIMEOUT', 'HEAD'],
+      ['HF_HUB_DOWNLOAD_TIMEOUT', 'GET'],
+    ] as const) {
+      answer(start, () => {});
+      process.env[name] = 'soon';
+      await refused(new RegExp(`^${name} takes a number of seconds, not 'soon'`), 'usage');
+      process.env[name] = '0.002';
+      await refused(new RegExp(`\\(nothing within 0\\.002 s\\).* allow more seconds in ${name}`));
+      process.env[name] = '999999999';
+    }
+    answer('', () => {}, 0);
+    assert.equal(await fetchModel(source, silentLogger), folder);
+  });
+
+  test("the hub's reason is passed on as text", async (t) => {
+    const { answer } = await setUp(t);
+    process.env['HF_TOKEN'] = 'hf_secret';
+    const reason = Buffer.from('hf_secret\tlacks a “permission”\u009b2J').toString('latin1');
+    for (const status of [400, 401, 403, 404, 429, 503]) {
+      answer('', (response) => response.writeHead(status, { 'x-error-message': reason }).end());
+      await refused(/\(it says: "\*\*\* lacks a “permission”�2J"\)/);
+    }
   });
 });
 
@@ -475,7 +618,7 @@ describe('Hugging Face error messages', () => {
     const { hub, answer } = await setUp(t);
     answer('', (response) => response.writeHead(503, { 'retry-after': '0' }).end());
     await refused(/answers with the status 503\. Try again later\.$/);
-    assert.equal(hub.requests.length, 5);
+    assert.equal(hub.requests.length, 7);
   });
 
   test('explain a model larger than the free disk space', async (t) => {
@@ -523,7 +666,7 @@ describe('Hugging Face error messages', () => {
       message: /is not a file in a model's folder/,
     });
     process.env['HF_ENDPOINT'] = 'localhost';
-    await refused(/^HF_ENDPOINT is 'localhost', which is not the URL of a mirror/, 'usage');
+    await refused(/^HF_ENDPOINT is not the URL of a mirror/, 'usage');
     assert.deepEqual(hub.requests, []);
   });
 });

@@ -5,7 +5,7 @@
 import { realpath, stat } from 'node:fs/promises';
 import { basename, join } from 'node:path';
 import { exists, LockstepError, type Logger } from '@lockstep/shared';
-import { indexFile, weightsFile } from '../formats/published-model.ts';
+import { filesOf, indexFile, weightsFile } from '../formats/published-model.ts';
 import { cacheError, openCache } from './cache.ts';
 import { askMetadata, type Hub, hubOf, type Metadata, refuseAccess } from './client.ts';
 import { download } from './download.ts';
@@ -133,7 +133,7 @@ async function resolveCommit(
       answer.commit === undefined &&
       (canServe || firstFile === configFile)
     )
-      refuseAccess(hub);
+      refuseAccess(hub, answer.reason);
     state.answers.set(firstFile, answer);
     if (answer.commit !== undefined) await cache.noteCommit(answer.commit);
     return answer.commit;
@@ -217,7 +217,7 @@ function refuseMissing(
       `${files[0]} is not in the cache (${settings.cache}), and downloads are turned off. Unset HF_HUB_OFFLINE`,
     );
   if (files.includes(configFile) && answers.get(configFile)?.commit === undefined)
-    refuseAccess(hub);
+    refuseAccess(hub, answers.get(configFile)?.reason);
   const forbidden = files.find((file) => answers.get(file)?.status === 'forbidden');
   if (forbidden === undefined) cannotFetch(hub.source, problem);
   const advice =
@@ -228,6 +228,9 @@ function refuseMissing(
   );
 }
 
+/** Whether a folder has all weights of a model. An index arrives before the shards that it lists. */
 async function hasWeights(folder: string): Promise<boolean> {
-  return (await exists(join(folder, weightsFile))) || exists(join(folder, indexFile));
+  if (await exists(join(folder, weightsFile))) return true;
+  const shards = await filesOf(join(folder, indexFile)).catch(() => undefined);
+  return shards !== undefined && (await Promise.all(shards.map(exists))).every(Boolean);
 }

@@ -4,11 +4,13 @@
  */
 import { readFile } from 'node:fs/promises';
 import { join, resolve } from 'node:path';
-import { cacheFolderOfUser, homeFolder, LockstepError } from '@lockstep/shared';
+import { cacheFolderOfUser, homeFolder, LockstepError, system } from '@lockstep/shared';
 
 export interface Settings {
-  /** The address of the hub or a mirror, without a slash at its end. */
-  readonly endpoint: string;
+  /** The address of the hub or a mirror, with its user and password if it has them. */
+  readonly site: URL;
+  /** How long the hub may be silent, if a variable says so. */
+  readonly timeoutsMs: Readonly<Record<keyof typeof timeoutVariables, number | undefined>>;
   /** The access token, and the variable or file that holds it. */
   readonly token: { readonly value: string; readonly origin: string } | undefined;
   /** The cache that Lockstep shares with huggingface_hub. */
@@ -18,19 +20,29 @@ export interface Settings {
   readonly isOffline: boolean;
 }
 
+export const timeoutVariables = {
+  metadata: 'HF_HUB_ETAG_TIMEOUT',
+  content: 'HF_HUB_DOWNLOAD_TIMEOUT',
+} as const;
+
 export async function readSettings(): Promise<Settings> {
   const endpoint = variable('HF_ENDPOINT') ?? 'https://huggingface.co';
+  // The error leaves the value out: in a malformed URL, nobody can tell where a password is.
   if (!URL.canParse(endpoint) || !/^https?:$/.test(new URL(endpoint).protocol))
     throw new LockstepError(
       'usage',
-      `HF_ENDPOINT is '${endpoint}', which is not the URL of a mirror, such as https://huggingface.co.`,
+      "HF_ENDPOINT is not the URL of a mirror, such as https://huggingface.co. In a password, write '/', '?' and '#' as %2F, %3F and %23.",
     );
   // huggingface_hub uses ~/.cache on macOS and Windows too.
   const home =
     pathIn('HF_HOME') ??
     join(pathIn('XDG_CACHE_HOME') ?? join(homeFolder() ?? '/', '.cache'), 'huggingface');
   return {
-    endpoint: endpoint.replace(/\/+$/, ''),
+    site: new URL(endpoint),
+    timeoutsMs: {
+      metadata: timeoutMsIn(timeoutVariables.metadata),
+      content: timeoutMsIn(timeoutVariables.content),
+    },
     token: await readToken(pathIn('HF_TOKEN_PATH') ?? join(home, 'token')),
     cache: pathIn('HF_HUB_CACHE') ?? pathIn('HUGGINGFACE_HUB_CACHE') ?? join(home, 'hub'),
     plainCache: join(cacheFolderOfUser(), 'lockstep', 'models'),
@@ -63,8 +75,22 @@ function variable(name: string): string | undefined {
   return process.env[name]?.trim() || undefined;
 }
 
-/** The path in a variable. Docker, systemd and .env files leave a `~` in it as it is. */
+/** The time in a variable that counts seconds. 0 means the default. */
+function timeoutMsIn(name: string): number | undefined {
+  const seconds = Number(variable(name) ?? 0);
+  // Node's timers take a time above 2 ** 31 ms for 1 ms.
+  if (seconds >= 0) return Math.min(Math.ceil(seconds * 1000), 2 ** 31 - 1) || undefined;
+  throw new LockstepError('usage', `${name} takes a number of seconds, not '${variable(name)}'.`);
+}
+
+/**
+ * The path in a variable. Docker, systemd and .env files leave `~`, `$NAME` and `${NAME}` in it as
+ * they are, and Windows `%NAME%`. A name that is not set stays.
+ */
 function pathIn(name: string): string | undefined {
-  const path = variable(name)?.replace(/^~(?=$|[/\\])/, () => homeFolder() ?? '~');
+  const names = system.shell === 'posix' ? /\$\w+|\$\{\w+\}/g : /\$\w+|\$\{\w+\}|%\w+%/g;
+  const path = variable(name)
+    ?.replace(/^~(?=$|[/\\])/, () => homeFolder() ?? '~')
+    .replaceAll(names, (found) => process.env[found.replaceAll(/\W/g, '')] ?? found);
   return path && resolve(path);
 }

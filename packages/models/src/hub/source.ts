@@ -11,8 +11,9 @@ export interface Source {
 }
 
 /** One part of a name or a revision. Both become paths, and no part can lead out of the cache. */
-const part = String.raw`[A-Za-z0-9][\w.-]{0,95}`;
-const pattern = new RegExp(`^hf:(${part}/${part})(?:@(${part}(?:/${part}){0,3}))?$`);
+const part = String.raw`\w[\w.-]{0,95}`;
+const refPart = String.raw`\w[\w.+-]{0,95}`;
+const pattern = new RegExp(`^hf:(${part}/${part})(?:@(${refPart}(?:/${refPart}){0,3}))?$`);
 
 export const defaultRevision = 'main';
 
@@ -28,8 +29,9 @@ export function asRemote(path: string): string | undefined {
   return pattern.test(`hf:${path}`) ? `hf:${path}` : undefined;
 }
 
+/** Git names a commit by its SHA-1 or, in newer repositories, its SHA-256. */
 export function isCommit(revision: string): boolean {
-  return /^[0-9a-f]{40}$/.test(revision);
+  return /^([0-9a-f]{40}|[0-9a-f]{64})$/.test(revision);
 }
 
 export function parseSource(source: string): Source {

@@ -26,7 +26,7 @@ export interface MockHub {
    */
   readonly requests: string[];
   /** Makes a commit, and moves a branch to it. Returns the commit. */
-  publish(name: string, files: Files, branch?: string): string;
+  publish(name: string, files: Files, branch?: string, gitHash?: 'sha1' | 'sha256'): string;
   /** Sees each request first, with its line in `requests`. Returns true if it has answered. */
   intercept: (line: string, response: ServerResponse, request: IncomingMessage) => boolean;
 }
@@ -64,7 +64,7 @@ export async function startMockHub(
       const isLarge = file.endsWith('.safetensors');
       const hash = isLarge
         ? digest('sha256', bytes)
-        : digest('sha1', `blob ${bytes.length}\0`, bytes);
+        : digest(commit.length === 64 ? 'sha256' : 'sha1', `blob ${bytes.length}\0`, bytes);
       const headers = {
         location: `${isLarge ? cdn : ''}/${name}/stored/${commit}/${file}`,
         'x-repo-commit': commit,
@@ -91,8 +91,8 @@ export async function startMockHub(
   const hub: MockHub = {
     environment: { HF_ENDPOINT: endpoint, HF_HOME: join(caches, 'hf'), XDG_CACHE_HOME: caches },
     requests: [],
-    publish(name, files, branch = 'main') {
-      const commit = digest('sha1', ...Object.entries(files).flat());
+    publish(name, files, branch = 'main', gitHash = 'sha1') {
+      const commit = digest(gitHash, ...Object.entries(files).flat());
       for (const revision of [branch, commit])
         revisions.set(`${name}@${revision}`, { commit, files });
       return commit;

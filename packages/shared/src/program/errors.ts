@@ -3,6 +3,7 @@
  * another meaning: docs/reference/exit-codes.md lists them.
  */
 
+import { withoutPasswords } from './passwords.ts';
 import { UserMessage, printed } from './user-message.ts';
 
 export interface ErrorEntry {
@@ -150,7 +151,7 @@ export class LockstepError extends Error {
   readonly #sentence: UserMessage | string;
 
   constructor(code: ErrorCode, sentence: UserMessage | string, options?: ErrorOptions) {
-    super(printed(sentence), options);
+    super(withoutPasswords(printed(sentence)), options);
     this.#sentence = sentence;
     this.name = 'LockstepError';
     this.code = code;

@@ -2,6 +2,7 @@
  * Log lines for people: `13:05:01 INFO message {"field":1}`, one bounded line per entry, written
  * before the call returns.
  */
+import { withoutPasswords } from './passwords.ts';
 import { type UserMessage, printed } from './user-message.ts';
 
 export const logLevels = ['debug', 'info', 'warn', 'error'] as const;
@@ -58,7 +59,7 @@ export function createLogger({
 
 /** Makes a logger that hands `write` each sentence alone, without time, level or fields. */
 export function plainLogger(write: (sentence: string) => unknown): Logger {
-  return loggerFrom(() => (sentence) => void write(printed(sentence)));
+  return loggerFrom(() => (sentence) => void write(withoutPasswords(printed(sentence))));
 }
 
 const ignore = (): void => {};
@@ -80,7 +81,7 @@ function layOut(
   const time = new Date().toTimeString().slice(0, 8);
   const from = name === undefined ? '' : `${name}: `;
   const rest = fields === undefined ? '' : ` ${serialise(fields)}`;
-  return cut(`${time} ${level.toUpperCase()} ${from}${cut(sentence)}${rest}`);
+  return cut(`${time} ${level.toUpperCase()} ${from}${cut(withoutPasswords(sentence))}${rest}`);
 }
 
 /**
@@ -95,7 +96,7 @@ function cut(text: string): string {
 
 function serialise(fields: LogFields): string {
   try {
-    return cut(JSON.stringify(fields));
+    return cut(withoutPasswords(JSON.stringify(fields)));
   } catch {
     return '(fields that JSON cannot hold)';
   }

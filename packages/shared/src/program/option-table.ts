@@ -3,6 +3,7 @@
  */
 import { flagOf } from './user-message.ts';
 import { LockstepError } from './errors.ts';
+import { withoutPasswords } from './passwords.ts';
 import { system } from './system.ts';
 import { homeFolder } from './user-folders.ts';
 
@@ -179,7 +180,7 @@ export const listOf = <T>(check: Check<T>) =>
  */
 export const filePath = Object.assign(
   (flag: string, value: unknown): string =>
-    withoutStrayQuote(flag, text(flag, value)).replace(
+    withoutStrayQuote(flag, withoutLogin(flag, text(flag, value))).replace(
       /^([\w-]+=)?~(?=[/\\]|$)/,
       (_, name = '') => {
         const home = homeFolder();
@@ -192,6 +193,15 @@ export const filePath = Object.assign(
     ),
   { placeholder: 'PATH' },
 );
+
+/** A URL that is taken for a path would bring its password into file names and stored options. */
+function withoutLogin(flag: string, path: string): string {
+  if (withoutPasswords(path) === path) return path;
+  throw new LockstepError(
+    'usage',
+    `${flag} takes a path, not the URL ${path}. Give a file or a folder on this machine.`,
+  );
+}
 
 /** No path of Windows has a quote. One comes from `".\My Photos\"`, where the backslash escapes it. */
 function withoutStrayQuote(flag: string, path: string): string {

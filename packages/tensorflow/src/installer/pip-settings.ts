@@ -99,9 +99,11 @@ function parseConfig(text: string): Map<string, string> {
 }
 
 function urlOf(location: string, setting: string): URL {
-  if (!/^(https?|file):/i.test(location))
+  const isUrl = /^(https?|file):/i.test(location);
+  if (isUrl && URL.canParse(location)) return new URL(location);
+  // Errors show a path whole, so an address with a password must not be taken for one.
+  if (!isUrl && !/^[^/\\:]{2,}:.*@/.test(location))
     return pathToFileURL(location.replace(/^~(?=[/\\])/, homedir()));
-  if (URL.canParse(location)) return new URL(location);
   throw new Failure(
     `pip's setting ${setting} is not a valid URL; correct it, in pip's files or in the environment.`,
   );

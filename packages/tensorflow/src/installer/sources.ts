@@ -2,9 +2,10 @@
 import { createReadStream } from 'node:fs';
 import { readFile, stat } from 'node:fs/promises';
 import { join, posix } from 'node:path';
+import { unescape } from 'node:querystring';
 import { rootCertificates } from 'node:tls';
 import { fileURLToPath, pathToFileURL } from 'node:url';
-import { exists, failureReason, type Network, openNetwork } from '@lockstep/shared';
+import { exists, failureReason, hasLogin, type Network, openNetwork } from '@lockstep/shared';
 import { Failure } from './failure.ts';
 import type { Wheel } from './pins.ts';
 import { readPipSettings } from './pip-settings.ts';
@@ -111,7 +112,7 @@ async function trusted(
 
 /**
  * Creates the function that sends GET requests to package indexes. `locations`: their user names and
- * passwords go with requests to the same origin. `fetch` drops them at a redirect to another.
+ * passwords go with requests to the same origin.
  */
 function createGet(
   locations: readonly URL[],
@@ -121,36 +122,26 @@ function createGet(
 ): Get {
   const networks = new Map<string, Network>();
   return async (address, headers, timeoutMs) => {
-    const network = networks.get(address.origin) ?? openNetwork(address, environment, certificates);
+    const site =
+      [address, ...locations].find((each) => each.origin === address.origin && hasLogin(each)) ??
+      address;
+    const network = networks.get(address.origin) ?? openNetwork(site, environment, certificates);
     networks.set(address.origin, network);
-    const user = [address, ...locations].find(
-      ({ origin, username }) => origin === address.origin && username !== '',
-    );
-    const authorization = user && {
-      authorization: `Basic ${Buffer.from(decoded(`${user.username}:${user.password}`)).toString('base64')}`,
-    };
-    // By itself, `fetch` gives up after ten seconds without a connection, and after five minutes
-    // without a byte.
     const limit =
       timeoutMs === undefined ? signal : AbortSignal.any([signal, AbortSignal.timeout(timeoutMs)]);
-    return network
-      .fetch(shown(address) + address.search, {
-        headers: { ...headers, ...authorization },
-        signal: limit,
-      })
-      .catch((cause: Error) => {
-        const problem = `${address.origin} does not answer (${failureReason(cause)})`;
-        if (/CERT|SIGNATURE/.test(failureReason(cause)))
-          throw new Failure(
-            `${problem}; name the certificate that your network signs with in PIP_CERT.`,
-            { cause },
-          );
-        const check =
-          network.proxy === undefined
-            ? 'the network, name its proxy in HTTPS_PROXY'
-            : `the network and the proxy ${network.proxy}`;
-        throw new PassingFailure(`${problem}; check ${check}, ${otherwise}.`, { cause });
-      });
+    return network.fetch(address, { headers, signal: limit }).catch((cause: Error) => {
+      const problem = `${address.origin} does not answer (${failureReason(cause)})`;
+      if (/CERT|SIGNATURE/.test(failureReason(cause)))
+        throw new Failure(
+          `${problem}; name the certificate that your network signs with in PIP_CERT.`,
+          { cause },
+        );
+      const check =
+        network.proxy === undefined
+          ? 'the network, name its proxy in HTTPS_PROXY'
+          : `the network and the proxy ${network.proxy}`;
+      throw new PassingFailure(`${problem}; check ${check}, ${otherwise}.`, { cause });
+    });
   };
 }
 
@@ -189,13 +180,5 @@ function linkTo(file: string, html: string, base: string): URL | undefined {
     .filter((link) => URL.canParse(link, base))
     .map((link) => new URL(link, base))
     .filter(({ protocol }) => protocol.startsWith('http') || base.startsWith(protocol))
-    .find(({ pathname }) => decoded(posix.basename(pathname)) === file);
-}
-
-function decoded(text: string): string {
-  try {
-    return decodeURIComponent(text);
-  } catch {
-    return text;
-  }
+    .find(({ pathname }) => unescape(posix.basename(pathname)) === file);
 }

@@ -97,7 +97,7 @@ function canonicalText(name: string | undefined, nameOrPath: string): string {
 function withRecordedCommit(text: string, recorded: unknown): string {
   if (typeof recorded !== 'string' || !isRemote(parseInitFrom(text).nameOrPath)) return text;
   const isAnotherCommit =
-    /@[0-9a-f]{40}$/.test(text) || recorded.split('@')[0] !== text.split('@')[0];
+    /@([0-9a-f]{40}|[0-9a-f]{64})$/.test(text) || recorded.split('@')[0] !== text.split('@')[0];
   return isAnotherCommit ? text : recorded;
 }
 

@@ -1,18 +1,28 @@
 import { BlockList, isIP } from 'node:net';
+import { unescape } from 'node:querystring';
 import type { Dispatcher, RequestInit, Response } from 'undici';
 import { LockstepError } from '../errors.ts';
 
 export interface Network {
-  fetch(address: string, options: RequestInit): Promise<Response>;
+  /**
+   * Gives up after ten seconds without a connection, and after `silenceMs` without a byte of the
+   * answer.
+   */
+  fetch(address: string | URL, options: RequestOptions, silenceMs?: number): Promise<Response>;
   /** The address of the proxy, without its password; undefined if none is used. */
   readonly proxy: string | undefined;
 }
+
+type RequestOptions = Omit<RequestInit, 'headers'> & {
+  readonly headers?: Readonly<Record<string, string>>;
+};
 
 type Environment = Readonly<Record<string, string | undefined>>;
 
 /**
  * Makes a `fetch` for requests that begin at `site`, through the environment's proxy. Node's own
- * uses that from version 24 on. `certificates`: those to trust in place of Node's.
+ * uses that from version 24 on. The user and the password of `site` go to its origin alone.
+ * `certificates`: those to trust in place of Node's.
  */
 export function openNetwork(site: URL, environment: Environment, certificates?: string[]): Network {
   const httpProxy = proxyOf(environment, 'http_proxy');
@@ -29,15 +39,42 @@ export function openNetwork(site: URL, environment: Environment, certificates?: 
   let dispatcher: Dispatcher | undefined;
   const proxy = site.protocol === 'https:' ? httpsProxy : httpProxy;
   return {
-    async fetch(address, options) {
+    async fetch(address, options, silenceMs = 300_000) {
       // Loaded only now: it reserves gigabytes of address space, which clusters limit, and most
       // runs fetch nothing.
       const { EnvHttpProxyAgent, fetch } = await import('undici');
       dispatcher ??= new EnvHttpProxyAgent({ ...routes, ...trust });
-      return fetch(address, { ...options, dispatcher });
+      const url = new URL(address);
+      const headers = { ...options.headers, ...loginFor(url, site) };
+      // `fetch` refuses an address with a password, and repeats it in the error.
+      url.username = '';
+      url.password = '';
+      // undici's own limit for the headers would not cover the wait for a proxy's tunnel.
+      const limits = { headersTimeout: 0, bodyTimeout: silenceMs };
+      const silence = new AbortController();
+      const timeout = new DOMException(`nothing within ${silenceMs / 1000} s`, 'TimeoutError');
+      const timer = setTimeout(() => silence.abort(timeout), silenceMs);
+      return fetch(url, {
+        ...options,
+        headers,
+        signal: options.signal ? AbortSignal.any([options.signal, silence.signal]) : silence.signal,
+        dispatcher: dispatcher.compose(
+          (dispatch) => (request, handler) => dispatch({ ...request, ...limits }, handler),
+        ),
+      }).finally(() => clearTimeout(timer));
     },
     proxy: proxy?.replace(/\/\/.*@/, '//'),
   };
+}
+
+export const hasLogin = ({ username, password }: URL): boolean => username + password !== '';
+
+/** The header that logs in at `url`. `fetch` drops it at a redirect to another origin. */
+function loginFor(url: URL, site: URL): Record<string, string> {
+  const user = [url, site].find((each) => each.origin === url.origin && hasLogin(each));
+  if (user === undefined) return {};
+  const login = Buffer.from(unescape(`${user.username}:${user.password}`));
+  return { authorization: `Basic ${login.toString('base64')}` };
 }
 
 /** Why a request failed: the cause under the "fetch failed" of `fetch`. */

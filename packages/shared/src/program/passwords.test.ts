@@ -1,0 +1,44 @@
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { inspect } from 'node:util';
+import { LockstepError } from './errors.ts';
+import { createLogger, plainLogger } from './logger.ts';
+import { filePath } from './option-table.ts';
+import { withoutPasswords } from './passwords.ts';
+import { stackOf } from './stack.ts';
+import { msg, option } from './user-message.ts';
+
+test('the login of a URL is hidden, however it is written', () => {
+  for (const login of ['a:b', 'token', ':b', 'a:b/c#d', 'a:b@c', 'a@b.org:c/d', 'a:12', 'a:12-b'])
+    assert.equal(withoutPasswords(`at https://${login}@host/x.`), 'at https://***@host/x.', login);
+  assert.equal(withoutPasswords('s3://KEY:a/b+c@bucket/run'), 's3://***@bucket/run');
+});
+
+test('other text with an @ stays as it is', () => {
+  for (const text of [
+    'hf:a/b@main',
+    'http://host:8080/@scope/name',
+    'http://[::1]:80/a@b',
+    'file:///C:/node_modules/@lockstep/a.js:1:2',
+    'ipc://@name',
+    '{"bind":"tcp://*:*","initFrom":"hf:a/b@main"}',
+  ])
+    assert.equal(withoutPasswords(text), text);
+});
+
+test('errors, logs and stacks have no password, and no path takes one', () => {
+  const url = 'https://ada:secret@host/x';
+  const error = new LockstepError('usage', msg`Give ${option({ data: url })}.`);
+  const texts = [inspect(error), error.structured.print(), stackOf(new Error(url)), stackOf(url)];
+  const write = (line: string): number => texts.push(line);
+  createLogger({ level: 'info', destination: { write } }).warn(url, { url });
+  plainLogger(write).warn(url);
+  assert.deepEqual(
+    texts.map((text) => [text.includes('https://***@host/x'), text.includes('secret')]),
+    Array.from({ length: 6 }, () => [true, false]),
+  );
+  assert.throws(() => filePath('--data', url), {
+    code: 'usage',
+    message: /^--data takes a path, not the URL https:\/\/\*\*\*@host\/x\./,
+  });
+});
