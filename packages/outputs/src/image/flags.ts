@@ -1,5 +1,5 @@
 import { resnetBase } from '@lockstep/models/core';
-import { filePath, type OptionTable, text, whole } from '@lockstep/shared';
+import { filePath, type OptionTable, whole } from '@lockstep/shared';
 import { classFlag, editingFlags, promptFlag } from '../common/flags.ts';
 import { styleFlags } from './styles.ts';
 
@@ -19,7 +19,7 @@ export const evaluateFlags = {
     describe:
       'Pretrained ResNet for FID, KID, precision and recall: hf:OWNER/NAME, a folder, or none',
     placeholder: 'PLACE',
-    check: text,
+    check: filePath,
   },
   classifier: {
     defaultDescription: 'no such scores',

@@ -104,7 +104,8 @@ export async function openBucket(
     new LockstepError(
       'disk',
       `Cannot ${operation} s3://${bucketName}/${prefix}${name}: ${reasonOf(error, operation)}`,
-      { cause: error },
+      // Node's error for a malformed endpoint holds the URL, with its password.
+      (error as NodeJS.ErrnoException).code === 'ERR_INVALID_URL' ? {} : { cause: error },
     );
   const asking = <T>(operation: Operation, name: string, work: () => Promise<T>): Promise<T> =>
     work().catch((error: unknown) => {
