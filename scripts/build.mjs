@@ -146,6 +146,7 @@ const programs = {
     media: 'media/index',
     pairs: 'pairs/index',
     tables: 'tables/index',
+    writers: 'media/writers',
   },
   models: { index: 'index', core: 'core', authoring: 'recipes/authoring' },
   tensorflow: {

@@ -13,9 +13,7 @@ export {
   defaultBpm,
 } from './music/piece.ts';
 export { pieceOfTokens } from './music/tokens.ts';
-export { writeMidi } from './music/write-midi.ts';
 export { lengthOf as waveformLength, rangeDecibels, type SoundFormat } from './sound/format.ts';
 export { waveformOf } from './sound/spectrogram.ts';
 export { evenlySpaced } from './video/evenly-spaced.ts';
 export { framesOf, type VideoFormat } from './video/format.ts';
-export { writeGif } from './video/write-gif.ts';

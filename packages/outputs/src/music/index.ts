@@ -1,5 +1,5 @@
 /** Music: written as MIDI, drawn as a piano roll, and played by a synthesizer. */
-import { encodeWav, type MusicFormat, pieceOfTokens, writeMidi } from '@lockstep/data/media';
+import { encodeWav, type MusicFormat, pieceOfTokens } from '@lockstep/data/media';
 import type { MediaOutput } from '../media/media-output.ts';
 import { pianoRoll } from './piano-roll.ts';
 import { sampleRate, synthesize } from './synthesizer.ts';
@@ -10,10 +10,10 @@ const pauseSeconds = 0.5;
 
 export const music: MediaOutput<MusicFormat> = {
   kind: 'music',
-  encode: async (sample, format) => ({
-    ending: 'mid',
-    bytes: writeMidi(pieceOfTokens(sample, format), format.stepsPerBeat),
-  }),
+  async encode(sample, format) {
+    const { writeMidi } = await import('@lockstep/data/writers');
+    return { ending: 'mid', bytes: writeMidi(pieceOfTokens(sample, format), format.stepsPerBeat) };
+  },
   draw: (sample, format) => pianoRoll(pieceOfTokens(sample, format)),
   previewEnding: 'wav',
   async preview(samples, format) {

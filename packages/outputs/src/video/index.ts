@@ -1,5 +1,5 @@
 /** Video: written as GIF, and drawn as a row of frames. */
-import { type Drawing, framesOf, type VideoFormat, writeGif } from '@lockstep/data/media';
+import { type Drawing, framesOf, type VideoFormat } from '@lockstep/data/media';
 import type { MediaFile, MediaOutput } from '../media/media-output.ts';
 
 /** The level of the lines between the clips of a preview. */
@@ -10,13 +10,14 @@ export const video: MediaOutput<VideoFormat> = {
   previewEnding: 'gif',
   encode: (sample, format) => video.preview([sample], format, 1),
   draw: (sample, format) => tileFrames(framesOf(sample, format), format, format.frames, 0),
-  preview(samples, format, columns): Promise<MediaFile> {
+  async preview(samples, format, columns): Promise<MediaFile> {
+    const { writeGif } = await import('@lockstep/data/writers');
     const clips = samples.map((sample) => framesOf(sample, format));
     const at = (time: number): Uint8Array[] => clips.map((frames) => frames[time]!);
     const frames = Array.from({ length: format.frames }, (_, time) =>
       tileFrames(at(time), format, Math.min(columns, clips.length), 1),
     );
-    return Promise.resolve({ ending: 'gif', bytes: writeGif(frames, format.frameMs) });
+    return { ending: 'gif', bytes: writeGif(frames, format.frameMs) };
   },
   loadScores: () => import('./scores.ts'),
 };
