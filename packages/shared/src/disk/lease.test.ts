@@ -1,7 +1,8 @@
 import assert from 'node:assert/strict';
-import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { existsSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, test } from 'node:test';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { type Clock, systemClock } from '../program/clock.ts';
 import { scopeOfLocks } from './kernel-lock.ts';
 import { type Lease, tryLeaseWithLock } from './lease.ts';
@@ -43,5 +44,15 @@ describe('a lease with a lock', () => {
     assert.deepEqual(readdirSync(directory), ['lock']);
     await second.release();
     assert.deepEqual(readdirSync(directory), []);
+  });
+
+  test('does not count as held after it was gone for a while', async (t) => {
+    const path = join(scratchDirectory(t), 'lock');
+    const lease = await take(path, fastClock);
+    rmSync(path);
+    while (!existsSync(path)) await sleep(1);
+    assert.equal(await lease.isHeld(), false);
+    await lease.release();
+    assert.ok(!existsSync(path));
   });
 });

@@ -171,12 +171,14 @@ function renewRegularly(
 ) {
   let isReleasedOrLost = false;
   let isFailing = false;
+  let wasMissing = false;
   let { renewals } = own;
   let renewing: Promise<void> = Promise.resolve();
   let lose: (holder: string) => void;
   const lost = new Promise<string>((resolve) => (lose = resolve));
   const renew = async (): Promise<void> => {
     const text = await readIfThere(path);
+    wasMissing ||= text === undefined;
     // Another process took it for an expired one and is about to put it back, or it was deleted by
     // hand.
     if (text === undefined) return void (await create(path, { ...own, renewals }));
@@ -208,18 +210,21 @@ function renewRegularly(
     return renewal;
   };
   let timer = next();
-  const isHeld = async (): Promise<boolean> =>
+  const isOwn = async (): Promise<boolean> =>
     parse((await readIfThere(path)) ?? '')?.token === own.token;
   return {
     /** Resolves with the name of a process that has taken the lease over. */
     lost,
-    /** Looks at the file, since a process that has just woken does not know yet. */
-    isHeld,
+    /**
+     * Whether it has been held without a break. While this process was suspended, another may have
+     * taken the lease, and released it.
+     */
+    isHeld: async (): Promise<boolean> => (await isOwn()) && !wasMissing,
     release: async (): Promise<void> => {
       isReleasedOrLost = true;
       timer.cancel();
       await renewing;
-      if (await isHeld().catch(() => false)) await rm(path, { force: true });
+      if (await isOwn().catch(() => false)) await rm(path, { force: true });
     },
   };
 }
