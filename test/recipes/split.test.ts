@@ -117,7 +117,7 @@ describe('the shards of a recipe', { concurrency: false }, () => {
     const hidden = "tf.layers['batch' + 'Normalization']({ name: 'norm' })";
     for (const [layer, shards] of [
       [hidden, 1],
-      ['/* no batchNormalization */', 4],
+      ['...(false ? [tf.layers.batchNormalization()] : [])', 4],
     ] as const) {
       const run = await trainHere(t, { args: await runWith(t, losses.mean, { layer }) });
       assert.equal(await shardsOf(run), shards, layer);
