@@ -6,9 +6,9 @@ import { join } from 'node:path';
 import { Application, Converter, ReflectionKind } from 'typedoc';
 import { root } from './contents.mjs';
 
-/** A table of type parameters, after a signature that already shows their constraints. */
-const repeatedTypeParameters =
-  /(^```ts\n.*<\w+ extends .*\n(?:(?!#).*\n)*)#+ Type Parameters\n\n(?:\|.*\n)+\n/gm;
+/** Says once what TypeDoc would leave to a table of type parameters in each generic type. */
+const introduction =
+  "The type parameters of a recipe stand for the names of its networks (`N`), random inputs (`I`), fields of data (`D`), `conditionedOn` field (`C`) and bases (`B`), and for its settings (`S`).";
 
 export async function apiReference() {
   const folder = mkdtempSync(join(tmpdir(), 'lockstep-api-'));
@@ -47,6 +47,8 @@ export async function apiReference() {
     });
     typedoc.converter.on(Converter.EVENT_RESOLVE_BEGIN, ({ project }) => {
       removeRepeatedProperties(project);
+      removeInternalMembers(project);
+      removeOverloadsForOtherCopies(project);
       removeRepeatedExamples(project);
     });
     await typedoc.generateOutputs(await typedoc.convert());
@@ -57,11 +59,16 @@ export async function apiReference() {
         `${unnamed.map((part) => part.split('\n')[0]).join(', ')}: a destructured parameter has no name in the reference. Name the parameter, and destructure it in the body.`,
       );
     // TypeDoc has no name for TensorFlow.js's module.
-    return linkToHeadings(text.replaceAll('__module', 'Tf'))
-      .replace(repeatedTypeParameters, '$1')
+    return linkToHeadings(`${introduction}\n\n${text.replaceAll('__module', 'Tf')}`)
+      .replace(/^#+ Type Parameters\n\n(?:\|.*\n)+\n/gm, '')
+      .replace(/\\<(?:`NoInfer`\\<`[NIDCB]`\\>|`[NIDCB]`|, )+\\>/g, keepSoleParameter)
       .split(/^(?=##+ )/m)
       .map(removeBoilerplate)
       .join('')
+      .replace(/^#+ (?:Call Signature|Get Signature|Example)\n\n/gm, '')
+      .replace(/^#+ Extended by\n\n(?:- .*\n)+\n/gm, '')
+      .replace(/^#+ Extends\n\n((?:- .*\n)+)/gm, sayExtends)
+      .replace(/^### [^]*?(?=^###? )/gm, removeSoleHeading)
       .replace(/^### (?:Fit|Train)Options\n[^]*?(?=^###? )/gm, linkToOptions)
       .replace(/\\\| `"usage"`.*`/g, '[`ErrorCode`](exit-codes.md)')
       .replace(/\s*\| "usage"(\s*\| "[\w-]+")+/g, ' ErrorCode')
@@ -78,9 +85,44 @@ function removeRepeatedProperties(project) {
     .filter(
       ({ name, inheritedFrom, parent }) =>
         inheritedFrom &&
-        parent.extendedTypes?.some(({ reflection }) => reflection?.getChildByName([name])),
+        parent.extendedTypes?.some((type) => extendedBy(type)?.getChildByName([name])),
     );
   for (const property of repeated) project.removeReflection(property);
+}
+
+/** The declaration that a type extends, also through `Omit`. */
+function extendedBy(type) {
+  return (type.name === 'Omit' ? type.typeArguments[0] : type).reflection;
+}
+
+/** Leaves out what only Lockstep itself uses: constructors, and the fields that `fit` sets in a recipe. */
+function removeInternalMembers(project) {
+  const setByScripts = project
+    .getReflectionsByKind(ReflectionKind.Property)
+    .filter(({ comment }) => comment?.summary[0]?.text === 'Set by ');
+  for (const member of [...setByScripts, ...project.getReflectionsByKind(ReflectionKind.Constructor)])
+    project.removeReflection(member);
+}
+
+/** Leaves out a list of type arguments that only passes a recipe's type parameters on. */
+function keepSoleParameter(list) {
+  return list.includes(',') ? '' : list;
+}
+
+function sayExtends(_, list) {
+  return `Extends ${list.match(/(?<=^- ).*/gm).join(' and ')}.\n`;
+}
+
+/** A type that has only properties needs no heading above their table. */
+function removeSoleHeading(section) {
+  return section.match(/^#### /gm)?.length === 1 ? section.replace('#### Properties\n\n', '') : section;
+}
+
+/** `fit` and its like have an overload that only repeats them for a script's own copy of TF.js. */
+function removeOverloadsForOtherCopies(project) {
+  for (const { signatures } of project.getReflectionsByKind(ReflectionKind.Function))
+    if (signatures.length > 1 && signatures[0].typeParameters?.[0].name === 'Model')
+      project.removeReflection(signatures[0]);
 }
 
 /** Of a function's overloads, only the last keeps its example. */
