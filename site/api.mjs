@@ -8,7 +8,7 @@ import { root } from './contents.mjs';
 
 /** Says once what TypeDoc would leave to a table of type parameters in each generic type. */
 const introduction =
-  "The type parameters of a recipe stand for the names of its networks (`N`), random inputs (`I`), fields of data (`D`), `conditionedOn` field (`C`) and bases (`B`), and for its settings (`S`).";
+  'The type parameters of a recipe stand for the names of its networks (`N`), random inputs (`I`), fields of data (`D`), `conditionedOn` field (`C`) and bases (`B`), and for its settings (`S`).';
 
 export async function apiReference() {
   const folder = mkdtempSync(join(tmpdir(), 'lockstep-api-'));
@@ -72,7 +72,9 @@ export async function apiReference() {
       .replace(/^### (?:Fit|Train)Options\n[^]*?(?=^###? )/gm, linkToOptions)
       .replace(/\\\| `"usage"`.*`/g, '[`ErrorCode`](exit-codes.md)')
       .replace(/\s*\| "usage"(\s*\| "[\w-]+")+/g, ' ErrorCode')
-      .replace(/^```ts\nfunction [^`]*/gm, joinUnions);
+      .replace(/^```ts\nfunction [^`]*/gm, joinUnions)
+      .replace(/^\| Property \| Type \| Description \|\n(?:\|.*\n)+/gm, listUndescribed)
+      .replace(/^(?:\| -+ )+\|$/gm, (rule) => rule.replace(/ -+ /g, '---'));
   } finally {
     rmSync(folder, { recursive: true, force: true });
   }
@@ -100,7 +102,10 @@ function removeInternalMembers(project) {
   const setByScripts = project
     .getReflectionsByKind(ReflectionKind.Property)
     .filter(({ comment }) => comment?.summary[0]?.text === 'Set by ');
-  for (const member of [...setByScripts, ...project.getReflectionsByKind(ReflectionKind.Constructor)])
+  for (const member of [
+    ...setByScripts,
+    ...project.getReflectionsByKind(ReflectionKind.Constructor),
+  ])
     project.removeReflection(member);
 }
 
@@ -115,7 +120,9 @@ function sayExtends(_, list) {
 
 /** A type that has only properties needs no heading above their table. */
 function removeSoleHeading(section) {
-  return section.match(/^#### /gm)?.length === 1 ? section.replace('#### Properties\n\n', '') : section;
+  return section.match(/^#### /gm)?.length === 1
+    ? section.replace('#### Properties\n\n', '')
+    : section;
 }
 
 /** `fit` and its like have an overload that only repeats them for a script's own copy of TF.js. */
@@ -141,11 +148,21 @@ function removeBoilerplate(section) {
     /^#+ (Parameters)\n\n\| Parameter \| Type \|\n/.exec(text) ??
     /^#+ (Returns)\n\n.*\n*$/.exec(text) ??
     [];
+  if (title === undefined) return text;
   // A signature shows an object's fields only as `object`.
-  if (title === undefined || /^\| `\w+\./m.test(text)) return text;
+  const [, name, fields] = /^\| `(\w+)\??` \| (\\\{.*) \|$/m.exec(text) ?? [];
+  if (name !== undefined) return `\`${name}\` is ${fields}.\n\n`;
   const links = new Set(text.match(/\[`(?!Tensor`)\w+`\]\(#\w+\)/g));
   if (links.size === 0) return '';
   return `${title === 'Returns' ? 'Returns' : 'Takes'} ${[...links].join(', ')}.\n\n`;
+}
+
+/** Names the properties without a description below their table, in place of half-empty rows. */
+function listUndescribed(table) {
+  const undescribed = /^\| (`\S+`) \| (.*) \| - \|\n/gm;
+  const properties = [...table.matchAll(undescribed)].map(([, name, type]) => `${name}: ${type}`);
+  if (properties.length === 0) return table;
+  return `${table.replace(undescribed, '')}\nAlso ${properties.join('; ')}.\n`;
 }
 
 /** TypeDoc breaks a parameter's union over several lines, without indenting them. */

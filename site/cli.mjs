@@ -6,6 +6,9 @@ import { root } from './contents.mjs';
 /** For a path that the help shows as it is on this machine. */
 const local = join(root, '.native');
 
+/** The help of a worker's option that has no meaning of its own. */
+const refersToCoordinator = /^With --data: the coordinator's --/;
+
 function helpOf(folder, program, ...args) {
   const file = join(root, 'packages', folder, 'bin', `${program}.js`);
   const text = execFileSync(process.execPath, [file, ...args], {
@@ -58,7 +61,9 @@ function markdownOf(name, help, explained) {
     if (lines === undefined) return prose(block.replaceAll('\n', ' '));
     if (title === 'Help') return '';
     const rows = rowsOf(lines);
-    for (const row of rows) if (!explained.has(row.join())) explained.set(row.join(), name);
+    for (const row of rows)
+      if (!explained.has(row.join()))
+        explained.set(row.join(), refersToCoordinator.test(row[1]) ? 'coordinator' : name);
     const rowsFrom = (command) => rows.filter((row) => explained.get(row.join()) === command);
     const links = [...new Set(explained.values())]
       .filter((command) => command !== name && rowsFrom(command).length > 0)
