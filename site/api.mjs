@@ -170,11 +170,14 @@ function joinUnions(signature) {
   return signature.replace(/: \n *\| /g, ': ').replace(/\n *(?=[|[}])/g, ' ');
 }
 
-/** Only names the options of `train` and `fit` that are flags, since options.md describes them. */
+/** options.md describes the flags. `train` takes all of them, so only those of `fit` are named. */
 function linkToOptions(section) {
   const undescribed = /^\| `(\w+)\?` \|.*\| - \|\n/gm;
   const names = [...section.matchAll(undescribed)].map(([, name]) => `\`${name}\``);
-  return `${section.replace(undescribed, '')}As [the flags](options.md#coordinator): ${names.join(', ')}.\n\n`;
+  const sentence = section.startsWith('### TrainOptions')
+    ? 'All others are [the flags](options.md#coordinator), such as `batchSize` for `--batch-size`.'
+    : `As [the flags](options.md#coordinator): ${names.join(', ')}.`;
+  return `${section.replace(undescribed, '')}${sentence}\n\n`;
 }
 
 /**

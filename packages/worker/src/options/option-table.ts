@@ -89,7 +89,7 @@ export const optionTable = {
   },
   runConfig: {
     describe:
-      "With --data: the run's config.json, in place of the options above. Rarely needed: the coordinator says how the data is read",
+      "With --data: the run's config.json, in place of the other options. Rarely needed: the coordinator says how the data is read",
     check: filePath,
   },
   name: {
