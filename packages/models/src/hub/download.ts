@@ -13,6 +13,7 @@ import {
   exists,
   freeBytesAt,
   isHeldRename,
+  type Lease,
   LockstepError,
   type Logger,
   makeDirectory,
@@ -62,7 +63,7 @@ export async function download(request: Download, log: Logger): Promise<void> {
     try {
       if (await exists(destination)) return;
       await appendFile(partial, '');
-      await withFile(partial, 'r+', (handle) => fill(handle, partial, request, progress));
+      await withFile(partial, 'r+', (handle) => fill(handle, partial, request, lease, progress));
       // A process that was suspended for long finds that another has taken its download over.
       if (!(await lease.isHeld())) continue;
       await renamePatiently(partial, destination);
@@ -90,6 +91,7 @@ async function fill(
   handle: FileHandle,
   partial: string,
   request: Download,
+  lease: Lease,
   { log, update }: ProgressBar,
 ): Promise<void> {
   const { hub, revision, file, hash } = request;
@@ -104,6 +106,11 @@ async function fill(
     bytes,
     async open(start): Promise<DownloadPart> {
       const content = await askContent(hub, revision, file, { start, hasStalled }, log);
+      // The file is cut at `start` next, and another process may have put it in place by now.
+      if (!(await lease.isHeld())) {
+        await content.body.cancel();
+        throw new Error('Another process has taken the download over.');
+      }
       bytes = request.bytes ?? content.bytes;
       return { start: content.start, pieces: piecesOf({ ...content, bytes }, request) };
     },

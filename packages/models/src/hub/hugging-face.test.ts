@@ -10,6 +10,7 @@ import {
   readdirSync,
   readFileSync,
   realpathSync,
+  renameSync,
   rmSync,
   statSync,
   writeFileSync,
@@ -331,6 +332,18 @@ describe('Hugging Face downloads', () => {
       for (const path of [blob, join(folder, 'model.safetensors')]) rmSync(path);
       hub.asAnotherProcess();
     }
+  });
+
+  test('leave a file alone that another process has finished during a suspension', async (t) => {
+    const { blob, folder, answer } = await setUp(t);
+    answer('CDN', (response) => {
+      writeFileSync(`${blob}.lockstep.incomplete`, weights);
+      renameSync(`${blob}.lockstep.incomplete`, blob);
+      rmSync(`${blob}.lockstep.lock`);
+      response.end(weights.subarray(0, 10));
+    });
+    await fetchModel(source, silentLogger);
+    assert.deepEqual(weightsIn(folder), weights);
   });
 
   test('wait for another process that downloads the same file', async (t) => {

@@ -4,7 +4,7 @@
  */
 import { readFile } from 'node:fs/promises';
 import { join, resolve } from 'node:path';
-import { cacheFolderOfUser, homeFolder, LockstepError, system } from '@lockstep/shared';
+import { cacheFolderOfUser, homeFolder, LockstepError, parseUrl, system } from '@lockstep/shared';
 
 export interface Settings {
   /** The address of the hub or a mirror, with its user and password if it has them. */
@@ -26,9 +26,9 @@ export const timeoutVariables = {
 } as const;
 
 export async function readSettings(): Promise<Settings> {
-  const endpoint = variable('HF_ENDPOINT') ?? 'https://huggingface.co';
+  const site = parseUrl(variable('HF_ENDPOINT') ?? 'https://huggingface.co');
   // The error leaves the value out: in a malformed URL, nobody can tell where a password is.
-  if (!URL.canParse(endpoint) || !/^https?:$/.test(new URL(endpoint).protocol))
+  if (site === undefined || !/^https?:$/.test(site.protocol))
     throw new LockstepError(
       'usage',
       "HF_ENDPOINT is not the URL of a mirror, such as https://huggingface.co. In a password, write '/', '?' and '#' as %2F, %3F and %23.",
@@ -38,7 +38,7 @@ export async function readSettings(): Promise<Settings> {
     pathIn('HF_HOME') ??
     join(pathIn('XDG_CACHE_HOME') ?? join(homeFolder() ?? '/', '.cache'), 'huggingface');
   return {
-    site: new URL(endpoint),
+    site,
     timeoutsMs: {
       metadata: timeoutMsIn(timeoutVariables.metadata),
       content: timeoutMsIn(timeoutVariables.content),

@@ -3,7 +3,7 @@
  * another meaning: docs/reference/exit-codes.md lists them.
  */
 
-import { withoutPasswords } from './passwords.ts';
+import { showsPassword, withoutPasswords } from './passwords.ts';
 import { UserMessage, printed } from './user-message.ts';
 
 export interface ErrorEntry {
@@ -151,7 +151,7 @@ export class LockstepError extends Error {
   readonly #sentence: UserMessage | string;
 
   constructor(code: ErrorCode, sentence: UserMessage | string, options?: ErrorOptions) {
-    super(withoutPasswords(printed(sentence)), options);
+    super(withoutPasswords(printed(sentence)), showsPassword(options?.cause) ? {} : options);
     this.#sentence = sentence;
     this.name = 'LockstepError';
     this.code = code;

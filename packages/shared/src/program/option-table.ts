@@ -3,7 +3,7 @@
  */
 import { flagOf } from './user-message.ts';
 import { LockstepError } from './errors.ts';
-import { withoutPasswords } from './passwords.ts';
+import { withoutPassword } from './passwords.ts';
 import { system } from './system.ts';
 import { homeFolder } from './user-folders.ts';
 
@@ -196,10 +196,10 @@ export const filePath = Object.assign(
 
 /** A URL that is taken for a path would bring its password into file names and stored options. */
 function withoutLogin(flag: string, path: string): string {
-  if (withoutPasswords(path) === path) return path;
+  if (withoutPassword(path) === path) return path;
   throw new LockstepError(
     'usage',
-    `${flag} takes a path, not the URL ${path}. Give a file or a folder on this machine.`,
+    `${flag} takes a path, not the URL ${withoutPassword(path)}. Give a file or a folder on this machine.`,
   );
 }
 
@@ -216,7 +216,10 @@ export const matching =
   (pattern: RegExp, meaning: string) =>
   (flag: string, value: unknown): string => {
     if (typeof value === 'string' && pattern.test(value)) return value;
-    throw new LockstepError('usage', `${flag} takes ${meaning}, not '${String(value)}'.`);
+    throw new LockstepError(
+      'usage',
+      `${flag} takes ${meaning}, not '${withoutPassword(String(value))}'.`,
+    );
   };
 
 /**
@@ -232,7 +235,7 @@ export const address = Object.assign(
     if (/^ipc:\/\/.+/.test(typed) && Buffer.byteLength(typed) - 'ipc://'.length < 108) return typed;
     throw new LockstepError(
       'usage',
-      `${flag} takes tcp://HOST:PORT or ipc://PATH (a path under 108 bytes), not '${typed}'.`,
+      `${flag} takes tcp://HOST:PORT or ipc://PATH (a path under 108 bytes), not '${withoutPassword(typed)}'.`,
     );
   },
   { placeholder: 'ADDRESS' },

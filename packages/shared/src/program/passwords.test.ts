@@ -4,7 +4,7 @@ import { inspect } from 'node:util';
 import { LockstepError } from './errors.ts';
 import { createLogger, plainLogger } from './logger.ts';
 import { filePath } from './option-table.ts';
-import { withoutPasswords } from './passwords.ts';
+import { parseUrl, withoutPassword, withoutPasswords } from './passwords.ts';
 import { stackOf } from './stack.ts';
 import { msg, option } from './user-message.ts';
 
@@ -14,6 +14,26 @@ test('the login of a URL is hidden, however it is written', () => {
   assert.equal(withoutPasswords('s3://KEY:a/b+c@bucket/run'), 's3://***@bucket/run');
 });
 
+test('a password may look like a port and a path, or have a quote or a space', () => {
+  for (const login of ['a:123/x', 'a:1#x', 'a:b"c', 'a:12"c'])
+    assert.equal(withoutPasswords(`at https://${login}@host/x.`), 'at https://***@host/x.', login);
+  assert.equal(withoutPassword('https://a:b c",d@host/x'), 'https://***@host/x');
+  assert.equal(withoutPassword('my photos/a:b@c'), 'my photos/a:b@c');
+  for (const login of ['a:123/x', 'a:/x', 'a:1?x', 'a:b/c'])
+    assert.equal(parseUrl(`https://${login}@host`), undefined, login);
+  for (const address of ['https://a:b c@host', 'https://host:1/@a', 'https://host:1/a/feed@b'])
+    assert.equal(parseUrl(address)?.hostname, 'host', address);
+});
+
+test('an error keeps its cause, unless that shows a password', () => {
+  const plain = new Error('no such file');
+  plain.cause = plain;
+  assert.equal(new LockstepError('usage', 'No.', { cause: plain }).cause, plain);
+  const invalid = Object.assign(new Error('Invalid URL'), { input: 'https://ada:secret@' });
+  const cause = new Error('fetch failed', { cause: invalid });
+  assert.doesNotMatch(inspect(new LockstepError('usage', 'No.', { cause })), /secret/);
+});
+
 test('other text with an @ stays as it is', () => {
   for (const text of [
     'hf:a/b@main',
@@ -21,6 +41,9 @@ test('other text with an @ stays as it is', () => {
     'http://[::1]:80/a@b',
     'file:///C:/node_modules/@lockstep/a.js:1:2',
     'ipc://@name',
+    'a:b@c',
+    'http://127.0.0.1:80/a@b',
+    'See https://example.org: write to ada@example.org',
     '{"bind":"tcp://*:*","initFrom":"hf:a/b@main"}',
   ])
     assert.equal(withoutPasswords(text), text);

@@ -6,7 +6,7 @@ import { readFileSync } from 'node:fs';
 import { homedir } from 'node:os';
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
-import { decodeText } from '@lockstep/shared';
+import { decodeText, parseUrl } from '@lockstep/shared';
 import { Failure } from './failure.ts';
 
 export interface PipSettings {
@@ -100,7 +100,8 @@ function parseConfig(text: string): Map<string, string> {
 
 function urlOf(location: string, setting: string): URL {
   const isUrl = /^(https?|file):/i.test(location);
-  if (isUrl && URL.canParse(location)) return new URL(location);
+  const url = isUrl ? parseUrl(location) : undefined;
+  if (url !== undefined) return url;
   // Errors show a path whole, so an address with a password must not be taken for one.
   if (!isUrl && !/^[^/\\:]{2,}:.*@/.test(location))
     return pathToFileURL(location.replace(/^~(?=[/\\])/, homedir()));

@@ -2,6 +2,7 @@ import { BlockList, isIP } from 'node:net';
 import { unescape } from 'node:querystring';
 import type { Dispatcher, RequestInit, Response } from 'undici';
 import { LockstepError } from '../errors.ts';
+import { parseUrl } from '../passwords.ts';
 
 export interface Network {
   /**
@@ -101,8 +102,7 @@ function proxyOf(environment: Environment, name: string): string | undefined {
   const value = valueOf(environment, name);
   if (value === undefined) return undefined;
   const address = value.includes('://') ? value.replace(/^socks5h:/, 'socks5:') : `http://${value}`;
-  if (URL.canParse(address) && /^(https?|socks5?):$/.test(new URL(address).protocol))
-    return address;
+  if (/^(https?|socks5?):$/.test(parseUrl(address)?.protocol ?? '')) return address;
   const problem = `${name.toUpperCase()} is not a valid proxy URL, such as http://proxy.example.org:3128`;
   throw new LockstepError('usage', `${problem}. Correct or unset the variable.`);
 }
