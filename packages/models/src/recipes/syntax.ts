@@ -21,10 +21,13 @@ function parse(text: string, options: Partial<acorn.Options>): acorn.Program {
 /** Lists a node and all within it, in the order of the text. */
 export function nodesOf(root: SyntaxNode): SyntaxNode[] {
   const nodes = new Set([root]);
+  const add = (value: SyntaxNode | SyntaxNode[] | null): void => {
+    if (Array.isArray(value)) value.forEach(add);
+    else if (typeof value?.type === 'string') nodes.add(value);
+  };
   // Iterating a set also visits the nodes that are found on the way.
   for (const node of nodes)
-    for (const child of Object.values(node).flat() as (SyntaxNode | null)[])
-      if (typeof child?.type === 'string') nodes.add(child);
+    Object.values(node).forEach(add);
   return [...nodes].toSorted((a, b) => a.start - b.start);
 }
 
