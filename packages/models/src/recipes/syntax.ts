@@ -26,8 +26,7 @@ export function nodesOf(root: SyntaxNode): SyntaxNode[] {
     else if (typeof value?.type === 'string') nodes.add(value);
   };
   // Iterating a set also visits the nodes that are found on the way.
-  for (const node of nodes)
-    Object.values(node).forEach(add);
+  for (const node of nodes) Object.values(node).forEach(add);
   return [...nodes].toSorted((a, b) => a.start - b.start);
 }
 

@@ -45,9 +45,8 @@ export function showsPassword(error: unknown): boolean {
     if (!(each instanceof Error)) continue;
     errors.add(each.cause);
     // Node's errors keep an invalid URL or a path in a field.
-    const fields = Object.values(each).filter((value) => typeof value === 'string');
-    if ([String(each.message), ...fields].some((text) => withoutPasswords(text) !== text))
-      return true;
+    const texts = [each.message, ...Object.values(each)].filter((it) => typeof it === 'string');
+    if (texts.some((text) => withoutPasswords(text) !== text)) return true;
   }
   return false;
 }
