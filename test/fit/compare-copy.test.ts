@@ -2,9 +2,9 @@
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import type { LayersModel, Tensor } from '@tensorflow/tfjs';
-import { checkCopy, compareCopy } from '../../packages/coordinator/src/fit/compare-copy.ts';
-import { writeModel } from '../../packages/coordinator/src/fit/model-recipe.ts';
-import type { Field } from '../../packages/coordinator/src/fit/rows.ts';
+import { checkCopy, compareCopy } from '../../packages/coordinator/src/fit/checks/compare-copy.ts';
+import { writeModel } from '../../packages/coordinator/src/fit/copy/model-recipe.ts';
+import type { Field } from '../../packages/coordinator/src/fit/script/rows.ts';
 import { dense, tf, weightsOf } from './models.ts';
 
 const fields: Field[] = [

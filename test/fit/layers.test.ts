@@ -4,7 +4,7 @@ import { describe, test } from 'node:test';
 import { compileFunction } from 'node:vm';
 import type { LayersModel, SymbolicTensor } from '@tensorflow/tfjs';
 import type { Recipe } from '@lockstep/shared';
-import { recipeText } from '../../packages/coordinator/src/fit/model-recipe.ts';
+import { recipeText } from '../../packages/coordinator/src/fit/copy/model-recipe.ts';
 import * as authoring from '../../packages/models/src/recipes/authoring.ts';
 import { buildNetworks } from '../../packages/worker/src/networks/networks.ts';
 import { type LayerCase, layerCases } from '../numerics/layers/cases.ts';

@@ -79,6 +79,8 @@ const rooms: Readonly<Record<string, readonly string[]>> = {
   ],
   shared: ['protocol', 'text', 'optimizer', 'recipe', 'disk', 'numbers', 'machine', 'program'],
 };
+/** The rooms within the coordinator's `fit/`, likewise. */
+const roomsOfFit = ['loop', 'inference', 'journal', 'trainer', 'checks', 'pool', 'copy', 'script'];
 const programs = ['coordinator', 'worker'];
 
 interface Import {
@@ -106,6 +108,14 @@ function importsOf(name: string): Import[] {
     );
     return paths.map((path) => ({ from, to: portablePath(join(dirname(from), path)) }));
   });
+}
+
+/** Imports within a room of the coordinator, by paths below that room. */
+function importsWithin(room: string): Import[] {
+  const below = (file: string): string => file.slice(room.length + 1);
+  return importsOf('coordinator')
+    .filter(({ from, to }) => roomOf(from) === room && roomOf(to) === room)
+    .map(({ from, to }) => ({ from: below(from), to: below(to) }));
 }
 
 let importsOfAll: Import[] | undefined;
@@ -209,6 +219,35 @@ describe('import layering', () => {
       );
     assert.deepEqual(naming, []);
   });
+
+  test('every folder of fit/ imports only from lower layers', () => {
+    const imports = importsWithin('fit');
+    const found = new Set(
+      imports
+        .map(({ to }) => to)
+        .filter((to) => !isEntry(to))
+        .map(roomOf),
+    );
+    assert.deepEqual(found, new Set(roomsOfFit));
+    assert.equal(
+      shown(
+        upward(
+          roomsOfFit,
+          imports.filter(({ from }) => !isEntry(from)),
+        ),
+      ),
+      '',
+    );
+  });
+
+  for (const room of ['start', 'placement'])
+    test(`no other folder of planning/ imports from ${room}/`, () => {
+      const entering = importsWithin('planning').filter(
+        ({ from, to }) => roomOf(to) === room && roomOf(from) !== room,
+      );
+      assert.ok(entering.length > 0, 'imports were found');
+      assert.equal(shown(entering.filter(({ from }) => !isEntry(from))), '');
+    });
 
   test('no stage of planning/ imports another', () => {
     const imports = importsOf('coordinator').filter(({ from }) => roomOf(from) === 'planning');

@@ -13,7 +13,7 @@ import {
 } from '@lockstep/shared';
 import { withCleanups } from '../../packages/coordinator/src/machine/cleanups.ts';
 import { optionTable } from '../../packages/coordinator/src/options/option-table.ts';
-import { placeWorkers } from '../../packages/coordinator/src/planning/place-workers.ts';
+import { placeWorkers } from '../../packages/coordinator/src/planning/placement/place-workers.ts';
 import { readRequest } from '../../packages/coordinator/src/planning/request.ts';
 import type { Callback } from '../../packages/coordinator/src/reporting/callback.ts';
 import { createConsole } from '../../packages/coordinator/src/reporting/console.ts';

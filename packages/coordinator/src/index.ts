@@ -7,7 +7,7 @@ import { loadPredictor } from './commands/predicting/load-predictor.ts';
 import { loadGenerator } from './commands/sampling/load-generator.ts';
 import { fit, fitDataset, trainOnBatch } from './fit/fit.ts';
 import { evaluate, predict } from './fit/infer.ts';
-import { keepInScript } from './fit/library-values.ts';
+import { keepInScript } from './fit/copy/library-values.ts';
 import { train } from './train.ts';
 
 // The code of a script's model may name these, and `fit` must not copy Lockstep itself to workers.
@@ -108,6 +108,6 @@ export type { Training, TrainingResult, TrainOptions } from './train.ts';
 export { train } from './train.ts';
 export { fit, type FitArgs, fitDataset, type FitDatasetArgs, trainOnBatch } from './fit/fit.ts';
 export { evaluate, predict } from './fit/infer.ts';
-export type { FitOptions } from './fit/options.ts';
+export type { FitOptions } from './fit/script/options.ts';
 export { loadGenerator } from './commands/sampling/load-generator.ts';
 export { loadPredictor } from './commands/predicting/load-predictor.ts';

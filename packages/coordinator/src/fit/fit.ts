@@ -9,7 +9,7 @@ import type {
 } from '@tensorflow/tfjs';
 import { LockstepError } from '@lockstep/shared';
 import { optionTable } from '../options/option-table.ts';
-import { inCall } from './calls.ts';
+import { inCall } from './loop/calls.ts';
 import {
   checkCount,
   type Dataset,
@@ -18,11 +18,11 @@ import {
   readDataset,
   readValidation,
   tensorEpochs,
-} from './epoch-data.ts';
-import { runEpochs } from './epochs.ts';
-import type { FitOptions } from './options.ts';
-import { readTensors, type Rows, sliceRows, withoutClassWeights } from './rows.ts';
-import { SampleHash } from './sample-hash.ts';
+} from './loop/epoch-data.ts';
+import { runEpochs } from './loop/epochs.ts';
+import type { FitOptions } from './script/options.ts';
+import { readTensors, type Rows, sliceRows, withoutClassWeights } from './script/rows.ts';
+import { SampleHash } from './loop/sample-hash.ts';
 
 export interface LockstepArgs {
   /** Options of `train`, such as `{ workers: 2, runDir: 'runs/mine' }`. */

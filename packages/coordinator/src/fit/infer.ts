@@ -1,13 +1,13 @@
 /** `model.predict` and `model.evaluate` of TensorFlow.js, on the workers of `fit`. */
 import { type LayersModel, LockstepError, type Tensor, type Tf } from '@lockstep/shared';
-import { checkCount } from './epoch-data.ts';
+import { checkCount } from './loop/epoch-data.ts';
 import { defaultBatchSize, type LockstepArgs } from './fit.ts';
-import { checkOptions } from './options.ts';
+import { checkOptions } from './script/options.ts';
 import type { Results } from './pool/turn.ts';
-import { readTensors, type Rows, rowsOf } from './rows.ts';
-import { evaluateRows, predictRows } from './run-inference.ts';
-import { tensorFlowOf } from './script-tf.ts';
-import { functionalOf, type Method, standInFor } from './stand-in.ts';
+import { readTensors, type Rows, rowsOf } from './script/rows.ts';
+import { evaluateRows, predictRows } from './inference/run-inference.ts';
+import { tensorFlowOf } from './script/script-tf.ts';
+import { functionalOf, type Method, standInFor } from './inference/stand-in.ts';
 
 /** A model of any TF.js 4, whose classes may be other types. Its methods type the arguments. */
 type AnyModel = Readonly<Record<'predict' | 'evaluate', (...args: never[]) => unknown>>;

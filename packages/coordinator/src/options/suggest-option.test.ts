@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
-import { checkOptions } from '../fit/options.ts';
+import { checkOptions } from '../fit/script/options.ts';
 import { train } from '../train.ts';
 
 describe("a script's unknown option", () => {

@@ -11,13 +11,13 @@ import {
 import type { Options } from '../options/option-table.ts';
 import { isSameRecipe } from '../options/resolve-options.ts';
 import { refuseWithAdvice } from './advice/refusals.ts';
-import { checkSources } from './check-resume.ts';
+import { checkSources } from './start/check-resume.ts';
 import { checkBestFlags, checkEvaluated } from './evaluations.ts';
 import { inheritOptions } from './fine-tuning/earlier-run.ts';
 import { localPath, resolveInitFrom } from './initial-weights/source.ts';
-import type { OpenRun } from './open-run.ts';
+import type { OpenRun } from './start/open-run.ts';
 import { type Origin, runsNear } from './origin.ts';
-import { withOptionsInForce } from './plan-changes.ts';
+import { withOptionsInForce } from './start/plan-changes.ts';
 import { planRun } from './plan-run.ts';
 import type { PlanContext, PreparedRun } from './plan.ts';
 import { type RunRequest, traceOptions } from './request.ts';
@@ -25,9 +25,9 @@ import { readRunMetadata } from './run-metadata.ts';
 import { readFirstDevice } from '../storage/run/line-files.ts';
 import { openSecret } from '../storage/run/privacy-secret.ts';
 import type { Cleanups } from '../machine/cleanups.ts';
-import { expectDevices, type ExpectedDevices } from './expected-devices.ts';
+import { expectDevices, type ExpectedDevices } from './placement/expected-devices.ts';
 import { type Confirm, createNativeOffer } from '../machine/local-workers/offer-native.ts';
-import { type Placement, placeWorkers } from './place-workers.ts';
+import { type Placement, placeWorkers } from './placement/place-workers.ts';
 
 /** What planning needs of the program around it. */
 export interface PlanningProgram {

@@ -21,7 +21,7 @@ export interface KeyFacts {
   readonly salt: string;
   /** Tells whether a resumed run has the secret and the options that it began with. */
   readonly check: string;
-  /** The round from which this key holds, if the run began with another (`resume-privacy.ts`). */
+  /** The round from which this key holds, if the run began with another (`start/resume-privacy.ts`). */
   readonly sinceRound?: number | undefined;
   /** The rounds that earlier keys have spent on steps which the run then gave up. */
   readonly lostRounds?: number | undefined;

@@ -4,8 +4,8 @@ import { isDeepStrictEqual } from 'node:util';
 import type { Logger } from '@lockstep/shared';
 import { describeChanges, type Steering } from '../options/changes.ts';
 import { shortPath } from '../options/short-path.ts';
-import { resumeCommand } from '../planning/place-workers.ts';
-import type { PlannedStart } from '../planning/plan-start.ts';
+import { resumeCommand } from '../planning/placement/place-workers.ts';
+import type { PlannedStart } from '../planning/start/plan-start.ts';
 import { stepOf } from '../storage/checkpoint/name.ts';
 import { setAsideFolder } from '../storage/run/file-table.ts';
 

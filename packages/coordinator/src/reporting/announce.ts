@@ -19,7 +19,7 @@ import {
 import type { DatasetInfo } from '@lockstep/data/core';
 import { type Options, optionTable } from '../options/option-table.ts';
 import { shortPath } from '../options/short-path.ts';
-import type { OpenRun } from '../planning/open-run.ts';
+import type { OpenRun } from '../planning/start/open-run.ts';
 import type { PreparedRun } from '../planning/plan.ts';
 import { type Invitation, inviteMachines } from './invite-machines.ts';
 import { summarizePlan } from './plan-table.ts';

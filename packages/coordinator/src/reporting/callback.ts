@@ -11,7 +11,7 @@ import type { Summary } from '../storage/run/summary.ts';
 import type { EvaluationLine } from '../training/arithmetic/evaluation.ts';
 import type { Verdict } from '../training/core/events.ts';
 import type { Plan } from '../training/core/plan.ts';
-import type { Placement } from '../planning/place-workers.ts';
+import type { Placement } from '../planning/placement/place-workers.ts';
 
 /** The hooks, in the order of a run. A callback may end a run, but never changes its weights. */
 export interface Callback {

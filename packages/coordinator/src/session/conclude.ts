@@ -14,7 +14,7 @@ import { announceStart } from '../reporting/announce-start.ts';
 import { purgeTensorBoard } from '../reporting/tensorboard/writer.ts';
 import type { CheckpointWriter } from '../storage/checkpoint/writer.ts';
 import { formatDuration } from '../reporting/format-duration.ts';
-import type { OpenRun } from '../planning/open-run.ts';
+import type { OpenRun } from '../planning/start/open-run.ts';
 import type { PlannedTraining } from '../planning/plan-training.ts';
 import { checkpointNames } from '../storage/checkpoint/read.ts';
 import {
@@ -32,7 +32,7 @@ import type { Summary } from '../storage/run/summary.ts';
 import { countSamples } from '../training/core/cursor.ts';
 import type { Ending } from '../training/runtime.ts';
 import type { Callback } from '../reporting/callback.ts';
-import { type Placement, resumeCommand } from '../planning/place-workers.ts';
+import { type Placement, resumeCommand } from '../planning/placement/place-workers.ts';
 import type { Session } from './session.ts';
 
 interface EndedRun {

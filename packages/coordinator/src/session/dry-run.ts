@@ -7,14 +7,14 @@ import { explainUnreported, type Logger, type ModelSummary, traitsOf } from '@lo
 import { announceChanges, describeResume } from '../reporting/announce-start.ts';
 import { checkVacant } from '../planning/advice/refusals.ts';
 import { formatPlan } from '../reporting/plan-table.ts';
-import { checkSecret } from '../planning/check-resume.ts';
-import { planNewStart, planResumedStart } from '../planning/plan-start.ts';
+import { checkSecret } from '../planning/start/check-resume.ts';
+import { planNewStart, planResumedStart } from '../planning/start/plan-start.ts';
 import { derived, type PlanValues } from '../planning/plan-values.ts';
 import type { RunRequest } from '../planning/request.ts';
 import { readRunMetadata } from '../planning/run-metadata.ts';
 import { withCleanups } from '../machine/cleanups.ts';
 import { readAccess } from './host.ts';
-import type { Placement } from '../planning/place-workers.ts';
+import type { Placement } from '../planning/placement/place-workers.ts';
 import { placeTraining, type PlannedTraining, planTraining } from '../planning/plan-training.ts';
 import { remarkOnPlan, situationOf, warnOfPlan } from '../planning/review-plan.ts';
 import { inspectModel } from '../machine/local-workers/inspect-model.ts';

@@ -28,7 +28,7 @@ import { acquireLock } from '../storage/disk/lock.ts';
 import type { RunDirectory } from '../storage/run/run-directory.ts';
 import type { Runtime } from '../training/runtime.ts';
 import type { Cleanups } from '../machine/cleanups.ts';
-import type { Placement } from '../planning/place-workers.ts';
+import type { Placement } from '../planning/placement/place-workers.ts';
 import { openDefaultKeys } from '../machine/keys/default-keys.ts';
 import { createToken, keyFilesIn, openRunKeys, type RunKeys } from '../machine/keys/run-keys.ts';
 import { listenForWorkers } from './listen-for-workers.ts';

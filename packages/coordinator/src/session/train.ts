@@ -2,10 +2,10 @@
  * One run from its options to its end. What can be refused is refused before workers can connect.
  */
 import { backgroundClock } from '@lockstep/shared';
-import { checkSecret } from '../planning/check-resume.ts';
-import { openRun } from '../planning/open-run.ts';
+import { checkSecret } from '../planning/start/check-resume.ts';
+import { openRun } from '../planning/start/open-run.ts';
 import type { RunRequest } from '../planning/request.ts';
-import { renewKey, resumePrivacy } from '../planning/resume-privacy.ts';
+import { renewKey, resumePrivacy } from '../planning/start/resume-privacy.ts';
 import { watchCheckpointRequests } from '../storage/run/checkpoint-request.ts';
 import type { Summary } from '../storage/run/summary.ts';
 import { listCallbacks } from './callbacks/index.ts';

@@ -2,7 +2,7 @@
 import { LockstepError, updatedNetworks } from '@lockstep/shared';
 import { inspectModel } from '../../machine/local-workers/inspect-model.ts';
 import type { Options } from '../../options/option-table.ts';
-import { checkCheckpoint } from '../../planning/check-resume.ts';
+import { checkCheckpoint } from '../../planning/start/check-resume.ts';
 import { planRun } from '../../planning/plan-run.ts';
 import type { PlanContext, PreparedRun } from '../../planning/plan.ts';
 import type { Latest } from '../../storage/checkpoint/read.ts';

@@ -32,7 +32,7 @@ import {
 import { mediumOf } from '@lockstep/data/media';
 import { type Options, optionTable } from '../../options/option-table.ts';
 import { resolveOptions } from '../../options/resolve-options.ts';
-import { kindOfThisMachine } from '../../planning/expected-devices.ts';
+import { kindOfThisMachine } from '../../planning/placement/expected-devices.ts';
 import { describeClass } from '../../planning/class-sizes.ts';
 import { mergeDecisions } from '../../planning/data-decisions.ts';
 import { noGuarantee } from '../../planning/privacy.ts';

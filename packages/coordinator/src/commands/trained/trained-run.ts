@@ -16,7 +16,7 @@ import type { Options } from '../../options/option-table.ts';
 import { resolveOptions } from '../../options/resolve-options.ts';
 import { readRunMetadata } from '../../planning/run-metadata.ts';
 import { findOrigin } from '../../planning/origin.ts';
-import { checkCheckpoint } from '../../planning/check-resume.ts';
+import { checkCheckpoint } from '../../planning/start/check-resume.ts';
 import { resolveInitFrom } from '../../planning/initial-weights/source.ts';
 import { planRun } from '../../planning/plan-run.ts';
 import type { PreparedRun } from '../../planning/plan.ts';

@@ -1,6 +1,6 @@
 /** Which variant of a pool gives way to a new one. Pure. */
 import { maximumVariants } from '@lockstep/shared';
-import type { ModelSource } from '../model-source.ts';
+import type { ModelSource } from '../copy/model-source.ts';
 
 type Sized = Pick<ModelSource, 'modelKey' | 'weightBytes'>;
 

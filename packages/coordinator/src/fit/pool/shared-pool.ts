@@ -2,8 +2,8 @@
  * The pool that all calls of a script share, if their options agree. Their models take turns. Its
  * workers outlive a call, and never keep the script from ending.
  */
-import { rewordForScript, warnOnce } from '../notices.ts';
-import type { FitOptions } from '../options.ts';
+import { rewordForScript, warnOnce } from '../script/notices.ts';
+import type { FitOptions } from '../script/options.ts';
 import { ModelLabels } from './model-labels.ts';
 import { ScriptPool } from './script-pool.ts';
 import type { Turn, TurnRequest } from './turn.ts';

@@ -3,15 +3,22 @@ import type { LayersModel, Tf } from '@lockstep/shared';
 import type { Batch } from '../../training/data/batches.ts';
 import type { EvaluationRequest, WorkerPool } from '../../training/worker-pool.ts';
 import type { ShardOutputs } from '../../training/data/held-out.ts';
-import { batchesAtOnce } from '../check-budget.ts';
-import { infersOf } from '../script-tf.ts';
-import type { Sharding } from '../sharding.ts';
-import type { ModelSource } from '../model-source.ts';
-import type { FitOptions } from '../options.ts';
-import { gather, indicesInData, joinRows, type Rows, sampleBytesOf, sliceRows } from '../rows.ts';
-import { computeMetrics } from '../script-metrics.ts';
-import type { WeightSync } from '../weight-sync.ts';
-import { unwatched } from '../weight-watch.ts';
+import { batchesAtOnce } from '../script/check-budget.ts';
+import { infersOf } from '../script/script-tf.ts';
+import type { Sharding } from '../copy/sharding.ts';
+import type { ModelSource } from '../copy/model-source.ts';
+import type { FitOptions } from '../script/options.ts';
+import {
+  gather,
+  indicesInData,
+  joinRows,
+  type Rows,
+  sampleBytesOf,
+  sliceRows,
+} from '../script/rows.ts';
+import { computeMetrics } from '../copy/script-metrics.ts';
+import type { WeightSync } from './weight-sync.ts';
+import { unwatched } from '../script/weight-watch.ts';
 
 /** The loss of a batch, and then its metrics. */
 export type Results = readonly number[];

@@ -6,9 +6,9 @@ import { exists, onDisk, sha256 } from '@lockstep/shared';
 import { type Options, optionTable } from '../../options/option-table.ts';
 import { collectRunSettings } from '../../planning/stages/plan-numerics.ts';
 import type { Variant } from '../../training/driver.ts';
-import type { ModelSource } from '../model-source.ts';
-import { warnOnce } from '../notices.ts';
-import type { WeightSync } from '../weight-sync.ts';
+import type { ModelSource } from '../copy/model-source.ts';
+import { warnOnce } from '../script/notices.ts';
+import type { WeightSync } from './weight-sync.ts';
 import { chooseEvicted } from './eviction.ts';
 import type { TurnRequest } from './turn.ts';
 

@@ -4,7 +4,7 @@ import type { Logger } from '@lockstep/shared';
 import { advise, type Finding, withoutPlanner } from '../../planning/advice/advise.ts';
 import { findSlowNetwork } from '../../planning/advice/network.ts';
 import { findWaitingGpus } from '../../planning/advice/workers.ts';
-import type { Placement } from '../../planning/place-workers.ts';
+import type { Placement } from '../../planning/placement/place-workers.ts';
 import type { PlannedTraining } from '../../planning/plan-training.ts';
 import { remarkOnPlan, situationOf, warnOfPlan } from '../../planning/review-plan.ts';
 import type { Callback } from '../../reporting/callback.ts';

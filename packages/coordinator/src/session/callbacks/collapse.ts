@@ -9,7 +9,7 @@ import { checkpointNames } from '../../storage/checkpoint/read.ts';
 import { findChosenCheckpoint, findSoundCheckpoint } from '../../storage/run/best-checkpoints.ts';
 import { collapseSigns, findLastingCollapse } from '../../storage/run/collapse.ts';
 import { totalLoss } from '../../storage/run/line-files.ts';
-import { resumeCommand } from '../../planning/place-workers.ts';
+import { resumeCommand } from '../../planning/placement/place-workers.ts';
 import type { RunJudges } from './best-checkpoints.ts';
 import type { Callback, StartedRun } from '../../reporting/callback.ts';
 import type { Watched } from './watched.ts';

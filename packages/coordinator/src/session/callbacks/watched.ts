@@ -1,4 +1,4 @@
-import type { OpenRun } from '../../planning/open-run.ts';
+import type { OpenRun } from '../../planning/start/open-run.ts';
 import type { PlannedTraining } from '../../planning/plan-training.ts';
 import type { Mirror } from '../../storage/mirror/mirror.ts';
 

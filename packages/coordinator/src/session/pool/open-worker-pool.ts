@@ -5,7 +5,7 @@ import { WorkerPool } from '../../training/worker-pool.ts';
 import { listCallbacks } from '../callbacks/index.ts';
 import { withCleanups } from '../../machine/cleanups.ts';
 import { createHost, readAccess } from '../host.ts';
-import { placeWorkers } from '../../planning/place-workers.ts';
+import { placeWorkers } from '../../planning/placement/place-workers.ts';
 import type { Program } from '../program.ts';
 import { openSession, type Session } from '../session.ts';
 import { createPoolJob, type PoolSetup } from './pool-job.ts';

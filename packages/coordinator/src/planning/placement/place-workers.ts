@@ -1,0 +1,132 @@
+/** Decides how many workers a session has, and with which backend and where the local ones run. */
+import {
+  commandFor,
+  gpuNumber,
+  shellWord,
+  type Gpu,
+  type Logger,
+  type RunSettings,
+  system,
+  usableCores,
+  traitsOf,
+} from '@lockstep/shared';
+import type { Options } from '../../options/option-table.ts';
+import { checkWorkers, defaultWorkers } from '../../options/resolve-options.ts';
+import { shortPath } from '../../options/short-path.ts';
+import {
+  type BackendOrder,
+  expectBackend,
+  keepingBackend,
+  orderBackends,
+} from '../../machine/backend-order.ts';
+import type { RunPlan } from '../plan.ts';
+import type { Cores } from '../advice/workers.ts';
+import { chooseBackend } from '../../machine/local-workers/backend-check.ts';
+import type { Cleanups } from '../../machine/cleanups.ts';
+import { gpusForWorkers, takeGpus } from '../../machine/local-workers/gpus.ts';
+import {
+  type Devices,
+  findDevices,
+  mayTrainAlone,
+  workersOnCpu,
+  planLocalWorkers,
+} from '../../machine/local-workers/plan-local-workers.ts';
+
+export interface Placement {
+  /** The session's options, with the backend that was chosen. */
+  readonly options: Options;
+  readonly devices: Devices;
+  /** The backends for workers with `--backend auto` on CPUs. */
+  readonly order: BackendOrder;
+  /** Given if local workers share the CPU by their number of shards, and no option says how. */
+  readonly cores?: Cores;
+  /** The file that workers get as `--recipe`; undefined for a built-in recipe. */
+  readonly recipeFile: string | undefined;
+}
+
+interface Workload extends Pick<Placement, 'recipeFile'> {
+  readonly run: RunSettings;
+  /** The weights that are known before a worker has built the networks. */
+  readonly weights: readonly { readonly byteLength: number }[];
+  /** The memory that a worker needs, if the recipe estimates it. */
+  readonly workerBytes?: number | undefined;
+  readonly shardLength?: RunPlan['shardLength'];
+  readonly hasLargeBase?: boolean;
+  /** Whether the workers train a model whose recipe does not ask for a star. */
+  readonly prefersReplica?: boolean;
+  /** The backends with which the model has been computed so far. */
+  readonly backends: Parameters<typeof chooseBackend>[1];
+  /** The device on which it has been trained so far. */
+  readonly device?: string | undefined;
+  /** The GPUs for local workers, if they were looked for already. */
+  readonly gpus?: readonly Gpu[] | undefined;
+}
+
+/** Throws for options that cannot work. Other runs pass over the GPUs until the clean-up. */
+export async function placeWorkers(
+  asked: Options,
+  { recipeFile, run, weights, hasLargeBase, backends, device, gpus, ...known }: Workload,
+  log: Logger,
+  cleanups: Pick<Cleanups, 'defer'>,
+): Promise<Placement> {
+  const options = { ...asked, backend: await chooseBackend(asked, backends, log.info) };
+  const order = keepingBackend(
+    orderBackends(run, hasLargeBase),
+    backends.checkpoint ?? backends.config,
+  );
+  if (!options.spawn) {
+    const devices = { workers: options.workers ?? defaultWorkers, gpus: [], cores: [] };
+    return { options, devices, order, recipeFile };
+  }
+  const weightBytes = weights.reduce((sum, { byteLength }) => sum + byteLength, 0);
+  const size = { ...known, weightBytes };
+  const found = gpus ?? (await gpusForWorkers(options, process.env, log));
+  const claim = await takeGpus(options, found, device, log);
+  cleanups.defer(claim.release);
+  const cpuBackend = await expectBackend(
+    options.backend,
+    order,
+    claim.gpus.length === 0 ? log.warn : undefined,
+  );
+  const devices = await findDevices(
+    options,
+    process.env,
+    log,
+    {
+      ...size,
+      run,
+      cpuBackend,
+      isAloneAllowed: known.prefersReplica === true && mayTrainAlone(options),
+    },
+    claim.gpus,
+  );
+  checkWorkers(options, devices.workers);
+  planLocalWorkers({ ...options, endpoint: options.bind, recipeFile }, devices);
+  const isChosen = (options.workers ?? options.workerThreads) !== undefined;
+  if (devices.threads === undefined || isChosen || devices.ifUncompiled !== undefined)
+    return { options, devices, order, recipeFile };
+  const cores = {
+    count: usableCores(),
+    threadsPerWorker: devices.threads,
+    mostWorkers: workersOnCpu(options, { ...size, shards: Infinity }),
+    needsNative:
+      system.hasNativeBackends &&
+      options.backend === 'auto' &&
+      traitsOf(cpuBackend).runsEverywhere === true,
+  };
+  return { options, devices, order, cores, recipeFile };
+}
+
+/**
+ * The beginning of a printed command that resumes a run. config.json has `--gpus`, but not the GPUs
+ * that CUDA_VISIBLE_DEVICES has chosen, unless Slurm chooses them for each job.
+ */
+export function resumeCommand(path: string, placement?: Placement): string {
+  const { CUDA_VISIBLE_DEVICES: visible, SLURM_JOB_ID: job } = process.env;
+  const gpus = placement?.devices.gpus ?? [];
+  const isChosenByVariable =
+    visible !== undefined && job === undefined && placement?.options.gpus === undefined;
+  const names = gpus.map((gpu) => (gpu.uuid.startsWith('MIG-') ? gpu.uuid : gpuNumber(gpu)));
+  const choice = isChosenByVariable && gpus.length > 0 ? ` --gpus ${names.join(',')}` : '';
+  return `${commandFor('coordinator')} --resume --run-dir ${shellWord(shortPath(path))}${choice}`;
+}
