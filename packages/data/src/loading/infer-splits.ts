@@ -1,4 +1,8 @@
-/** Guesses which texts, tables or arrays in a folder are the data, however deep they lie. */
+/**
+ * Guesses which texts, tables or arrays in a folder are the data, however deep they lie. Of
+ * `README.md`, `v2/train.csv` and `v2/test.csv`, the README is set aside, `v2` is the folder of the
+ * data, and the tables' names tell the splits.
+ */
 import { basename, extname, join, relative } from 'node:path';
 import { portablePath } from '@lockstep/shared';
 import { isIdx } from '../arrays/idx-dataset.ts';
@@ -106,7 +110,13 @@ async function nameSplits(
   };
 }
 
-/** Returns the function that finds a split among `files`: of texts, or else of tables or arrays. */
+/**
+ * Returns the function that finds a split among `files`. The first guess that holds decides:
+ * 1. a table that only its content shows to be one, as `iris.txt`, if no name shows a table or arrays;
+ * 2. texts, as `books/emma.txt`, unless they only describe other data;
+ * 3. tables whose rows are texts, as `reviews.csv`;
+ * 4. tables or arrays, as `v2/train.npy`, in the deepest folder that holds them all.
+ */
 async function createSplitGuess(search: Search, files: readonly ListedFile[]): Promise<GuessSplit> {
   const data = files
     .map(({ name }) => name)

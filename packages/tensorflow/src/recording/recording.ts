@@ -1,6 +1,6 @@
 /**
- * The operations of one eager run, to be run again: TensorFlow's (`native/graph/trace.ts`), or
- * calls of wasm kernels (`wasm/kernel-calls.ts`).
+ * The operations of one eager run, to be run again: TensorFlow's (`../native/graph/trace.ts`), or
+ * calls of wasm kernels (`../wasm/kernel-calls.ts`).
  */
 import { isDeepStrictEqual } from 'node:util';
 import { LockstepError, msg, option, type Tensor } from '@lockstep/shared';

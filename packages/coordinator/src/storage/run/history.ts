@@ -77,13 +77,15 @@ function createHistory(
 ) {
   let step = saved?.step ?? 0;
   let checkpoints: readonly string[] = [];
-  // Only a short run is judged by its length, so its evaluations are soon read again.
-  const isJudgedAlike =
+  // The step from which images of noise count as a collapse depends on the run's length, which
+  // `--resume` may change. Then the saved verdict is void, and all evaluations are read again.
+  // They are few: that step is the same for all long runs.
+  const isSavedVerdictValid =
     saved?.evaluations.watch.stuckFromStep === createScoreState(totalSteps).stuckFromStep;
   const losses = followLines(join(directory, lossesName), saved?.losses, info, lossSummarizer);
   const evaluations = followLines(
     join(directory, evaluationsName),
-    isJudgedAlike ? saved.evaluations : undefined,
+    isSavedVerdictValid ? saved.evaluations : undefined,
     info,
     createEvaluationSummarizer(totalSteps, () => checkpoints),
   );

@@ -60,7 +60,10 @@ interface Tools extends Pick<Model, 'recipe' | 'networks'> {
 }
 
 /** Takes the rows of some samples of a shard, and their noise. */
-type Take = (samples: readonly number[]) => { readonly rows: Rows; readonly drawNoise: DrawNoise };
+type SelectSamples = (samples: readonly number[]) => {
+  readonly rows: Rows;
+  readonly drawNoise: DrawNoise;
+};
 
 /**
  * The sum of some samples' clipped gradients is `factor` times the beginning of `flat`. `norms`: of
@@ -74,7 +77,11 @@ interface ClippedBatch extends ClippedSum {
 /** A way to clip the gradients of up to `size` samples. */
 interface ClippingStrategy {
   readonly size: number;
-  clip(samples: readonly number[], weights: WeightsByNetwork, take: Take): Promise<ClippedBatch>;
+  clip(
+    samples: readonly number[],
+    weights: WeightsByNetwork,
+    selectSamples: SelectSamples,
+  ): Promise<ClippedBatch>;
   close?(): void;
 }
 
@@ -132,30 +139,32 @@ export function createClipping(
     async sum(phase, count, weights, rows, drawNoise) {
       if (!strategies.has(phase))
         tf.tidy(() => void strategies.set(phase, chooseStrategy(phase, weights)));
-      const way = strategies.get(phase)!;
-      const take = taker(count, rows, drawNoise);
+      const strategy = strategies.get(phase)!;
+      const selectSamples = createSampleSelector(count, rows, drawNoise);
       const length = updatedNetworks(recipe.phases[phase]!).reduce(
         (sum, name) => sum + networks[name]!.manifest.length,
         0,
       );
       const total = createTotal(length, count);
-      for (let first = 0; first < count; first += way.size) {
+      for (let first = 0; first < count; first += strategy.size) {
         const samples = Array.from(
-          { length: Math.min(way.size, count - first) },
+          { length: Math.min(strategy.size, count - first) },
           (_, index) => first + index,
         );
-        const found = await way.clip(samples, weights, take);
+        const found = await strategy.clip(samples, weights, selectSamples);
         total.note(found, maxGradNorm);
         const finite = samples.filter((_, index) => Number.isFinite(found.norms[index]));
         if (finite.length > 0)
           total.add(
-            finite.length === samples.length ? found : await way.clip(finite, weights, take),
+            finite.length === samples.length
+              ? found
+              : await strategy.clip(finite, weights, selectSamples),
           );
       }
       return total.result;
     },
     remarks: () => remarks,
-    dispose: () => strategies.forEach((way) => way.close?.()),
+    dispose: () => strategies.forEach((strategy) => strategy.close?.()),
   };
 }
 
@@ -171,8 +180,8 @@ function oneByOne(
 ): ClippingStrategy {
   return {
     size: 1,
-    async clip(samples, weights, take) {
-      const { rows, drawNoise } = take(samples);
+    async clip(samples, weights, selectSamples) {
+      const { rows, drawNoise } = selectSamples(samples);
       const {
         flat,
         weight = 1,
@@ -203,9 +212,9 @@ function inOnePass(
   const tensors = createInputTensors(tf, recipe);
   return {
     size,
-    async clip(samples, weights, take) {
+    async clip(samples, weights, selectSamples) {
       // Padding repeats the samples: made-up ones might have gradients that are not finite.
-      const { rows, drawNoise } = take(
+      const { rows, drawNoise } = selectSamples(
         Array.from({ length: size }, (_, place) => samples[place % samples.length]!),
       );
       const drawn = noise.map(({ spec }, index) => drawNoise(spec, index));
@@ -223,6 +232,7 @@ function inOnePass(
         loss,
         ...Object.values(metrics),
       ]);
+      // `clippingPhase` appends the `size` norms to the summed gradient. Those of padding come last.
       const norms = Array.from(flat!.subarray(-size).subarray(0, samples.length));
       return {
         flat: flat!,
@@ -260,10 +270,11 @@ function createTotal(length: number, count: number) {
   };
 }
 
-function taker(count: number, rows: Rows, drawNoise: DrawNoise): Take {
+/** The noise is drawn once for the whole shard, so a sample has the same in any micro-batch. */
+function createSampleSelector(count: number, rows: Rows, drawNoise: DrawNoise): SelectSamples {
   const drawn: Float32Array[] = [];
   return (samples) => {
-    const of = <Values extends Float32Array | Int32Array>(values: Values): Values => {
+    const selectFrom = <Values extends Float32Array | Int32Array>(values: Values): Values => {
       const length = values.length / count;
       const taken = new (values instanceof Int32Array ? Int32Array : Float32Array)(
         samples.length * length,
@@ -277,10 +288,10 @@ function taker(count: number, rows: Rows, drawNoise: DrawNoise): Take {
       rows: Object.fromEntries(
         Object.entries(rows).map(([name, values]) => [
           name,
-          name === stepName ? values : of(values),
+          name === stepName ? values : selectFrom(values),
         ]),
       ),
-      drawNoise: (spec, index) => of((drawn[index] ??= drawNoise(spec, index))),
+      drawNoise: (spec, index) => selectFrom((drawn[index] ??= drawNoise(spec, index))),
     };
   };
 }
