@@ -74,6 +74,16 @@ describe('the verdict on whether a run learns', () => {
       assert.match(findVerdict(stateAfter(500, atChance), classifier, evidence)!, /each label/);
   });
 
+  test('takes a noisy regression with a column of two classes for no guessing classifier', () => {
+    const expected = { ...regression, classes: 2 };
+    const verdictAt = (floor: number): string | undefined => {
+      const state = stateAfter(1000, (step) => floor + (0.8 - floor) * 0.99 ** step);
+      return findVerdict(state, expected, healthy);
+    };
+    assert.equal(verdictAt(0.72), undefined);
+    for (const floor of [Math.LN2, 0.8]) assert.match(verdictAt(floor)!, /guessing among 2/);
+  });
+
   test('tells a negated loss from one that is rightly negative', () => {
     const negated = stateAfter(200, (step) => -2.3 - step ** 2 / 20);
     assert.match(findVerdict(negated, classifier, {})!, /Check the sign/);

@@ -18,11 +18,11 @@ const fewestSteps = 200;
 const guessingSteps = { fewest: 300, most: 2000 };
 /**
  * Shares of the loss at the start. Above `flat`, it has not fallen. Above `slow`, a bias alone could
- * have lowered it, by learning the mean of the targets.
+ * have lowered it, by learning the mean of the targets. Above `unmoved`, it is where it began.
  */
-const lossShares = { flat: 0.9, slow: 0.25 };
-/** Multiples of ln(classes): the range of an untrained classifier's loss, and the least of a guess. */
-const crossEntropy = { from: 0.9, to: 1.2, guess: 0.99 };
+const lossShares = { unmoved: 0.97, flat: 0.9, slow: 0.25 };
+/** Multiples of ln(classes): the range of an untrained classifier's loss, and that of a guess. */
+const crossEntropy = { from: 0.9, to: 1.2, guess: 0.99, worstGuess: 1.02 };
 /** A loss that grows so many times in the first steps shows a learning rate that is too high. */
 const jumpTimes = 10;
 /** Multiples of a negative first loss that show a wrong sign: of a cross-entropy, and of any loss. */
@@ -96,15 +96,21 @@ function findCourse(state: LossState, expected: Expectation): Course | undefined
   if (lastBlock.step < expected.warmupSteps + fewestSteps) return undefined;
   const mean = start.reduce((sum, loss) => sum + loss) / start.length;
   const highest = Math.max(...start);
+  const jump = highest > jumpTimes * first ? highest : undefined;
+  const times = lowestMedian! / Math.log(expected.classes ?? NaN);
+  // A noisy regression with a column of classes may begin near ln(classes) too, and fall a little.
+  const mayBeRegression =
+    jump === undefined &&
+    times > crossEntropy.worstGuess &&
+    lowestMedian! < lossShares.unmoved * mean;
   return {
     ...lastBlock,
     first,
-    jump: highest > jumpTimes * first ? highest : undefined,
+    jump,
     isFlat: lowestMedian! > lossShares.flat * mean,
     isSlow: lastBlock.median > lossShares.slow * Math.min(first, mean),
     isGuessing:
-      isUntrainedCrossEntropy(first, expected) &&
-      lowestMedian! > crossEntropy.guess * Math.log(expected.classes!),
+      isUntrainedCrossEntropy(first, expected) && times > crossEntropy.guess && !mayBeRegression,
   };
 }
 
