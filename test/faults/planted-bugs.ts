@@ -228,8 +228,8 @@ export const plantedBugs: readonly PlantedProcessBug[] = [
   {
     name: 'images are cropped at their corner',
     file: 'packages/data/src/images/resize.ts',
-    find: 'first: offset + first,',
-    replace: 'first: Math.min(offset, 0) + first,',
+    find: 'firsts[index] = offset + first;',
+    replace: 'firsts[index] = Math.min(offset, 0) + first;',
     shownBy: unit(
       'data/src/images/image-size',
       'crops mixed sizes, and the chosen size can be requested explicitly',
