@@ -22,12 +22,12 @@ interface OneHot {
   readonly depth: number;
 }
 
-/** Whether a round is checked. Whether a private run stops must not depend on its samples. */
+/** Each phase is checked in its first step. Whether a private run stops must not depend on its samples. */
 export function checksIndices({ recipe, run, runner }: ComputeContext, round: Round): boolean {
   return (
     runner.oneHotInputs(round.phase).size > 0 &&
     run.privacy === undefined &&
-    locateRound(recipe.phases, round.round).step === 0
+    locateRound(recipe.phases, round.round).step === (recipe.phases[round.phase]!.from ?? 0)
   );
 }
 

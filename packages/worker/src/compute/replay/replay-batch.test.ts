@@ -125,8 +125,10 @@ describe('a replay', () => {
 });
 
 describe('the first batch', () => {
+  const withLabels = (y: Tensor, x: Tensor): Tensor =>
+    tf.mul(y, tf.oneHot(tf.cast(x.flatten(), 'int32'), 2));
   async function train(numbers: number[], round = 0): Promise<unknown> {
-    const recipe = recipeWith((y, x) => tf.mul(y, tf.oneHot(tf.cast(x.flatten(), 'int32'), 2)));
+    const recipe = recipeWith(withLabels);
     const compute = await ready({ recipe: { ...recipe, isFromScript: true } });
     await compute.fingerprint();
     return compute.gradient({ ...jobOf(numbers, round), shards: [0, 1, 2, 3] });
@@ -140,5 +142,15 @@ describe('the first batch', () => {
       message:
         /^The model: oneHot has got the index 2 in the first batch, .* only 0 to 1\. .* the index -1\.$/,
     });
+  });
+
+  test('is checked in a phase that begins later too', async () => {
+    const early = recipeWith((y) => y);
+    const [late] = recipeWith(withLabels).phases;
+    const phases = [...early.phases, { ...late!, name: 'late', from: 3 }];
+    const compute = await ready({ recipe: { ...early, phases, isFromScript: true } });
+    await compute.fingerprint();
+    const job = { ...jobOf(labels.with(9, 2), 4), phase: 1, shards: [0, 1, 2, 3] };
+    await assert.rejects(compute.gradient(job), /oneHot has got the index 2/);
   });
 });
