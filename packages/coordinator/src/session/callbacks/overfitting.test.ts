@@ -28,6 +28,7 @@ describe('overfitting warning', () => {
     assert.match(await verdictOf(linesOf('loss', [-1, -2, NaN, -1.5])), /best after step 20/);
     for (const values of [[], [1], [1, 0.5, 0.51], [1, 0.001, 0.002], [1, 2, 0.5]])
       assert.equal(await verdictOf(linesOf('loss', values)), '');
+    assert.equal(await verdictOf(linesOf('loss', [0.028, 0.0007, 0.0015], { accuracy: 1 })), '');
     assert.equal(await verdictOf(linesOf('sharpness', [1, 2])), '');
   });
 

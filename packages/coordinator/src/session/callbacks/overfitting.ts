@@ -54,11 +54,13 @@ export function courseOf(evaluations: readonly EvaluationLine[]): Course | undef
   const baseline = first!.metrics[`baseline_${metric}`] ?? NaN;
   const perfect = sign === 1 ? 0 : 1;
   const isUnbeaten = (last.value - baseline) / (perfect - baseline) < leastGain;
+  // A classifier that answers all samples rightly has converged, and its loss moves by chance.
+  const isFlawless = lines.at(-1)!.metrics['accuracy'] === 1;
   return {
     metric,
     best,
     last,
-    hasDeclined: sign * (last.value - best.value) > least,
+    hasDeclined: !isFlawless && sign * (last.value - best.value) > least,
     unbeatenBaseline: isUnbeaten ? baseline : undefined,
   };
 }
