@@ -20,6 +20,8 @@ interface FallbackMark {
   readonly isForced: boolean;
   /** The separator of the table that had the mark. */
   readonly separator?: string | undefined;
+  /** Whether `conflict` may be left out, which spares reading most cells. */
+  readonly ignoresConflicts?: boolean;
 }
 
 interface FoundMarks {
@@ -29,11 +31,13 @@ interface FoundMarks {
   readonly withUnits: ReadonlySet<DecimalMark | 'both' | undefined>;
 }
 
-async function findMarks(table: ColumnSource): Promise<FoundMarks> {
+/** `stopsAtPoint`: a column is read no further than the block with its first decimal point. */
+async function findMarks(table: ColumnSource, stopsAtPoint: boolean): Promise<FoundMarks> {
   const columns = table.names.map((): Examples => new Map());
   const withUnits = new Set<DecimalMark | 'both' | undefined>();
   for await (const block of blocksOf(table))
     columns.forEach((first, index) => {
+      if (stopsAtPoint && first.has('.')) return;
       const cells = block.cellsOf(index);
       let known = (['.', ','] as const).find((mark) => first.has(mark));
       for (let row = 0; row < cells.length; row += 1) {
@@ -58,7 +62,9 @@ export async function decimalMarksOf(
   const { names, separator } = table;
   if (separator === undefined || fallback?.isForced)
     return names.map(() => ({ decimal: (separator && fallback?.mark) || '.', isCertain: true }));
-  const { columns, withUnits } = await findMarks(table);
+  // A column with a point keeps it. A later comma there could only leave the others to `fallback`.
+  const stopsAtPoint = fallback?.ignoresConflicts === true && fallback.mark === '.';
+  const { columns, withUnits } = await findMarks(table, stopsAtPoint);
   const shown = ({ line, cell }: Example): string => `${table.locationOf(line)} (${quoted(cell)})`;
   const [hasPoint, hasComma] = (['.', ','] as const).map((mark) =>
     columns.some((first) => first.has(mark)),
@@ -104,6 +110,7 @@ export async function withMarksOf(
     mark: columns.some(({ decimal }) => decimal === ',') ? ',' : '.',
     isForced: false,
     separator,
+    ignoresConflicts: true,
   });
   return columns.map((column, at) => ({
     ...column,

@@ -188,7 +188,7 @@ export async function readNewRows(
     for await (const block of blocksOf(table)) {
       const cells = table.names.map((_, column) => block.cellsOf(column));
       for (let row = 0; row < block.lines.length; row += 1) {
-        if (rows.push(cells.map((column) => column[row]!)) < size) continue;
+        if (rows.push(rowOf(cells, row)) < size) continue;
         yield { rows, sample: sampleOf(first, rows) };
         first += size;
         rows = [];
@@ -197,6 +197,13 @@ export async function readNewRows(
     if (rows.length > 0) yield { rows, sample: sampleOf(first, rows) };
   }
   return { warnings: warnings.slice(0, mostWarnings), batches };
+}
+
+function rowOf(columns: readonly (readonly string[])[], row: number): string[] {
+  // oxlint-disable-next-line unicorn/no-new-array -- Much faster than `map`.
+  const cells = new Array<string>(columns.length);
+  for (let column = 0; column < cells.length; column += 1) cells[column] = columns[column]![row]!;
+  return cells;
 }
 
 async function cellAt(table: ColumnSource, line: number, column: number): Promise<string> {

@@ -49,7 +49,7 @@ export async function* predictAsCsv(
         return lineOf([...rows[0]!, ...added.map(() => '')]);
       }
       answered += rows.length;
-      return rows.map((cells) => lineOf(cells.concat(cellsOf(answers.next().value!))));
+      return rows.map((cells) => lineOf([...cells, ...cellsOf(answers.next().value!)]));
     });
     yield header + lines.join('');
     header = '';
