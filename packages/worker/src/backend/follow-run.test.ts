@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import { LockstepError } from '@lockstep/shared';
-import { followRun } from './follow-run.ts';
+import { followRun, leavesJit } from './follow-run.ts';
 
 /** A worker that starts on jit. The fingerprint of its computations is the name of their backend. */
 async function follow(backends: string[], installed: string[], failing?: string) {
@@ -35,6 +35,15 @@ describe('a worker with --backend auto', () => {
     assert.deepEqual(await follow(['tensorflow', 'jit'], usual), ['tensorflow']);
     assert.deepEqual(await follow(['tensorflow', 'jit'], ['jit', 'wasm']), ['jit']);
     assert.deepEqual(await follow(['unknown', 'cuda', 'wasm'], usual), ['wasm']);
+  });
+
+  test('knows beforehand whether it will leave jit', async () => {
+    for (const installed of [usual, ['jit', 'wasm']])
+      for (const backends of [usual, ['tensorflow', 'jit'], ['unknown', 'cuda', 'wasm'], []]) {
+        const [taken] = await follow(backends, installed);
+        const hasTensorFlow = (): boolean => installed.includes('tensorflow');
+        assert.equal(leavesJit({ backends }, hasTensorFlow), taken !== 'jit');
+      }
   });
 
   test('gives a model with which jit fails to TensorFlow, and says so', async () => {

@@ -22,6 +22,20 @@ export interface Switchable {
   readonly hasTensorFlow: () => boolean;
 }
 
+/** Predicts whether `followRun` will load another backend than `jit`. It loads none. */
+export function leavesJit(
+  { backends = [] }: Pick<Run, 'backends'>,
+  hasTensorFlow: Switchable['hasTensorFlow'],
+): boolean {
+  const first = backends
+    .filter(isCpuBackend)
+    .find((name) => name !== 'tensorflow' || hasTensorFlow());
+  return first !== undefined && first !== 'jit';
+}
+
+const isCpuBackend = (wanted: string): wanted is BackendName =>
+  backendNames.some((name) => name === wanted && runsOn(name, 'cpu'));
+
 /**
  * Builds a run's networks on the first of its backends that loads, or else on the present one. If
  * that fails with them, its `fallback` gets its turn.
@@ -31,9 +45,8 @@ export async function followRun(
   { current, load, createCompute, hasTensorFlow }: Switchable,
   log: Pick<Logger, 'debug' | 'warn'>,
 ): Promise<Compute> {
-  async function loads(wanted: string): Promise<boolean> {
-    const name = backendNames.find((each) => each === wanted);
-    if (name === undefined || !runsOn(name, 'cpu')) return false;
+  async function loads(name: string): Promise<boolean> {
+    if (!isCpuBackend(name)) return false;
     try {
       if (name !== current()) await load(name);
       return true;

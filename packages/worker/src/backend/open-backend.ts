@@ -35,7 +35,7 @@ import { openTeam } from '../team/team.ts';
 import { startTeamProcess } from '../team/team-process.ts';
 import { cacheByVariant, keepVariants } from '../compute/variants.ts';
 import type { BackendFacts } from '../team/messages.ts';
-import { followRun, type Switchable } from './follow-run.ts';
+import { followRun, leavesJit, type Switchable } from './follow-run.ts';
 import { findOwnGpu } from './own-gpu.ts';
 
 export interface WorkerBackend {
@@ -84,8 +84,8 @@ export async function openBackend(workerOptions: Options, log: Logger): Promise<
   const judgeOutside = createOutsideJudge(workerOptions.recipe);
   const judgesHere = (): boolean => 'judge' in opened && loaded.backend === 'jit';
   // The promise is wrapped, so that the cache does not wait for it.
-  const beginProof = cacheByVariant(async (run) => {
-    const verdict = 'judge' in opened && judgesHere() ? opened.judge(run) : judgeOutside(run);
+  const beginProof = cacheByVariant(async (run, isHere: boolean) => {
+    const verdict = 'judge' in opened && isHere ? opened.judge(run) : judgeOutside(run);
     // Nobody reads it if the networks cannot be built.
     verdict.catch(() => {});
     return { verdict };
@@ -130,11 +130,11 @@ export async function openBackend(workerOptions: Options, log: Logger): Promise<
       });
       const create = (built: Run): Promise<Compute> =>
         follows ? followRun(wanted, switchable(built), log) : switchable(built).createCompute();
-      // Another process can prove while this one builds.
-      const early = run.checksSplit && !judgesHere() ? await beginProof(run) : undefined;
-      const compute = await (run.checksSplit
-        ? withProof(run, create, async () => (early ?? (await beginProof(run))).verdict)
-        : create(run));
+      // Another process can prove while this one loads the run's backend and builds.
+      const isHere = judgesHere() && !(follows && leavesJit(wanted, isNativeInstalled));
+      const early = run.checksSplit && !isHere ? await beginProof(run, false) : undefined;
+      const judge = async () => (early ?? (await beginProof(run, judgesHere()))).verdict;
+      const compute = await (run.checksSplit ? withProof(run, create, judge) : create(run));
       return own === undefined ? compute : data!.readingSamples(compute, own, recipe, run);
     },
   };
