@@ -31,7 +31,8 @@ const execute = (program: string, ...args: string[]): Promise<unknown> =>
 
 /**
  * Builds a release with today's dependencies, and returns the path of its coordinator. In a
- * checkout without that commit, it skips the test and returns undefined.
+ * checkout without that commit, it skips the test and returns undefined. `es-module-lexer` is among
+ * the devDependencies only because releases up to 0.18.0 import it.
  */
 export async function buildRelease(
   t: TestContext,

@@ -169,7 +169,9 @@ export function createSimulatedNetwork(random: Random, trace: Trace): SimulatedN
         },
         message(frames) {
           if (isSilent(link, 'to the worker')) return;
-          damaging(link, 1, frames);
+          // The frames of a WELCOME hold settings, and no tensors.
+          if (link.damagePercent > 0 && !describe(toWorker, frames).startsWith('WELCOME'))
+            damaging(link, 1, frames);
           trace.note(() => `coordinator -> ${peer}: ${describe(toWorker, frames)}`, frames[0]!);
           events.message(frames);
         },

@@ -2,6 +2,7 @@ import assert from 'node:assert/strict';
 import { describe, test, type TestContext } from 'node:test';
 import type { Tensor, Tensor4D, Tf } from '@lockstep/shared';
 import type { BatchFunction } from '../jit/per-sample.ts';
+import { whyNoJit } from '../jit/runtime/processor.ts';
 import { loadWasm } from '../wasm/wasm.ts';
 import { compileInference } from './inference.ts';
 
@@ -23,7 +24,7 @@ function compile(t: TestContext, tf: Tf, compute: BatchFunction, weights: Tensor
   return (x: Tensor): number[] => [...run({ x })[0]!.dataSync()];
 }
 
-describe('compileInference', () => {
+describe('compileInference', { skip: whyNoJit() ?? false }, () => {
   test('a sample has the same bits in batches of any size, at any place', async (t) => {
     const tf = await start(t);
     // Training takes Winograd's algorithm for many such images, and not for few.
