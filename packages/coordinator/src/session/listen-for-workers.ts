@@ -21,6 +21,8 @@ interface Listening extends Pick<ListenOptions, 'whenNeeded'> {
 
 /** A worker that has not come back with a key after this time has none. */
 const keyTimeoutMs = 10_000;
+/** A busy coordinator may hear of the attempt without a key so long after the one with a key. */
+const lateRefusalMs = 2000;
 
 /** Opens the address at which workers connect. With `keys`, only those with a key can. */
 export async function listenForWorkers(
@@ -33,21 +35,26 @@ export async function listenForWorkers(
     logRefusal(why);
   };
   if (keys === undefined) return listen(options.bind, { refused: report, whenNeeded });
-  // The user's own workers ask without a key first, and then show the default one.
+  // The user's own workers ask without a key first, hang up, and then show the default one.
   let awaitingKey: NodeJS.Timeout | undefined;
+  let keyShownMs = -Infinity;
   const stopAwaiting = (): void => {
     clearTimeout(awaitingKey);
     awaitingKey = undefined;
   };
-  const reportKeyless = (): void => {
-    stopAwaiting();
-    report('other-mechanism');
+  const awaitKey = (why: HandshakeRefusal): void => {
+    if (performance.now() < keyShownMs + lateRefusalMs) return;
+    awaitingKey ??= setTimeout(() => {
+      stopAwaiting();
+      report(why);
+    }, keyTimeoutMs).unref();
   };
   const transport = await listenWithKeys(options.bind, {
     keys: {
       secretKey: keys.server.secretKey,
       allows(publicKey) {
         stopAwaiting();
+        keyShownMs = performance.now();
         return keys.server.allows(publicKey);
       },
     },
@@ -55,8 +62,9 @@ export async function listenForWorkers(
       ? { encryption: 'control', isLocal: true }
       : { encryption: options.encrypt }),
     refused(why) {
-      if (why !== 'other-mechanism' || keys.isDefault !== true) report(why);
-      else awaitingKey ??= setTimeout(reportKeyless, keyTimeoutMs).unref();
+      const mayLackKey = why === 'other-mechanism' || why === 'broken-off';
+      if (mayLackKey && keys.isDefault === true) awaitKey(why);
+      else report(why);
     },
     whenNeeded,
   });
