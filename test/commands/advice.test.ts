@@ -292,7 +292,8 @@ const trials: Record<(typeof topics)[number], (t: TestContext) => Promise<void>>
     );
     assert.doesNotMatch((await train(t, command)).output(), /WARN/);
     const refusal = await plan(`--resume --run-dir ${first.directory} --seed 7`);
-    assert.match(refusal, /--init-from \S+step-000[12]00 /);
+    // A checkpoint comes some steps late if the one before it is still being written.
+    assert.match(refusal, /--init-from \S+step-000[12]\d\d /);
   },
   async 'changed-resume'(t) {
     const { directory } = await train(t, smallGan);

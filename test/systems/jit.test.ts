@@ -83,7 +83,9 @@ test(
   { skip: macos.skip },
   async (t) => {
     const killed = join(await temporaryDirectory(t), 'killed');
-    await writeFile(killed, '#!/bin/sh\nkill -KILL $$\n', { mode: 0o755 });
+    // Only the trial is killed. The worker starts Node also for the proof that the loss is a mean.
+    const script = `#!/bin/sh\ncase $1 in *trial.js) kill -KILL $$ ;; esac\nexec ${shellWord(process.execPath)} "$@"\n`;
+    await writeFile(killed, script, { mode: 0o755 });
     const preload = `data:text/javascript,process.execPath = ${JSON.stringify(killed)}`;
     await assertTakesWasm(
       t,
