@@ -91,7 +91,7 @@ export function chooseBatch(
  * What a run expects of its model until a worker has built it. A wrong guess changes no result: it
  * only costs a second start of the workers.
  */
-export function guessSplit(
+export function presumedSplit(
   code: LoadedRecipe['code'],
   { epsilon }: Pick<Options, 'epsilon'>,
 ): Split {

@@ -2,7 +2,7 @@
 import { mostShards, version } from '@lockstep/shared';
 import type { Checkpoint } from '../storage/checkpoint/header.ts';
 import type { Plan } from '../training/core/plan.ts';
-import { guessSplit } from './batch.ts';
+import { presumedSplit } from './batch.ts';
 import type { PlannedTraining } from './plan-training.ts';
 
 /** Returns the settings for workers, and the findings of theirs that the run reacts to. */
@@ -26,7 +26,7 @@ export function planSplitCheck(
   if (hasKey || values['shards']?.origin !== 'derived')
     return { run, ...(isSplit && { onSplit: { unproved: 'refuse' } }) };
   const most = mostShards({ normalizes: true }, { batchSize, isShuffled: true });
-  const isGuess = context.split === undefined && guessSplit(code, options).normalizes === true;
+  const isGuess = context.split === undefined && presumedSplit(code, options).normalizes === true;
   const onSplit = {
     ...(isSplit && { unproved: 'replan' as const }),
     ...(shardCount > most && { normalizes: 'replan' as const }),

@@ -19,7 +19,7 @@ import {
   type BatchFlags,
   checkBatchMemory,
   chooseBatch,
-  guessSplit,
+  presumedSplit,
 } from '../batch.ts';
 import { checkClasses, refuseChangedReading } from '../changed-reading.ts';
 import type { ConfiguredModel, LocatedData, PlanContext, TrainingData } from '../plan.ts';
@@ -30,7 +30,7 @@ export async function openTrainingData(
   flags: Flags,
   { recipe, file, code, description, fittingRows }: ConfiguredModel,
   located: LocatedData,
-  { devices, stored, split = guessSplit(code, flags), open = openData, log }: PlanContext,
+  { devices, stored, split = presumedSplit(code, flags), open = openData, log }: PlanContext,
 ): Promise<TrainingData> {
   const checkedBatch = (options: BatchFlags, samples?: number): Batch => {
     const chosen = chooseBatch(options, recipe, devices, samples, fittingRows, split);
