@@ -109,10 +109,7 @@ export async function commands(options: Options, logLine: (line: string) => void
       skipped.push(...turns.skipped);
     }
 
-  const tables = [
-    tableOf('Milliseconds on the clock', results, 'clockSeconds'),
-    tableOf('Milliseconds of processor time, in all processes', results, 'processorSeconds'),
-  ];
+  const tables = [tableOf(results)];
   const notes = [
     `PyTorch ${pyTorch.version}, ${commonPackages.map((name) => `${name} ${versions.get(name)}`).join(', ')}. ONNX Runtime runs Lockstep's export.`,
     ...(options.avx2 ? ['ONNX Runtime has no setting that leaves AVX-512 unused.'] : []),
@@ -151,15 +148,24 @@ async function measure(
   }
 }
 
-function tableOf(caption: string, results: readonly Result[], time: keyof Usage): Table {
+function tableOf(results: readonly Result[]): Table {
+  const cell = (usages: readonly Usage[]): string => {
+    const ms = usages.map(({ clockSeconds }) => 1000 * clockSeconds);
+    return withRange(spreadOf(ms), median(ms) < 10 ? 3 : 0);
+  };
   const rows = results.map(({ name, size, ours, theirs }) => {
     const { unit, peerName } = commandRows[name]!;
-    const [own, other] = [ours, theirs].map((usages) => usages.map((each) => 1000 * each[time]));
-    const cell = (ms: number[]): string => withRange(spreadOf(ms), median(ms) < 10 ? 3 : 0);
+    const ratio = (time: keyof Usage): string =>
+      (median(ours.map((each) => each[time])) / median(theirs.map((each) => each[time]))).toFixed(
+        2,
+      );
     const comparison =
-      theirs.length === 0 ? ['', ''] : [cell(other!), (median(own!) / median(other!)).toFixed(2)];
-    return [name, `${unit}: ${whole(size)}`, peerName, cell(own!), ...comparison];
+      theirs.length === 0
+        ? ['', '', '']
+        : [cell(theirs), ratio('clockSeconds'), ratio('processorSeconds')];
+    return [name, `${unit}: ${whole(size)}`, peerName, cell(ours), ...comparison];
   });
-  const columns = ['row', 'size', 'the peer is', 'Lockstep', 'peer', 'Lockstep / peer'];
-  return { caption: `${caption}: median (range)`, columns, rows };
+  const ratios = ['Lockstep / peer', 'in processor time'];
+  const columns = ['row', 'size', 'the peer is', 'Lockstep', 'peer', ...ratios];
+  return { caption: 'Milliseconds on the clock: median (range)', columns, rows };
 }
