@@ -80,8 +80,13 @@ describe('faults', { concurrency: 2, skip: needsProc }, () => {
       'its return',
       async () => (await eventsOfB('worker-joined')).length > leaves.length,
     );
-    const again = (await run.losses()).length;
-    await stepsDone(run, Math.max(steps, again + 3));
+    // The other worker may hold a replica, and first finishes the steps that it was given ahead.
+    await eventually(run, 'shards of b', async () =>
+      (await status(run)).workers.each.some(
+        ({ name, shardsCommitted }) => name === 'b' && shardsCommitted > 0,
+      ),
+    );
+    await stepsDone(run, steps);
     run.child.kill('SIGTERM');
     assert.equal((await within(run, 'its end', run.exited)).code, errorTable.stopped.exitCode);
     const committed = (await eventsNamed(run, 'coordinator-ended'))[0]![

@@ -92,9 +92,13 @@ export async function makeKeys(t: TestContext, ...workers: string[]): Promise<st
   return directory;
 }
 
-export async function status(
-  run: Run,
-): Promise<{ state: string; reason: string; ready: boolean; step: number }> {
+export async function status(run: Run): Promise<{
+  state: string;
+  reason: string;
+  ready: boolean;
+  step: number;
+  workers: { each: { name: string; shardsCommitted: number }[] };
+}> {
   const response = await fetch(`${await run.metricsUrl()}/status`);
   return (await response.json()) as Awaited<ReturnType<typeof status>>;
 }
