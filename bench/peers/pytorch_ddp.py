@@ -96,7 +96,7 @@ RECIPES = {
         "shape": (1, 28, 28),
     },
     "gan": {"networks": lambda: gan(0.2), "adam": {"lr": 1e-3, "betas": (0.5, 0.999)}, "shape": (PIXELS,)},
-    "gan-seed": {"networks": gan, "adam": {"lr": 1e-4, "betas": (0.9, 0.999)}, "shape": (PIXELS,)},
+    "gan-seed": {"networks": gan, "adam": {"lr": 5e-4, "betas": (0.5, 0.999)}, "shape": (PIXELS,)},
     "large": {
         "networks": lambda width: (dense_stack([PIXELS, width, PIXELS], nn.Tanh()),),
         "adam": {"lr": 1e-4, "betas": (0.9, 0.999)},

@@ -22,13 +22,6 @@ describe('built-in recipes', () => {
       assert.match(recipeDescriptions[name] ?? '', /^.{10,80}$/, name);
   });
 
-  test('gan-seed keeps its original settings', () => {
-    const { batchSize, optimizers } = builtInRecipe('gan-seed');
-    assert.equal(batchSize, 128);
-    assert.deepEqual(optimizers['generator'], { kind: 'adam', learningRate: 1e-4 });
-    assert.deepEqual(optimizers['discriminator'], optimizers['generator']);
-  });
-
   test('an unknown name lists the known ones and suggests a close match', () => {
     const sentence = (name: string): string => {
       try {

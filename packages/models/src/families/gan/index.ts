@@ -20,13 +20,13 @@ const settings = {
     gpuFactor: 4,
     optimizer: { kind: 'adam', learningRate: 1e-3, beta1: 0.5 },
   },
-  // The first settings of the project, which learn slowly.
+  // The networks of the benchmarks. With Adam's default betas at 1e-4, the images stayed noise.
   'gan-seed': {
     name: 'gan-seed',
     slope: 0,
     batchSize: 128,
     epochs: 10,
-    optimizer: { kind: 'adam', learningRate: 1e-4 },
+    optimizer: { kind: 'adam', learningRate: 5e-4, beta1: 0.5 },
   },
 } as const;
 
