@@ -2,7 +2,7 @@
  * The variables from outside that a function uses, and the private fields of an object. JavaScript
  * has no way to ask for them, so this asks V8's inspector, within the process. No port is opened.
  */
-import { Session } from 'node:inspector';
+import { type Debugger, Session } from 'node:inspector';
 import { runInThisContext } from 'node:vm';
 
 type Variables = Readonly<Record<string, unknown>>;
@@ -81,6 +81,33 @@ export function bindingOf(inspected: object): { target: unknown; given: unknown[
   const found = new Map(hiddenProperties(inspected, (name) => names.includes(name)));
   const [target, self, rest] = names.map((name) => found.get(name));
   return target === undefined ? undefined : { target, given: [self, ...(rest as unknown[])] };
+}
+
+/** The file that defines a function, as Node has evaluated it, and a line and column within the function. */
+export interface Definition {
+  readonly url: string;
+  readonly source: string;
+  readonly lineNumber: number;
+  readonly columnNumber: number;
+}
+
+/** Slow, since the debugger goes through all files that the process has loaded. */
+export function definitionOf(inspected: object): Definition | undefined {
+  const found = hiddenProperties(inspected, (name) => name === '[[FunctionLocation]]')[0]?.[1];
+  if (found === undefined) return undefined;
+  const { scriptId, lineNumber, columnNumber = 0 } = found as Debugger.Location;
+  const file = { url: '', source: '' };
+  const session = new Session();
+  session.connect();
+  session.on('Debugger.scriptParsed', ({ params }) => {
+    if (params.scriptId === scriptId) file.url = params.url;
+  });
+  session.post('Debugger.enable');
+  session.post('Debugger.getScriptSource', { scriptId }, (error, answer) => {
+    if (error === null) file.source = answer.scriptSource;
+  });
+  session.disconnect();
+  return { ...file, lineNumber, columnNumber };
 }
 
 /** Returns the present values of all variables in the scopes around a function, but globals. */

@@ -2,8 +2,8 @@
  * Loads the recipe that `--recipe` names, and computes its hash, which coordinator and workers
  * compare: each machine loads its own copy.
  */
-import { extname, relative } from 'node:path';
-import { fileURLToPath, pathToFileURL } from 'node:url';
+import { extname } from 'node:path';
+import { pathToFileURL } from 'node:url';
 import {
   checkNeeds,
   checkRecipe,
@@ -23,6 +23,7 @@ import { evaluated, evaluateModules, lineOf } from './evaluate-modules.ts';
 import { withFixedConstants, withFixedRandom } from './fixed-random.ts';
 import { copyOf } from './recipe-copy.ts';
 import { readRecipeModules, type RecipeModules } from './recipe-modules.ts';
+import { placeOf } from './script-places.ts';
 import { builtInHash } from './built-in-hash.ts';
 import { loadBuiltIn } from '../families/load-built-in.ts';
 
@@ -187,12 +188,6 @@ export function placeOfSource(source: string, offset = 0): string | undefined {
     if (start >= 0) return placeOf(url, text.slice(0, start + offset).split('\n').length);
   }
   return undefined;
-}
-
-function placeOf(url: string, line: number): string {
-  const path = fileURLToPath(url);
-  const near = relative('', path);
-  return `${near.startsWith('..') ? path : near}:${line}`;
 }
 
 /**

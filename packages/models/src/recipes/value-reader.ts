@@ -22,6 +22,7 @@ import {
   trainingFields,
 } from './copied-values.ts';
 import { followPasses } from './copied-weight.ts';
+import { nameCopy } from './script-places.ts';
 import type { Weight } from '../inference/layer-settings.ts';
 
 type Class = new (...parameters: never[]) => object;
@@ -148,7 +149,7 @@ const dataMakers = ({ tf, read, fill, defineMember, tensors }: Reader) =>
  * mode forbids `with`, so it begins within.
  */
 function evaluate(code: Code, self: unknown, variables: object): object {
-  const body = `with ($lockstep) return (() => { 'use strict'; return (\n${code}\n); })();`;
+  const body = `with ($lockstep) return (() => { 'use strict'; return (\n${code}\n); })();\n//# sourceURL=${nameCopy(code)}`;
   // oxlint-disable-next-line typescript/no-implied-eval -- The text is part of the recipe's file.
   return new Function('$lockstep', body).call(self, variables) as object;
 }

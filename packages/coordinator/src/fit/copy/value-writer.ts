@@ -17,6 +17,7 @@ import {
   type Layer,
   maximumRecipeBytes,
   type Members,
+  noteOriginal,
   outerVariables,
   type Properties,
   type Reference,
@@ -491,7 +492,11 @@ export class ValueWriter implements CopiedValues {
     this.functions += 1;
     if (this.functions > mostFunctions)
       return refused(what, `is beyond the ${mostFunctions} functions that are copied`);
-    this.hasScriptCode ||= !isLibraryCode(value);
+    const expression = expressionOf(value);
+    if (!isLibraryCode(value)) {
+      this.hasScriptCode = true;
+      noteOriginal(expression, value);
+    }
     const variables: Readonly<Record<string, unknown>> = {
       ...outerVariables(value, source.expression),
       ...(source.hasParent && { [parentVariable]: Object.getPrototypeOf(value) }),
@@ -515,7 +520,7 @@ export class ValueWriter implements CopiedValues {
     const user = value.name ? `'${value.name}'` : unnamed;
     return {
       kind: 'function',
-      code: this.addCode(expressionOf(value)),
+      code: this.addCode(expression),
       variables: this.membersOf(Object.entries(variables), (name) =>
         name === parentVariable
           ? `The class that ${user} extends`

@@ -1,4 +1,5 @@
 /** The messages of `fit` to the script's user, in the terms of the script. */
+import { withPlacesInScript } from '@lockstep/models/core';
 import { LockstepError, type OptionSyntax } from '@lockstep/shared';
 
 const told = new Set<string>();
@@ -32,5 +33,5 @@ export function rewordForScript(error: unknown): unknown {
   const sentence = error.structured
     .print(scriptSyntax)
     .replace(/^(The (?:loss|gradient)) of step \d+, phase \S+/, '$1');
-  return new LockstepError(error.code, sentence, { cause: error });
+  return new LockstepError(error.code, withPlacesInScript(sentence), { cause: error });
 }

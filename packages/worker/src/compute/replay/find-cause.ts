@@ -2,7 +2,7 @@
  * Follows a NaN or an infinity back from a loss or a gradient to the operation that has made it. So
  * one that never gets there, as in a masked score or a metric, is no cause.
  */
-import { recipePlace } from '@lockstep/models/core';
+import { placeInCopy, recipePlace } from '@lockstep/models/core';
 import type { Recipe, Replay } from '@lockstep/shared';
 import { nameOf } from '../../networks/layer-errors.ts';
 import type { Operation, Site, Value } from './record-pass.ts';
@@ -116,9 +116,9 @@ async function describe(
   };
 }
 
-/** The layer and the line of a site. The file that `fit` has written has no line for a user. */
+/** The layer and the line of a site. */
 export function placeOf(recipe: Recipe, { layer, call }: Site): Pick<Cause, 'layer' | 'line'> {
-  const line = recipe.isFromScript ? undefined : recipePlace(call);
+  const line = recipe.isFromScript ? placeInCopy(call) : recipePlace(call);
   return { ...(layer && { layer: nameOf(layer) }), ...(line !== undefined && { line }) };
 }
 
