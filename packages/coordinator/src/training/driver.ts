@@ -4,7 +4,7 @@
  * executes a request, and is idle until the next. The program keeps the model, so the run writes no
  * checkpoints.
  */
-import type { Recipe, RunSettings, Split } from '@lockstep/shared';
+import type { Recipe, Replay, RunSettings, Split } from '@lockstep/shared';
 import type { EvaluationLine } from './arithmetic/evaluation.ts';
 import type { Model } from './arithmetic/model.ts';
 import type { CommittedRound } from './arithmetic/round.ts';
@@ -42,6 +42,8 @@ export interface Driver {
   trained(step: number, round: CommittedRound): void;
   /** Called with the results of an evaluation. Returns whether the run is to report them. */
   evaluated(line: EvaluationLine): boolean;
+  /** Called with what a worker has seen in a requested replay. */
+  replayed(replay: Replay): void;
   /** Called with a worker's answer to a request. */
   generated(values: Float32Array): void;
   /** Called with each token of a text that is streamed, and with a worker's progress. */

@@ -397,6 +397,10 @@ export class Runtime {
       case 'deliver':
         this.options.driver!.generated(effect.generated as Float32Array);
         break;
+      case 'report-replay':
+        this.options.driver?.replayed(effect.replay);
+        events.emit(effect);
+        break;
       case 'give-up-checkpoint':
         giveUpCheckpoint?.();
         break;

@@ -4,7 +4,7 @@
  * ordinary training core (`core/requests.ts`), so it survives the death of a worker as any run
  * does. `session/pool/open-worker-pool.ts` opens one.
  */
-import type { GenerateRequest, Split } from '@lockstep/shared';
+import type { GenerateRequest, Replay, Split } from '@lockstep/shared';
 import type { EvaluationLine } from './arithmetic/evaluation.ts';
 import type { Model } from './arithmetic/model.ts';
 import type { CommittedRound } from './arithmetic/round.ts';
@@ -49,6 +49,7 @@ interface Underway {
   readonly source?: EvaluationRequest['source'];
   readonly trained?: (round: CommittedRound, index: number) => void;
   readonly evaluated?: Driver['evaluated'];
+  readonly replayed?: Driver['replayed'];
   readonly generated?: Driver['generated'];
   readonly request?: InferenceRequest;
 }
@@ -120,6 +121,14 @@ export class WorkerPool {
     const steps = training.batches.length;
     await this.execute({ task: 'gradient', steps, ...changes }, { training, trained: onStep });
     this.steps += steps;
+  }
+
+  /** Has one worker compute a batch eagerly, and say what it has seen. No weight changes. */
+  async replay(training: TrainingRequest, changes: PoolChanges): Promise<Replay> {
+    let found!: Replay;
+    const replayed = (replay: Replay): void => void (found = replay);
+    await this.execute({ task: 'replay', ...changes }, { training, replayed });
+    return found;
   }
 
   async evaluate(
@@ -204,6 +213,7 @@ export class WorkerPool {
       },
       trained: (step, round) => this.underway.trained!(round, step - this.steps),
       evaluated: (line) => this.underway.evaluated!(line),
+      replayed: (replay) => this.underway.replayed!(replay),
       generated: (values) => this.underway.generated!(values),
       onToken: (token, index) => this.underway.request?.onToken?.(token, index),
       onProgress: (percent) => this.underway.request?.onProgress?.(percent),

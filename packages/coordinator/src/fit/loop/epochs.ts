@@ -6,6 +6,7 @@ import type { Results } from '../pool/turn.ts';
 import { watchDataset } from './dataset-watch.ts';
 import { type EpochData, inGroups } from './epoch-data.ts';
 import type { EpochRecord, JournalCall, WeightedResults } from '../journal/journal.ts';
+import { LearningWatch } from './learning-watch.ts';
 import { warnOnce } from '../script/notices.ts';
 import { createProgressBar, type ProgressBar } from './progress-bar.ts';
 import type { Rows } from '../script/rows.ts';
@@ -52,6 +53,7 @@ class EpochLoop {
   private readonly params;
   private readonly callbacks: Callbacks;
   private readonly journal: JournalCall | undefined;
+  private readonly learning: LearningWatch;
   /** Whether reading a batch uses the model, which must then have had all batches before it. */
   private dataUsesModel = false;
 
@@ -76,6 +78,8 @@ class EpochLoop {
       [data.params, doValidation, args.shuffle],
       data.rows,
     );
+    const steps = (epochs - initialEpoch) * (data.batchCount ?? data.params.steps ?? Infinity);
+    this.learning = new LearningWatch(context, steps, this.bar.erase);
     call.announce = this.bar.logLine;
   }
 
@@ -116,6 +120,7 @@ class EpochLoop {
       await history.onEpochEnd(epoch, logs);
       await journal?.completeEpoch(epoch, record, callbacks.usingWeights);
     }
+    this.learning.conclude();
     const wasEnded = await journal?.isEndRecorded();
     if (wasEnded === true) await journal!.restoreWeights();
     await callbacks.call('onTrainEnd', [{}], wasEnded === true ? journal!.usingWeights : undefined);
@@ -166,7 +171,7 @@ class EpochLoop {
   /** `hash`: gets the samples of the epoch. */
   private async train(hash: SampleHash | undefined): Promise<EpochRecord> {
     const { call, trainer } = this.context;
-    const { callbacks, data, bar } = this;
+    const { callbacks, data, bar, learning } = this;
     const batches: WeightedResults[] = [];
     let validation: WeightedResults[] | undefined;
     for await (const group of this.groups()) {
@@ -176,7 +181,14 @@ class EpochLoop {
       if (callbacks.needsBatches) await callbacks.call('onBatchBegin', [batch, { batch, size }]);
       call.isReadingAhead =
         data.rows === undefined && batch > 0 && !callbacks.needsBatches && !this.dataUsesModel;
-      const all = await trainer.train(call, group, (results) => bar.advance(this.named(results)));
+      learning.beforeTraining(group[0]!);
+      const all = await trainer.train(call, group, {
+        onStep: (results, updateNorm) => {
+          learning.addStep(results[0]!, updateNorm);
+          bar.advance(this.named(results));
+        },
+        afterRequest: (rows, replay) => learning.judge(rows, replay),
+      });
       for (const [index, results] of all.entries()) {
         batches.push([results, group[index]!.ids.length]);
         hash?.add(group[index]!);

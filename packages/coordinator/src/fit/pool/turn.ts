@@ -1,5 +1,5 @@
 /** One model's turn on a pool: it trains or evaluates rows of the script's tensors. */
-import type { LayersModel, Tf } from '@lockstep/shared';
+import type { LayersModel, Replay, Tf } from '@lockstep/shared';
 import type { Batch } from '../../training/data/batches.ts';
 import type { EvaluationRequest, WorkerPool } from '../../training/worker-pool.ts';
 import type { ShardOutputs } from '../../training/data/held-out.ts';
@@ -22,6 +22,9 @@ import { unwatched } from '../script/weight-watch.ts';
 
 /** The loss of a batch, and then its metrics. */
 export type Results = readonly number[];
+
+/** Called after each step. The norm of its update is measured only now and then. */
+export type OnStep = (results: Results, updateNorm: number | undefined) => void;
 
 export interface TurnRequest {
   readonly tf: Tf;
@@ -81,7 +84,7 @@ function listResults({ source }: Turn, metrics: Readonly<Record<string, number>>
 export async function trainBatches(
   turn: Turn,
   batches: readonly Rows[],
-  onStep: (results: Results) => void,
+  onStep: OnStep,
 ): Promise<Results[]> {
   const { pool, sync, model, round, sharding } = turn;
   const all: Results[] = [];
@@ -98,12 +101,12 @@ export async function trainBatches(
   }
   await pool.train(
     { batches: full.map((rows) => batchOf(rows, turn)), bytes: measureLargest(full) },
-    ({ loss, metrics, predictions }, index) => {
+    ({ loss, metrics, predictions, networks }, index) => {
       const results = [
         ...listResults(turn, { ...metrics, loss }),
         ...(predictions ? scriptMetrics(batches[index]!, predictions) : []),
       ];
-      if (all[index] === undefined) onStep(results);
+      if (all[index] === undefined) onStep(results, networks[0]!.updateNorm);
       all[index] = results;
     },
     { round, changed: unwatched(() => sync.push(model)) },
@@ -111,6 +114,15 @@ export async function trainBatches(
   unwatched(() => sync.pull(model, batches.length));
   if (failure !== undefined) throw failure.error;
   return all;
+}
+
+export function replayRows(turn: Turn, rows: Rows): Promise<Replay> {
+  const { pool, sync, model, round, sharding } = turn;
+  const full = filled(rows, sharding);
+  return pool.replay(
+    { batches: [batchOf(full, turn)], bytes: measureLargest([full]) },
+    { round, changed: unwatched(() => sync.push(model)) },
+  );
 }
 
 /** What batches are evaluated for. Only a validation is reported, and a check is one batch. */

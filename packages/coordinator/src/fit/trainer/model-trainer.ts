@@ -2,7 +2,13 @@
  * Trains one model of a script on batches, with a pool of workers. No result depends on what they
  * have computed before.
  */
-import { type LayersModel, optimizeLater, type Split, type Tf } from '@lockstep/shared';
+import {
+  type LayersModel,
+  optimizeLater,
+  type Replay,
+  type Split,
+  type Tf,
+} from '@lockstep/shared';
 import { isLarge } from '../script/check-budget.ts';
 import { checkCopy } from '../checks/compare-copy.ts';
 import { compareLosses } from '../checks/compare-losses.ts';
@@ -14,7 +20,14 @@ import type { FitOptions } from '../script/options.ts';
 import { RequestLength } from './request-length.ts';
 import { refuseOwnState } from '../checks/own-state.ts';
 import { acquirePool, type SharedPool } from '../pool/shared-pool.ts';
-import { evaluateBatches, type Results, trainBatches, type Turn } from '../pool/turn.ts';
+import {
+  evaluateBatches,
+  type OnStep,
+  replayRows,
+  type Results,
+  trainBatches,
+  type Turn,
+} from '../pool/turn.ts';
 import type { Field, Rows } from '../script/rows.ts';
 import { canComputeMetrics } from '../copy/script-metrics.ts';
 import { refuse } from '../script/script-tf.ts';
@@ -48,6 +61,12 @@ export interface Call {
   samples: number;
   lastStep: number;
   announce: (sentence: string) => void;
+}
+
+export interface TrainingWatch {
+  readonly onStep: OnStep;
+  /** Called about every two seconds, with a batch that was just trained, and a way to replay it. */
+  afterRequest(rows: Rows, replay: () => Promise<Replay>): Promise<void>;
 }
 
 /** The first batch of so many calls is checked in the script, which slows `trainOnBatch`. */
@@ -107,11 +126,7 @@ export class ModelTrainer {
    * Trains on batches, and leaves the result in the script's model. Returns that of each batch, of
    * which there are fewer if the script sets `stopTraining` meanwhile.
    */
-  async train(
-    call: Call,
-    given: readonly Rows[],
-    onStep: (results: Results) => void = () => {},
-  ): Promise<Results[]> {
+  async train(call: Call, given: readonly Rows[], watch?: TrainingWatch): Promise<Results[]> {
     const isFirst = call.first === undefined;
     const batches = this.conformed(call, given);
     for (const { ids } of batches) call.batchSize = Math.max(call.batchSize, ids.length);
@@ -134,13 +149,14 @@ export class ModelTrainer {
         await this.takeTurn(call, sharding, async (turn) => {
           const startMs = performance.now();
           let trainedMs = startMs;
-          const results = await trainBatches(turn, requested, (each) => {
+          const results = await trainBatches(turn, requested, (...step) => {
             trainedMs = performance.now();
-            onStep(each);
+            watch?.onStep(...step);
           });
           all.push(results);
           this.steps += requested.length;
           requestLength.note(requested.length, trainedMs - startMs, performance.now() - trainedMs);
+          await watch?.afterRequest(requested[0]!, () => replayRows(turn, requested[0]!));
         });
       }
     return all.flat();

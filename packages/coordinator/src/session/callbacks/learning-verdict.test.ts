@@ -36,7 +36,7 @@ function evidenceOf({ zeroUnits = 5, gradientNorm = 0.1, norm = 5, updateNorm = 
     ],
     layers: [{ network, subject: "layer 'hidden' (Dense)", units: 32, zeroUnits }],
   };
-  return { replay, updateNorm };
+  return { replay, samples: 32, updateNorm };
 }
 const healthy = evidenceOf({});
 const dead = evidenceOf({ zeroUnits: 32, gradientNorm: 0 });
@@ -55,6 +55,18 @@ describe('the verdict on whether a run learns', () => {
     assert.ok(needsReplay(state, regression));
     assert.match(findVerdict(state, regression, dead)!, /layer 'hidden'/);
     assert.equal(findVerdict(state, regression, healthy), undefined);
+  });
+
+  test('takes a layer that is 0 for a few samples for no dead one', () => {
+    const state = stateAfter(200, (step) => 0.1 + 0.3 * 0.99 ** step);
+    for (const samples of [1, 3])
+      assert.equal(findVerdict(state, regression, { ...dead, samples }), undefined);
+    assert.match(findVerdict(state, regression, { ...dead, samples: 4 })!, /layer 'hidden'/);
+  });
+
+  test('blames the learning rate for a clipped cross-entropy that stays at its limit', () => {
+    const state = stateAfter(200, (step) => (step === 1 ? Math.LN10 : 14.5));
+    assert.match(findVerdict(state, classifier, dead)!, /far too large.* Lower --learning-rate/);
   });
 
   test('tells the causes apart', () => {

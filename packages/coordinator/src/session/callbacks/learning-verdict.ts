@@ -10,7 +10,7 @@ import { rounded } from '../../storage/run/collapse-sign.ts';
 import { blockSteps, discriminatorWin, type LossState } from '../../storage/run/loss-watch.ts';
 
 /** A loss is judged from this step on, counted from the end of the warm-up. */
-const fewestSteps = 200;
+export const fewestSteps = 200;
 /**
  * Some tasks begin with a plateau. Without a known cause, a model that still guesses is reported
  * after half of the run, within these bounds.
@@ -23,14 +23,22 @@ const guessingSteps = { fewest: 300, most: 2000 };
 const lossShares = { unmoved: 0.97, flat: 0.9, slow: 0.25 };
 /** Multiples of ln(classes): the range of an untrained classifier's loss, and that of a guess. */
 const crossEntropy = { from: 0.9, to: 1.2, guess: 0.99, worstGuess: 1.02 };
-/** A loss that grows so many times in the first steps shows a learning rate that is too high. */
-const jumpTimes = 10;
+/**
+ * A loss that grows so many times in the first steps shows a learning rate that is too high. Less
+ * is enough if it never comes down again, since a cross-entropy of probabilities is clipped at 16.
+ */
+const jumpTimes = { brief: 10, lasting: 2 };
 /** Multiples of a negative first loss that show a wrong sign: of a cross-entropy, and of any loss. */
 const negatedTimes = { crossEntropy: 30, other: 10_000 };
 /** Updates below this share of the weights' norm are too small. A usual share is 0.001. */
 const leastUpdateShare = 1e-5;
 /** A layer is reported from this share of dead units on. Healthy layers have many too. */
 const leastDeadShare = 0.9;
+/**
+ * A healthy narrow layer is all 0 for some samples. So a dead layer is a sign by itself only from so
+ * many `outputs` on, in which at most so many `units` count, since those of one sample are correlated.
+ */
+const deadSign = { outputs: 128, units: 32 };
 /**
  * A discriminator has won after `usual` steps of winning, or after `sure` steps if D(G(z)) is below
  * `sureFakeScore`. That of `gan-seed` wins for hundreds of steps, down to 0.006, and is fooled again.
@@ -49,11 +57,15 @@ export interface Expectation {
   readonly isPretrained: boolean;
   /** Whether the networks are Lockstep's own, which have no dead layers at their start. */
   readonly isBuiltIn: boolean;
+  /** Whether the model is one of `fit`, which has no flags. */
+  readonly isFromScript?: boolean;
 }
 
 /** What is known of the model, beside its losses. */
 export interface Evidence {
   readonly replay?: Replay | undefined;
+  /** The size of the batch that was replayed. */
+  readonly samples?: number | undefined;
   /** The largest norm of an update that was measured. */
   readonly updateNorm?: number | undefined;
 }
@@ -96,7 +108,10 @@ function findCourse(state: LossState, expected: Expectation): Course | undefined
   if (lastBlock.step < expected.warmupSteps + fewestSteps) return undefined;
   const mean = start.reduce((sum, loss) => sum + loss) / start.length;
   const highest = Math.max(...start);
-  const jump = highest > jumpTimes * first ? highest : undefined;
+  const hasJumped =
+    highest > jumpTimes.brief * first ||
+    Math.min(highest, lowestMedian!) > jumpTimes.lasting * first;
+  const jump = hasJumped ? highest : undefined;
   const times = lowestMedian! / Math.log(expected.classes ?? NaN);
   // A noisy regression with a column of classes may begin near ln(classes) too, and fall a little.
   const mayBeRegression =
@@ -176,7 +191,7 @@ function describeWrongSign(state: LossState, expected: Expectation): string | un
 
 function describeStall(
   course: Course,
-  { classes, totalSteps }: Expectation,
+  { classes, totalSteps, isFromScript }: Expectation,
   evidence: Evidence,
 ): string | undefined {
   const { step, first, median, jump, isFlat, isGuessing } = course;
@@ -184,8 +199,10 @@ function describeStall(
   const { deadLayer, withoutGradient, isCutOff, updateShare } = model;
   const hasTinyUpdates = updateShare !== undefined && updateShare < leastUpdateShare;
   const lateStep = Math.min(guessingSteps.most, Math.max(guessingSteps.fewest, totalSteps / 2));
+  const deadUnits = deadLayer?.zeroUnits === deadLayer?.units ? (deadLayer?.units ?? 0) : 0;
+  const deadOutputs = Math.min(deadUnits, deadSign.units) * (evidence.samples ?? 0);
   const isClear =
-    (isCutOff && deadLayer !== undefined && deadLayer.zeroUnits === deadLayer.units) ||
+    (isCutOff && deadOutputs >= deadSign.outputs) ||
     ((isFlat || isGuessing) && (isCutOff || hasTinyUpdates)) ||
     (isGuessing && (jump !== undefined || step >= lateStep));
   if (!isClear) return undefined;
@@ -196,7 +213,8 @@ function describeStall(
       `In a whole batch, ${deadLayer.zeroUnits} of the ${deadLayer.units} units of ${deadLayer.subject} are always 0.`,
     );
   if (withoutGradient.length > 0) sentences.push(`No gradient reaches ${named(withoutGradient)}.`);
-  return [...sentences, advise(course, model, hasTinyUpdates)].join(' ');
+  const rate = isFromScript === true ? 'the learning rate' : '--learning-rate';
+  return [...sentences, advise(course, model, hasTinyUpdates, rate)].join(' ');
 }
 
 /** What a replay has shown of the weights that are trained. */
@@ -237,18 +255,19 @@ function advise(
   { first, jump }: Course,
   { deadLayer, isCutOff, zeroKernels, updateShare }: Examination,
   hasTinyUpdates: boolean,
+  rate: string,
 ): string {
   if (jump !== undefined)
-    return `The updates are far too large for the weights: in the first steps, the loss jumped from ${rounded(first)} to ${rounded(jump)}. Train again with a far lower --learning-rate.`;
+    return `The updates are far too large for the weights: in the first steps, the loss jumped from ${rounded(first)} to ${rounded(jump)}. Lower ${rate} a lot, and train again.`;
   if (zeroKernels.length > 0)
     return `Give random initial values to the kernels that are all zeros: ${named(zeroKernels)}.`;
   if (isCutOff && deadLayer !== undefined)
-    return 'Dead units pass no gradient. Check the initializers of that layer and the scale of its inputs, lower --learning-rate, or use a leaky ReLU.';
+    return `Dead units pass no gradient. Check the initializers of that layer and the scale of its inputs, lower ${rate}, or use a leaky ReLU.`;
   if (isCutOff)
     return 'Check that the loss depends on these weights, and that no activation after them is saturated.';
   if (hasTinyUpdates)
-    return `The updates are far too small for the weights: ${updateShare!.toExponential(0)} of their norm, where 1e-3 is usual. Raise --learning-rate.`;
-  return 'Check that each label belongs to its sample, that each weight gets a gradient, and --learning-rate.';
+    return `The updates are far too small for the weights: ${updateShare!.toExponential(0)} of their norm, where 1e-3 is usual. Raise ${rate}.`;
+  return `Check that each label belongs to its sample, that each weight gets a gradient, and ${rate}.`;
 }
 
 function named(names: readonly string[]): string {

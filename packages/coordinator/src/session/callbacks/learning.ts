@@ -48,7 +48,7 @@ export function warnOfNoLearning(
   /** A collapse has its own warning. */
   const verdict = (): string | undefined =>
     isJudged() && findLastingCollapse(watch) === undefined
-      ? findVerdict(watch.losses, expected, { replay, updateNorm })
+      ? findVerdict(watch.losses, expected, { replay, samples: plan.run.batchSize, updateNorm })
       : undefined;
 
   function bookReplay(): void {

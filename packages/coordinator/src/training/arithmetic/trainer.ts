@@ -209,10 +209,11 @@ function createCommit(clock: Clock) {
   const measureDueMs = new Map<number, number>();
   return function* (
     round: Round,
-    { cursor: { phase }, isBeingSent, isNormInBlocks }: Do<'commit'>,
+    { cursor: { phase, round: index }, isBeingSent, isNormInBlocks }: Do<'commit'>,
   ): Chunked<CommittedRound | NotFinite> {
     const startMs = clock.nowMs();
-    const isMeasured = startMs >= (measureDueMs.get(phase) ?? -Infinity);
+    // Each model of a pool begins with a round 0.
+    const isMeasured = index === 0 || startMs >= (measureDueMs.get(phase) ?? -Infinity);
     const committed = yield* round.commit({ isMeasured, isBeingSent, isNormInBlocks });
     if (isMeasured)
       measureDueMs.set(

@@ -69,6 +69,8 @@ export interface Verdict {
 /** What a program can ask of the run that it drives. */
 export type RequestedWork =
   | { readonly task: 'gradient'; readonly steps: number }
+  /** Has the next step's batch replayed, and trains nothing. */
+  | { readonly task: 'replay' }
   /** `evaluation`: its index in the plan. */
   | {
       readonly task: 'evaluate';

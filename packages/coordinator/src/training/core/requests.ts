@@ -6,6 +6,7 @@ import type { RunSettings } from '@lockstep/shared';
 import { firstBatchOf } from './cursor.ts';
 import type { PoolRequest } from './events.ts';
 import { dismiss, removeWorker, turnToVariant } from './membership.ts';
+import { isReplayDue } from './replay.ts';
 import { countUpdate } from './rounds.ts';
 import { readyWorkers, type State, type VariantState } from './state.ts';
 
@@ -16,6 +17,8 @@ export function takeRequest(state: State, request: PoolRequest): void {
   if (isMoved) moveTo(state, round);
   if (request.task === 'select') select(state, request.run);
   state.awaitsRequest = false;
+  state.replaySteps.clear();
+  if (request.task === 'replay') state.replaySteps.add(state.cursor.step);
   if (request.task === 'gradient') state.idleAtStep = state.cursor.step + request.steps;
   if (request.task === 'generate') state.requestedGeneration = request.generation;
   if (request.task === 'evaluate') {
@@ -95,6 +98,7 @@ export function idleIfDone(state: State): boolean {
   const { cursor, idleAtStep, evaluation, requestedGeneration } = state;
   if (cursor.step !== idleAtStep || evaluation !== undefined || requestedGeneration !== undefined)
     return false;
+  if (isReplayDue(state)) return false;
   if (!state.awaitsRequest) state.effects.push({ do: 'idle' });
   state.awaitsRequest = true;
   return true;
