@@ -8,9 +8,7 @@ import {
   existsSync,
   mkdirSync,
   openSync,
-  readdirSync,
   rmSync,
-  statSync,
   utimesSync,
   writeFileSync,
 } from 'node:fs';
@@ -22,7 +20,8 @@ import {
   renamePatientlySync,
   sha256,
 } from '@lockstep/shared';
-import { cacheFolder, makeCacheFolder, writingToCache } from '../common/cache.ts';
+import { cacheFolder, writingToCache } from '../common/cache.ts';
+import { tidyCacheFolder } from '../common/cached-file.ts';
 import { unpackingLimit as limit } from '../common/data-file.ts';
 import { archiveEnding, isParquet } from '../common/file-kinds.ts';
 import type { ListedFile } from '../common/file-list.ts';
@@ -42,7 +41,6 @@ const entryBytes = 512;
  * Version of what is unpacked: to be raised when the same archive gives other files than before.
  */
 const unpackingOf = (path: string): string => (isParquet(path) ? 'unpacked 2' : 'unpacked 1');
-const dayMs = 24 * 60 * 60 * 1000;
 
 /** Whether a file holds other files: zip, tar, or Parquet with images or, if wanted, media. */
 export async function isArchive(file: ListedFile, wantsMedia: boolean): Promise<boolean> {
@@ -97,8 +95,7 @@ async function unpackTo(destination: string, { path }: ListedFile, budget: Budge
   const target = createTarget(path, join(unfinished, basename(path)), budget);
   try {
     inCache(path, () => {
-      makeCacheFolder(dirname(destination));
-      removeOld(dirname(destination));
+      tidyCacheFolder(dirname(destination));
       mkdirSync(join(unfinished, basename(path)), { recursive: true });
     });
     await (isParquet(path) ? unpackParquet : /\.zip$/i.test(path) ? unpackZip : unpackTar)(
@@ -161,23 +158,4 @@ function createTarget(archive: string, folder: string, budget: Budget): Target &
 
 function inCache(archive: string, work: () => void): void {
   writingToCache(`${archive} cannot be unpacked into ${cacheFolder('unpacked')}`, work);
-}
-
-/**
- * Removes what no run has opened for a month, and what was left unfinished: those folders have a
- * dot in their names.
- */
-function removeOld(cache: string): void {
-  for (const name of readdirSync(cache)) {
-    const path = join(cache, name);
-    const ageMs = Date.now() - (statSync(path, { throwIfNoEntry: false })?.mtimeMs ?? Date.now());
-    if (ageMs <= (name.includes('.') ? 2 : 30) * dayMs) continue;
-    try {
-      // Renamed first, so that nobody finds a part of it.
-      renamePatientlySync(path, `${path}.old`);
-      rmSync(`${path}.old`, { recursive: true, force: true });
-    } catch {
-      // It is in use, or another process has removed it.
-    }
-  }
 }

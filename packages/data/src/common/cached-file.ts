@@ -183,16 +183,26 @@ function onDisk(path: string, what: string, work: () => void): void {
   writingToCache(`${what} do not fit into memory, and cannot be written to ${dirname(path)}`, work);
 }
 
-/** Makes a folder of the cache, and removes its old files. */
+/**
+ * Makes a folder of the cache. Removes from it what no run has opened for a month, and what was left
+ * unfinished: those files and folders have a dot in their names.
+ */
 export function tidyCacheFolder(folder: string): void {
   makeCacheFolder(folder);
   for (const name of readdirSync(folder)) {
     const path = join(folder, name);
-    // Unfinished files have a dot in their names. Their time changes as long as someone writes
-    // them.
-    const keptMs = name.includes('.') ? dayMs : 30 * dayMs;
-    if (Date.now() - (statSync(path, { throwIfNoEntry: false })?.mtimeMs ?? 0) > keptMs)
-      rmSync(path, { force: true });
+    const stats = statSync(path, { throwIfNoEntry: false });
+    const isFolder = stats?.isDirectory() === true;
+    // A file's time changes as long as someone writes it. A folder's does not.
+    const keptDays = name.includes('.') ? (isFolder ? 2 : 1) : 30;
+    if (stats === undefined || Date.now() - stats.mtimeMs <= keptDays * dayMs) continue;
+    try {
+      // Renamed first, so that nobody finds a part of it.
+      if (isFolder) renamePatientlySync(path, `${path}.old`);
+      rmSync(isFolder ? `${path}.old` : path, { recursive: true, force: true });
+    } catch {
+      // It is in use, or another process has removed it.
+    }
   }
 }
 
