@@ -26,8 +26,8 @@ import {
   LockstepError,
   makeDirectory,
   ownTemporaryOf,
-  renamePatiently,
   systemErrorCode,
+  throughTemporary,
 } from '@lockstep/shared';
 import { hasHash } from './file-hash.ts';
 import type { Settings } from './settings.ts';
@@ -101,8 +101,7 @@ async function placeAtomically(
   const temporary = ownTemporaryOf(path);
   await makeDirectory(dirname(path));
   try {
-    await make(temporary);
-    await renamePatiently(temporary, path);
+    await throughTemporary(path, make, undefined, temporary);
   } finally {
     await rm(temporary, { force: true });
   }

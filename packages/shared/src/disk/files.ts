@@ -169,9 +169,8 @@ export async function writeFileAtomically(
   await throughTemporary(path, async (temporary) => {
     await write(temporary, content);
     await sync(temporary);
-    await renamePatiently(temporary, path);
-    await syncDirectory(dirname(path));
   });
+  await onDisk(path, () => syncDirectory(dirname(path)));
 }
 
 /**
@@ -182,12 +181,9 @@ export async function writeFileUnflushed(
   path: string,
   content: Uint8Array | string,
 ): Promise<void> {
-  await throughTemporary(path, async (temporary) => {
-    writeFileSync(temporary, content);
-    renamePatientlySync(temporary, path);
-    // Lets the event loop handle signals.
-    await setImmediate();
-  });
+  await throughTemporary(path, (file) => writeFileSync(file, content), renamePatientlySync);
+  // Lets the event loop handle signals.
+  await setImmediate();
 }
 
 interface WriteOptions {
@@ -210,7 +206,7 @@ export async function writeDirectoryAtomically(
   files: ReadonlyMap<string, Uint8Array>,
   { taken, signal, complete }: WriteOptions = {},
 ): Promise<void> {
-  await throughTemporary(path, async (temporary) => {
+  const make = async (temporary: string): Promise<void> => {
     await removeAll(markOf(path));
     await removeAll(temporary);
     await mkdir(temporary);
@@ -222,11 +218,13 @@ export async function writeDirectoryAtomically(
       if (entry.isFile()) await ignoring(sync(join(temporary, entry.name)), 'EACCES');
     await syncDirectory(temporary);
     signal?.throwIfAborted();
-    await putInPlace(temporary, path).catch(async (error: unknown) => {
+  };
+  await throughTemporary(path, make, (temporary) =>
+    putInPlace(temporary, path).catch(async (error: unknown) => {
       if (isHeldRename(error)) await markAsFinished(path).catch(() => {});
       throw error;
-    });
-  });
+    }),
+  );
 }
 
 /**
@@ -258,17 +256,19 @@ async function markAsFinished(path: string): Promise<void> {
 }
 
 /**
- * Has `work` write files at a temporary path beside `path`, and removes them if it fails before they
- * are whole.
+ * Has `make` write a file or a folder at a temporary path, and renames that to `path`. After a
+ * failure it is removed, unless it lacks only its rename. Throws `disk`.
  */
-async function throughTemporary(
+export async function throughTemporary(
   path: string,
-  work: (temporary: string) => Promise<void>,
+  make: (temporary: string) => Promise<void> | void,
+  rename: (from: string, to: string) => Promise<void> | void = renamePatiently,
+  temporary = temporaryOf(path),
 ): Promise<void> {
-  const temporary = temporaryOf(path);
   await onDisk(path, async () => {
     try {
-      await work(temporary);
+      await make(temporary);
+      await rename(temporary, path);
     } catch (error) {
       // The first error is reported. What is left over is removed at the next start.
       if (!isHeldRename(error)) await removeAll(temporary).catch(() => {});
