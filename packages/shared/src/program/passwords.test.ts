@@ -15,7 +15,7 @@ test('the login of a URL is hidden, however it is written', () => {
 });
 
 test('a password may look like a port and a path, or have a quote or a space', () => {
-  for (const login of ['a:123/x', 'a:1#x', 'a:b"c', 'a:12"c'])
+  for (const login of ['a:123/x', 'a:1#x', 'a:b"c', 'a:12"c', 'a:*/c'])
     assert.equal(withoutPasswords(`at https://${login}@host/x.`), 'at https://***@host/x.', login);
   assert.equal(withoutPassword('https://a:b c",d@host/x'), 'https://***@host/x');
   assert.equal(withoutPassword('my photos/a:b@c'), 'my photos/a:b@c');
@@ -23,6 +23,19 @@ test('a password may look like a port and a path, or have a quote or a space', (
     assert.equal(parseUrl(`https://${login}@host`), undefined, login);
   for (const address of ['https://a:b c@host', 'https://host:1/@a', 'https://host:1/a/feed@b'])
     assert.equal(parseUrl(address)?.hostname, 'host', address);
+});
+
+test('a password with spaces is hidden in a sentence, and in JSON', () => {
+  const starts = ['', 'b', '12', '12/b', 'b@c', '12@c', 'b/c#?', "b'", 'bü'];
+  const passwords = starts.flatMap((start) =>
+    [' c', '\tc', ' c d', ' c/d', ' @c', ' ü#?', ' '].map((end) => start + end),
+  );
+  for (const password of [...passwords, 'b", c', 'b c:d']) {
+    const text = (login: string): string => `Not 'https://${login}@host', nor http://b:1/ or c.`;
+    assert.equal(withoutPasswords(text(`a:${password}`)), text('***'), password);
+    const json = (login: string): string => JSON.stringify([`https://${login}@host`, 'a@b']);
+    assert.equal(withoutPasswords(json(`a:${password}`)), json('***'), password);
+  }
 });
 
 test('an error keeps its cause, unless that shows a password', () => {
@@ -44,6 +57,10 @@ test('other text with an @ stays as it is', () => {
     'a:b@c',
     'http://127.0.0.1:80/a@b',
     'See https://example.org: write to ada@example.org',
+    'http://mirror:8443 does not have hf:a/b@main',
+    'worker --connect tcp://trainer:5555 --name ada@home',
+    "--bind takes tcp://HOST:PORT or tcp://*:*, not 'ada@home'",
+    'tcp://host:abc is no address\n    at node_modules/@lockstep/a.js',
     '{"bind":"tcp://*:*","initFrom":"hf:a/b@main"}',
   ])
     assert.equal(withoutPasswords(text), text);

@@ -1,21 +1,30 @@
 /** Keeps the passwords of URLs out of errors, logs and stacks. */
 
-/** A character of a URL in a text. A quote ends the URL only where it ends a string of JSON. */
-const inUrl = String.raw`(?:[^\s"]|"(?![,:}\]]))`;
-/** USER:PASSWORD, unless it is HOST:PORT. People leave slashes in a password unescaped. */
+/**
+ * A character of a password in a text, which may be a space. The line's end or the next URL ends it,
+ * and a quote only where it ends a string of JSON.
+ */
+const inPassword = String.raw`(?:(?!\s\S{0,64}://)[^\n"]|"(?<=\\")|"(?![,:}\]](?! )))`;
+/** USER:PASSWORD, unless it is HOST:PORT or `*:*`. People leave slashes in a password unescaped. */
 const userAndPassword = new RegExp(
-  String.raw`(?<=\w://)[^\s/:"[]{0,256}:(?:(?!\d+\b)${inUrl}{0,8192}|(?:(?!/)${inUrl}){0,8192})@`,
+  String.raw`(?<=\w://)[^\s/:"[]{0,256}:(?:(?!\d+\b|PORT\b|\s)(?<!/\*:)${inPassword}{0,8192}|(?:(?![\s/])${inPassword}){0,8192})@`,
   'g',
 );
 /** A password such as `123/x` looks like a port and a path. Real paths have an @ further down. */
 const passwordLikePort =
   /(?<=\w:\/\/)(?!localhost:|[\d.]+:)[^\s/:"[]{1,256}:\d+[/?#][^\s/"]{1,8192}@/g;
+/**
+ * A password such as `123 x`, or one that begins with a space, looks like a host and further words.
+ * Those have a colon before their @, as in `hf:a/b@main`, or follow an address of ZeroMQ.
+ */
+const passwordLikeWords =
+  /(?<=\w(?<!tcp):\/\/)(?!localhost:|[\d.]+:)(?:[^\s/:"[]{1,256}:\d[^\s:"]{0,256}|[^\s/:"[.]{1,256}:)[ \t][^\n:"]{0,256}@/g;
 /** Some servers take a token in place of the user. */
 const userAlone = /(?<=https?:\/\/)[^\s/?#"]{1,8192}@/gi;
 
 /** Replaces the user and the password of every URL in a text with `***`. */
 export const withoutPasswords = (text: string): string =>
-  [userAndPassword, passwordLikePort, userAlone].reduce(
+  [passwordLikeWords, userAndPassword, passwordLikePort, userAlone].reduce(
     (rest, login) => rest.replaceAll(login, '***@'),
     text,
   );
