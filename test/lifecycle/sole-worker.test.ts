@@ -1,9 +1,10 @@
 /** The default placement of a small model: one worker with all cores, whose rounds travel together. */
 import assert from 'node:assert/strict';
+import { spawnSync } from 'node:child_process';
 import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { describe, test, type TestContext } from 'node:test';
-import { usableCores } from '@lockstep/shared';
+import { memoryBytes, usableCores } from '@lockstep/shared';
 import {
   endless,
   eventually,
@@ -24,13 +25,18 @@ const data = `export default {
   }) } },
 };`;
 
-/** The flags for a tiny autoencoder on a data module. `before` begins its loss function. */
-async function tinyModel(t: TestContext, before = ''): Promise<string[]> {
+/**
+ * The flags for an autoencoder on a data module, which is tiny without `hidden` units. `before`
+ * begins its loss function.
+ */
+async function tinyModel(t: TestContext, before = '', hidden = 0): Promise<string[]> {
   const folder = await temporaryDirectory(t);
+  const widths = hidden === 0 ? [7] : [hidden, hidden, 7];
   const recipe = `export default {
     name: 'tiny', batchSize: 9, epochs: 1, inputs: {},
     data: { x: { shape: [7], range: [0, 1] } },
-    networks: { model: (tf) => tf.sequential({ layers: [tf.layers.dense({ name: 'only', inputShape: [7], units: 7 })] }) },
+    networks: { model: (tf) => tf.sequential({ layers: ${JSON.stringify(widths)}.map((units, at) =>
+      tf.layers.dense({ name: 'dense' + at, units, ...(at === 0 && { inputShape: [7] }) })) }) },
     phases: [{ name: 'fit', updates: 'model', isPerShard: true, inputs: ['x'], loss: ({ tf, networks, x }) => {
       ${before}
       return { loss: tf.mean(tf.squaredDifference(networks.model(x), x)) };
@@ -82,5 +88,44 @@ describe('--spawn with a small model', { skip }, () => {
     const hasTwo = async () => (await eventsNamed(run, 'worker-joined')).length >= 2;
     await eventually(run, 'a second worker', hasTwo);
     assert.match(run.output(), /An uncompiled model uses one core in each worker/);
+  });
+});
+
+/** Room for two workers by the guess for an unknown model, and for one with 84 MB of weights. */
+const limitBytes = 2.5e9;
+const largeHidden = 4600;
+
+/** The words before a command that show it a control group with this limit, which nothing enforces. */
+async function inContainer(t: TestContext): Promise<string[]> {
+  const folder = await temporaryDirectory(t);
+  await writeFile(join(folder, 'memory.max'), `${limitBytes}\n`);
+  await writeFile(join(folder, 'own'), '0::/\n');
+  const mounts = 'mount --bind "$0" /sys/fs/cgroup && mount --bind "$0/own" /proc/$$/cgroup';
+  return ['unshare', '--mount', 'sh', '-c', `${mounts} && exec "$@"`, folder];
+}
+
+const needsContainer =
+  skip ||
+  (memoryBytes() <= limitBytes && 'needs 3 GB of memory') ||
+  (spawnSync('unshare', ['--mount', 'true']).status !== 0 && 'needs the right to make namespaces');
+
+describe('--spawn under a memory limit', { skip: needsContainer }, () => {
+  test("plans as many workers as the weights of a user's model leave room for", async (t) => {
+    const countFor = async (hidden: number): Promise<number> => {
+      const args = [...(await tinyModel(t, '', hidden)), '--topology', 'star', '--dry-run'];
+      const run = await startRun(t, { args, enter: await inContainer(t) });
+      await run.exited;
+      return Number(/^--workers +(\d+)/m.exec(run.output())?.[1]);
+    };
+    assert.deepEqual([await countFor(0), await countFor(largeHidden)], [2, 1]);
+  });
+
+  test('starts no further workers for an uncompiled model that is too large', async (t) => {
+    mayRunUncompiled(t);
+    const args = [...(await tinyModel(t, 'x.dataSync();', largeHidden)), '--steps', '1'];
+    const run = await startRun(t, { args, enter: await inContainer(t) });
+    await run.completed();
+    assert.match(run.output(), /runs uncompiled/);
+    assert.doesNotMatch(run.output(), /so the run takes/);
   });
 });

@@ -27,6 +27,7 @@ import { openSecret } from '../storage/run/privacy-secret.ts';
 import type { Cleanups } from '../machine/cleanups.ts';
 import { expectDevices, type ExpectedDevices } from './placement/expected-devices.ts';
 import { type Confirm, createNativeOffer } from '../machine/local-workers/offer-native.ts';
+import { weighModel } from '../machine/local-workers/inspect-model.ts';
 import { type Placement, placeWorkers } from './placement/place-workers.ts';
 
 /** What planning needs of the program around it. */
@@ -164,11 +165,14 @@ export async function placeTraining(
   cleanups: Cleanups,
 ): Promise<Placement> {
   const initial = [...(initialWeights?.networks.values() ?? [])].flat();
+  const weights =
+    checkpoint?.networks.map((each) => each.weights) ?? initial.map(({ values }) => values);
+  const isSized = weights.length > 0 || (plan.workerBytes ?? plan.shardLength) !== undefined;
   const workload = {
     recipeFile: plan.recipeFile,
     run: plan.run,
-    weights:
-      checkpoint?.networks.map(({ weights }) => weights) ?? initial.map(({ values }) => values),
+    weights,
+    weigh: isSized ? undefined : () => weighModel(plan.run, plan.recipeFile),
     workerBytes: plan.workerBytes,
     shardLength: plan.shardLength,
     hasLargeBase: plan.hasLargeBase,

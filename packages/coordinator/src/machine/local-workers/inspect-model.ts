@@ -6,6 +6,7 @@ import {
   type InspectionAnswers,
   killFirst,
   LockstepError,
+  type RunSettings,
 } from '@lockstep/shared';
 import { workerFile } from './worker-package.ts';
 
@@ -44,4 +45,13 @@ export function inspectModel<Kind extends Inspection['ask']>(
       ),
     );
   }).finally(() => child.kill('SIGKILL'));
+}
+
+/** The bytes of a model's weights; 0 if it cannot be built, which its first worker will explain. */
+export async function weighModel(
+  run: RunSettings,
+  recipeFile: string | undefined,
+): Promise<number> {
+  const summary = await inspectModel({ ask: 'summary', run, recipeFile }).catch(() => undefined);
+  return Object.values(summary?.manifests ?? {}).reduce((sum, { length }) => sum + 4 * length, 0);
 }

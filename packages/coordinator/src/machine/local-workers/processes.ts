@@ -23,8 +23,7 @@ import { type End, startWorkerProcess, type WorkerProcess } from './worker-proce
 export interface SpawnOptions {
   readonly workers: readonly LocalWorker[];
   /** Further workers, which start once one of the others says that its model uses one thread. */
-  readonly reserve?: readonly LocalWorker[] | undefined;
-  readonly onReserveStarted?: () => void;
+  readonly takeReserve?: (() => readonly LocalWorker[]) | undefined;
   /**
    * Words to put before a worker's command, so that the kernel kills the worker when the
    * coordinator ends; may be empty.
@@ -86,7 +85,7 @@ export function startLocalWorkers(options: SpawnOptions, startProcess = startWor
   const { workers, clock, logLine, logDirectory } = options;
   const host = hostname();
   let left = 0;
-  let { reserve = [] } = options;
+  let { takeReserve } = options;
   const start = (worker: LocalWorker): ReturnType<typeof supervise> => {
     left += 1;
     const { name } = worker;
@@ -130,17 +129,17 @@ export function startLocalWorkers(options: SpawnOptions, startProcess = startWor
         [...participants].filter((each) => each.host === host).map((each) => [each.pid, each]),
       );
       for (const worker of supervised) worker.watch(here);
-      if (reserve.length === 0 || ![...here.values()].some((each) => each.usesOneThread)) return;
-      supervised.push(...reserve.map(start));
-      reserve = [];
-      options.onReserveStarted?.();
+      if (takeReserve === undefined || ![...here.values()].some((each) => each.usesOneThread))
+        return;
+      supervised.push(...takeReserve().map(start));
+      takeReserve = undefined;
     },
     /**
      * Starts no more workers, and resolves when every one has ended. Those that still run after
      * `graceMs` are killed.
      */
     async stop(graceMs: number): Promise<void> {
-      reserve = [];
+      takeReserve = undefined;
       const running = supervised.flatMap((worker) => worker.stop() ?? []);
       // Most have been told that the run is over, and end by that. Others were told to wait for the
       // next coordinator.

@@ -10,7 +10,13 @@ import {
 import type { Options } from '../../options/option-table.ts';
 import type { Runtime } from '../../training/runtime.ts';
 import type { RunKeys } from '../keys/run-keys.ts';
-import { type Devices, planLocalWorkers, reachableLocally } from './plan-local-workers.ts';
+import {
+  type Devices,
+  type LocalWorker,
+  planLocalWorkers,
+  reachableLocally,
+  workersOnCpu,
+} from './plan-local-workers.ts';
 import { type LocalWorkers, type SpawnOptions, startLocalWorkers } from './processes.ts';
 import { threadsOfWorker } from './worker-process.ts';
 
@@ -53,14 +59,19 @@ export async function spawnWorkers(
       msg`Each worker needs at least ${threadsOfWorker.least} threads: raise ${limit}, end other programs, or lower ${option('workers')}.`,
     );
   const { ifUncompiled } = devices;
-  const several = ifUncompiled && planLocalWorkers(flags, { ...devices, ...ifUncompiled });
+  const takeReserve = (): LocalWorker[] => {
+    // The plan could only guess the weights, which the first worker has counted by now.
+    const size = { weightBytes: 4 * runtime.state.parameterCount, shardLength: 0 };
+    const count = workersOnCpu(options, { ...size, shards: ifUncompiled!.workers });
+    if (count > 1)
+      log.info(
+        `An uncompiled model uses one core in each worker, so the run takes ${count} workers.`,
+      );
+    return planLocalWorkers(flags, { ...devices, ...ifUncompiled }).slice(1, count);
+  };
   return startLocalWorkers({
     workers,
-    reserve: several?.slice(workers.length),
-    onReserveStarted: () =>
-      log.info(
-        `An uncompiled model uses one core in each worker, so the run takes ${several!.length} workers.`,
-      ),
+    takeReserve: ifUncompiled && takeReserve,
     launcher: await findLauncher(),
     logDirectory,
     logLine: log.warn,

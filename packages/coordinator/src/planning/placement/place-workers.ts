@@ -1,11 +1,14 @@
 /** Decides how many workers a session has, and with which backend and where the local ones run. */
+import { totalmem } from 'node:os';
 import {
   commandFor,
   gpuNumber,
   shellWord,
   type Gpu,
   type Logger,
+  memoryBytes,
   type RunSettings,
+  silentLogger,
   system,
   usableCores,
   traitsOf,
@@ -48,6 +51,8 @@ interface Workload extends Pick<Placement, 'recipeFile'> {
   readonly run: RunSettings;
   /** The weights that are known before a worker has built the networks. */
   readonly weights: readonly { readonly byteLength: number }[];
+  /** Counts the bytes of a model whose size nothing else tells, which takes a process. */
+  readonly weigh?: (() => Promise<number>) | undefined;
   /** The memory that a worker needs, if the recipe estimates it. */
   readonly workerBytes?: number | undefined;
   readonly shardLength?: RunPlan['shardLength'];
@@ -65,7 +70,7 @@ interface Workload extends Pick<Placement, 'recipeFile'> {
 /** Throws for options that cannot work. Other runs pass over the GPUs until the clean-up. */
 export async function placeWorkers(
   asked: Options,
-  { recipeFile, run, weights, hasLargeBase, backends, device, gpus, ...known }: Workload,
+  { recipeFile, run, weights, hasLargeBase, backends, device, gpus, weigh, ...known }: Workload,
   log: Logger,
   cleanups: Pick<Cleanups, 'defer'>,
 ): Promise<Placement> {
@@ -79,7 +84,6 @@ export async function placeWorkers(
     return { options, devices, order, recipeFile };
   }
   const weightBytes = weights.reduce((sum, { byteLength }) => sum + byteLength, 0);
-  const size = { ...known, weightBytes };
   const found = gpus ?? (await gpusForWorkers(options, process.env, log));
   const claim = await takeGpus(options, found, device, log);
   cleanups.defer(claim.release);
@@ -88,18 +92,15 @@ export async function placeWorkers(
     order,
     claim.gpus.length === 0 ? log.warn : undefined,
   );
-  const devices = await findDevices(
-    options,
-    process.env,
-    log,
-    {
-      ...size,
-      run,
-      cpuBackend,
-      isAloneAllowed: known.prefersReplica === true && mayTrainAlone(options),
-    },
-    claim.gpus,
-  );
+  const isAloneAllowed = known.prefersReplica === true && mayTrainAlone(options);
+  const workload = { ...known, weightBytes, run, cpuBackend, isAloneAllowed };
+  let devices = await findDevices(options, process.env, log, workload, claim.gpus);
+  // Under a limit, the number of workers cannot be guessed: too many may end the whole container.
+  const isGuess = options.workers === undefined && devices.gpus.length === 0 && devices.workers > 1;
+  if (weigh !== undefined && isGuess && memoryBytes() < totalmem()) {
+    workload.weightBytes = await weigh();
+    devices = await findDevices(options, process.env, silentLogger, workload, []);
+  }
   checkWorkers(options, devices.workers);
   planLocalWorkers({ ...options, endpoint: options.bind, recipeFile }, devices);
   const isChosen = (options.workers ?? options.workerThreads) !== undefined;
@@ -108,7 +109,7 @@ export async function placeWorkers(
   const cores = {
     count: usableCores(),
     threadsPerWorker: devices.threads,
-    mostWorkers: workersOnCpu(options, { ...size, shards: Infinity }),
+    mostWorkers: workersOnCpu(options, { ...workload, shards: Infinity }),
     needsNative:
       system.hasNativeBackends &&
       options.backend === 'auto' &&

@@ -24,10 +24,10 @@ import { type Choice, isIdle, readyWorkers, type State, type Worker } from './st
 const longRoundMs = 1000;
 
 /**
- * The memory that a loan to a CPU adds to that of a star's first step: eight times the weights. For
- * a GPT with Adam, seven times were measured.
+ * The memory that a loan to a CPU adds to that of a star's first step, as a multiple of the weights.
+ * For a GPT with Adam, seven times were measured.
  */
-const replicaBytesPerParameter = 8 * 4;
+const copiesInReplica = 8;
 
 /**
  * Selects the members for a loan: idle workers and current members, at most one for each shard.
@@ -90,12 +90,17 @@ export function mayLend(state: State): boolean {
 }
 
 /**
- * Whether a replica fits beside what the star has taken. It cannot just be tried: Kubernetes and
- * systemd end the coordinator together with a worker that runs out of memory.
+ * Whether the replicas on this host fit beside what the star has taken. It cannot just be tried:
+ * Kubernetes and systemd end the coordinator together with a worker that runs out of memory.
  */
-function hasMemoryForReplica({ plan, parameterCount, freeBytes }: State): boolean {
-  const mayBeElsewhere = plan.lending?.isOpen === true && plan.hasLocalWorkers !== true;
-  return mayBeElsewhere || replicaBytesPerParameter * parameterCount <= freeBytes;
+function hasMemoryForReplicas(state: State, members: number): boolean {
+  const { plan, parameterCount, freeBytes } = state;
+  const mayBeElsewhere = plan.lending?.isOpen === true || members > 1;
+  if (mayBeElsewhere && plan.hasLocalWorkers !== true) return true;
+  const here = Math.min(members, plan.workersWanted);
+  const copies = copiesInReplica * here;
+  // A star holds a gradient of each worker on another host, so with many of those it is no smaller.
+  return 4 * copies * parameterCount <= freeBytes || copies <= members - here;
 }
 
 type Chosen = Pick<Choice, 'way'> & { readonly message: UserMessage };
@@ -128,8 +133,13 @@ function choose(state: State, { topology, prefersStar }: Lending): Chosen | unde
   if (workers.every(({ hasDeviceReplica }) => hasDeviceReplica))
     return replicas('weights and optimizer stay on the GPU');
   const spansHosts = new Set(workers.map(({ host }) => host)).size > 1;
+  const tooLarge = hasMemoryForReplicas(state, workers.length)
+    ? undefined
+    : star('memory is short, and a replica would hold the model and its optimizer again');
   if (spansHosts && workers.every(({ contact }) => contact !== undefined))
-    return replicas("between hosts, gradients need not pass through the coordinator's link");
+    return (
+      tooLarge ?? replicas("between hosts, gradients need not pass through the coordinator's link")
+    );
   if (workers.some(({ backend }) => deviceKindOf(backend) === 'gpu'))
     return star('these GPUs cannot update this model');
   if (workers.length > 1)
@@ -137,8 +147,7 @@ function choose(state: State, { topology, prefersStar }: Lending): Chosen | unde
   if (state.hasLackedMemory)
     return star('memory has run out, and a replica would hold the model and its optimizer again');
   if (state.computeMs === undefined) return undefined;
-  if (!hasMemoryForReplica(state))
-    return star('memory is short, and a replica would hold the model and its optimizer again');
+  if (tooLarge !== undefined) return tooLarge;
   // Hysteresis: the limit doubles while replicas train, so that times near it do not flip the
   // topology back and forth.
   const isLong = state.computeMs > longRoundMs * (state.choice?.way === 'replicas' ? 2 : 1);

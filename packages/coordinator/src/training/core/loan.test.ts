@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import type { Do, Effect, Event } from './events.ts';
+import { mayLend } from './lending.ts';
 import type { Plan } from './plan.ts';
 import type { State } from './state.ts';
 import { nextDeadlineMs, step } from './step.ts';
@@ -482,6 +483,34 @@ test('a sole worker on a CPU stays in a star if its first step leaves no memory 
   assert.match(choiceWith(2e9), /^replicas/);
   // This worker may have the memory of another host.
   assert.match(choiceWith(2e8, true), /^replicas/);
+});
+
+test('spawned workers stay in a star when other hosts join, if their replicas would not fit', () => {
+  const choiceWith = (freeBytes: number, others: number): string => {
+    const state = create({
+      workersWanted: 2,
+      totalSteps: 9,
+      checkpointEverySteps: 0,
+      run: { ...plan.run, shardCount: 32 },
+      lending: { ...lending, topology: 'auto', isOpen: true },
+      hasLocalWorkers: true,
+    });
+    const peers = ['a', 'b', ...Array.from({ length: others }, (_, index) => `c${index}`)];
+    state.freeBytes = freeBytes;
+    for (const peer of peers) {
+      const host = hostOf(peer);
+      emit(state, { ...hello(peer), host, isLocal: host === 'h' } as Event);
+      const contact = { address: `tcp://${peer}:1` };
+      emit(state, ready(state, peer, { parameterCount: 25e6, contact }));
+    }
+    for (const peer of peers)
+      emit(state, { type: 'probed', from: peer, ...fence(state, peer), reached: peers });
+    mayLend(state);
+    return `${state.choice?.way}: ${state.choice?.reason}`;
+  };
+  assert.match(choiceWith(1e9, 1), /^star: .*memory is short/, 'room for one replica of two');
+  assert.match(choiceWith(2e9, 1), /^replicas: .*between hosts/);
+  assert.match(choiceWith(1e9, 20), /^replicas/, 'their gradients would take more');
 });
 
 test('the default topology uses replicas on GPUs, across hosts and for one fast worker', () => {
