@@ -90,6 +90,27 @@ describe('fit of a healthy model', () => {
     const warming: FitArgs = { ...args, callbacks: { onEpochBegin } };
     assert.deepEqual(await warningsOf(t, () => fit(model, x, y, warming)), []);
   });
+
+  test('is silent in a long first epoch of such a warm-up', async (t) => {
+    const model = classifier();
+    const onEpochBegin = (epoch: number): void =>
+      void Reflect.set(model.optimizer, 'learningRate', 1e-9 + 0.01 * epoch);
+    const warming: FitArgs = { ...args, batchSize: 2, epochs: 2, callbacks: { onEpochBegin } };
+    assert.deepEqual(await warningsOf(t, () => fit(model, x, y, warming)), []);
+  });
+
+  test('is silent if it only guesses for the first half of a short call', async (t) => {
+    const noise = tf.oneHot(ids([480], 4, 2).toInt(), 4);
+    const dataset = tf.data.generator(function* () {
+      for (let step = 0; step < 600; step += 1) {
+        const start = 16 * (step % 30);
+        yield { xs: x.slice(start, 16), ys: (step < 400 ? noise : y).slice(start, 16) };
+      }
+    });
+    const slow = { epochs: 6, batchesPerEpoch: 100, verbose: 0, lockstep } as const;
+    const found = await warningsOf(t, () => fitDataset(classifier({ rate: 5e-4 }), dataset, slow));
+    assert.deepEqual(found, []);
+  });
 });
 
 describe('an error of fit about an operation', () => {

@@ -52,6 +52,7 @@ export function createCallbacks(
   }
   const usingWeights = new Set<number>();
   return {
+    count: all.length,
     needsBatches: all.some((callback) => needsBatches(tf, callback)),
     /** The positions of the callbacks that have used the weights. */
     usingWeights,

@@ -105,7 +105,9 @@ class EpochLoop {
       const hasNewSamples =
         epoch === initialEpoch || (data.rows === undefined && data.batchCount !== undefined);
       const hash = journal && hasNewSamples ? new SampleHash() : undefined;
-      const record = recorded === undefined ? await this.train(hash) : await this.replay(recorded);
+      const mayWarmUp = epoch === initialEpoch && callbacks.count > 0;
+      const record =
+        recorded === undefined ? await this.train(hash, mayWarmUp) : await this.replay(recorded);
       const logs = {
         ...this.named(meansOf(record.validation), 'val_'),
         ...this.named(meansOf(record.batches)),
@@ -169,7 +171,7 @@ class EpochLoop {
   }
 
   /** `hash`: gets the samples of the epoch. */
-  private async train(hash: SampleHash | undefined): Promise<EpochRecord> {
+  private async train(hash: SampleHash | undefined, mayWarmUp: boolean): Promise<EpochRecord> {
     const { call, trainer } = this.context;
     const { callbacks, data, bar, learning } = this;
     const batches: WeightedResults[] = [];
@@ -187,7 +189,7 @@ class EpochLoop {
           learning.addStep(results[0]!, updateNorm);
           bar.advance(this.named(results));
         },
-        afterRequest: (rows, replay) => learning.judge(rows, replay),
+        afterRequest: (rows, replay) => learning.judge(rows, replay, mayWarmUp),
       });
       for (const [index, results] of all.entries()) {
         batches.push([results, group[index]!.ids.length]);

@@ -62,7 +62,8 @@ export class LearningWatch {
     const { model } = context.call;
     if (totalSteps < fewestSteps) return;
     this.expected ??= {
-      totalSteps,
+      // Half of a short call is too early to tell a slow start from a model that only guesses.
+      totalSteps: Infinity,
       warmupSteps: 0,
       classes: countClasses(model, rows),
       isPretrained: context.trainer.steps > 0 || !unwatched(() => isUntrained(model)),
@@ -83,13 +84,16 @@ export class LearningWatch {
       this.evidence = { ...this.evidence, updateNorm };
   }
 
-  /** Replays `rows` if the losses are suspect for the first time, and warns once. */
-  async judge(rows: Rows, replay: () => Promise<Replay>): Promise<void> {
+  /**
+   * Replays `rows` if the losses are suspect for the first time, and warns once. `mayWarmUp`: whether
+   * callbacks have yet to show if they raise the learning rate between epochs.
+   */
+  async judge(rows: Rows, replay: () => Promise<Replay>, mayWarmUp: boolean): Promise<void> {
     const { expected, evidence, step } = this;
     if (expected === undefined || this.hasWarned) return;
     if (evidence.replay === undefined && needsReplay(this.losses, expected))
       this.evidence = { ...evidence, replay: await replay(), samples: rows.ids.length };
-    if (step < this.totalSteps)
+    if (step < this.totalSteps && !mayWarmUp)
       this.hasWarned = this.warn(`The model is not learning by step ${step}`, expected);
   }
 
