@@ -1,33 +1,42 @@
 /** Keeps the passwords of URLs out of errors, logs and stacks. */
 
-/**
- * A character of a password in a text, which may be a space. The line's end or the next URL ends it,
- * and a quote only where it ends a string of JSON.
- */
-const inPassword = String.raw`(?:(?!\s\S{0,64}://)[^\n"]|"(?<=\\")|"(?![,:}\]](?! )))`;
-/** USER:PASSWORD, unless it is HOST:PORT or `*:*`. People leave slashes in a password unescaped. */
+/** A character of a URL in a text. A quote ends the URL only where it ends a string of JSON. */
+const inUrl = String.raw`(?:[^\s"]|"(?![,:}\]]))`;
+/** USER:PASSWORD, unless it is HOST:PORT. People leave slashes in a password unescaped. */
 const userAndPassword = new RegExp(
-  String.raw`(?<=\w://)[^\s/:"[]{0,256}:(?:(?!\d+\b|PORT\b|\s)(?<!/\*:)${inPassword}{0,8192}|(?:(?![\s/])${inPassword}){0,8192})@`,
+  String.raw`(?<=\w://)[^\s/:"[]{0,256}:(?:(?!\d+\b)${inUrl}{0,8192}|(?:(?!/)${inUrl}){0,8192})@`,
   'g',
 );
 /** A password such as `123/x` looks like a port and a path. Real paths have an @ further down. */
 const passwordLikePort =
   /(?<=\w:\/\/)(?!localhost:|[\d.]+:)[^\s/:"[]{1,256}:\d+[/?#][^\s/"]{1,8192}@/g;
-/**
- * A password such as `123 x`, or one that begins with a space, looks like a host and further words.
- * Those have a colon before their @, as in `hf:a/b@main`, or follow an address of ZeroMQ.
- */
-const passwordLikeWords =
-  /(?<=\w(?<!tcp):\/\/)(?!localhost:|[\d.]+:)(?:[^\s/:"[]{1,256}:\d[^\s:"]{0,256}|[^\s/:"[.]{1,256}:)[ \t][^\n:"]{0,256}@/g;
 /** Some servers take a token in place of the user. */
 const userAlone = /(?<=https?:\/\/)[^\s/?#"]{1,8192}@/gi;
 
+/** An address, perhaps after its flag, up to the end of its login. */
+const addressWithLogin = /^(?:--[\w-]+=|\s*)[\w+.-]+:\/\/([^/:]*:.*@)/s;
+
+/**
+ * In a sentence, a password with a space cannot be told from a host and further words. So those that
+ * this process was given are found by their text, also as JSON has it.
+ */
+function listSpacedLogins(): string[] {
+  // Browsers load this file too.
+  const { argv = [], env = {} }: Partial<NodeJS.Process> = globalThis.process ?? {};
+  return [...argv, ...Object.values(env)]
+    .map((value) => addressWithLogin.exec(value ?? '')?.[1] ?? '')
+    .filter((login) => /\s/.test(login))
+    .flatMap((login) => [login, JSON.stringify(login).slice(1, -1)]);
+}
+
 /** Replaces the user and the password of every URL in a text with `***`. */
-export const withoutPasswords = (text: string): string =>
-  [passwordLikeWords, userAndPassword, passwordLikePort, userAlone].reduce(
+export function withoutPasswords(text: string): string {
+  if (!text.includes('@')) return text;
+  return [...listSpacedLogins(), userAndPassword, passwordLikePort, userAlone].reduce<string>(
     (rest, login) => rest.replaceAll(login, '***@'),
     text,
   );
+}
 
 /** The same for a value that is one address, so that spaces are part of its password. */
 export function withoutPassword(address: string): string {
