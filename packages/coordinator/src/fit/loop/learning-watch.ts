@@ -62,8 +62,7 @@ export class LearningWatch {
     const { model } = context.call;
     if (totalSteps < fewestSteps) return;
     this.expected ??= {
-      // Half of a short call is too early to tell a slow start from a model that only guesses.
-      totalSteps: Infinity,
+      totalSteps,
       warmupSteps: 0,
       classes: countClasses(model, rows),
       isPretrained: context.trainer.steps > 0 || !unwatched(() => isUntrained(model)),

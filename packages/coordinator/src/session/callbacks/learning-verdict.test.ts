@@ -80,10 +80,18 @@ describe('the verdict on whether a run learns', () => {
     assert.match(findVerdict(jumped, classifier, dead)!, /far too large.* from 2.35 to 5000/);
   });
 
-  test('gives a classifier without a visible fault half of its run', () => {
-    assert.equal(findVerdict(stateAfter(400, atChance), classifier, healthy), undefined);
-    for (const evidence of [healthy, {}])
-      assert.match(findVerdict(stateAfter(500, atChance), classifier, evidence)!, /each label/);
+  test('gives a classifier without a visible fault its whole run, up to 2,000 steps', () => {
+    for (const [totalSteps, firstStep] of [
+      [937, 900],
+      [1000, 1000],
+      [Infinity, 2000],
+    ] as const) {
+      const verdictAt = (step: number, evidence: Evidence): string | undefined =>
+        findVerdict(stateAfter(step, atChance), { ...classifier, totalSteps }, evidence);
+      assert.equal(verdictAt(firstStep - 1, healthy), undefined);
+      for (const evidence of [healthy, {}])
+        assert.match(verdictAt(firstStep, evidence)!, /each label/);
+    }
   });
 
   test('takes a noisy regression with a column of two classes for no guessing classifier', () => {

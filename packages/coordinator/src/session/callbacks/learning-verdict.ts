@@ -12,8 +12,8 @@ import { blockSteps, discriminatorWin, type LossState } from '../../storage/run/
 /** A loss is judged from this step on, counted from the end of the warm-up. */
 export const fewestSteps = 200;
 /**
- * Some tasks begin with a plateau. Without a known cause, a model that still guesses is reported
- * after half of the run, within these bounds.
+ * Some tasks begin with a plateau, and a low learning rate leaves it slowly. Without a known cause, a
+ * model that still guesses is reported at the end of the run, within these bounds.
  */
 const guessingSteps = { fewest: 300, most: 2000 };
 /**
@@ -198,7 +198,8 @@ function describeStall(
   const model = examine(evidence);
   const { deadLayer, withoutGradient, isCutOff, updateShare } = model;
   const hasTinyUpdates = updateShare !== undefined && updateShare < leastUpdateShare;
-  const lateStep = Math.min(guessingSteps.most, Math.max(guessingSteps.fewest, totalSteps / 2));
+  const lastJudged = blockSteps * Math.floor(totalSteps / blockSteps);
+  const lateStep = Math.min(guessingSteps.most, Math.max(guessingSteps.fewest, lastJudged));
   const deadUnits = deadLayer?.zeroUnits === deadLayer?.units ? (deadLayer?.units ?? 0) : 0;
   const deadOutputs = Math.min(deadUnits, deadSign.units) * (evidence.samples ?? 0);
   const isClear =
