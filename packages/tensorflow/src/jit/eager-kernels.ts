@@ -1,7 +1,7 @@
 /**
- * Speeds up TF.js's backend `cpu`, which is plain JavaScript, by compiling each large call of a
- * kernel on its own. Tensors stay where they are, so the program that owns this TF.js notices nothing
- * but other last bits.
+ * Compiles single calls of kernels in eager code: to speed up TF.js's backend `cpu`, which is plain
+ * JavaScript, or to get the results of compiled code. Tensors stay where they are, so the program that
+ * owns this TF.js notices nothing but other last bits.
  */
 import {
   compile,
@@ -31,6 +31,11 @@ const smallestCall = 2 ** 14;
 /** Kernels of `cpu` that usually copy nothing. */
 const sharingMemory: ReadonlySet<string> = new Set(['Reshape', 'ExpandDims', 'Identity', 'Cast']);
 
+/** The kernels whose results round to a limit, from an argument on that depends on their formula. */
+const saturating = /^(Sigmoid|Tanh|Softmax|Softplus|Exp|Expm1|Erf|Elu|Selu)$/;
+
+type IsWanted = (name: string, inputs: readonly TensorInfo[], results: readonly Typed[]) => boolean;
+
 interface CompiledCall {
   readonly executable: Executable;
   readonly results: readonly Typed[];
@@ -44,19 +49,31 @@ export const staysInJavaScript = (tf: Tf): boolean =>
 
 /** Runs synchronous code. On any backend but `cpu`, and where `jit` cannot run, nothing changes. */
 export function withCompiledKernels<Result>(tf: Tf, run: () => Result): Result {
-  if (tf.getBackend() !== 'cpu') return run();
+  const isWorthwhile: IsWanted = (_, inputs, results) =>
+    isLarge(inputs, results) && !staysInJavaScript(tf);
+  return tf.getBackend() === 'cpu' ? compilingCalls(tf, isWorthwhile, run) : run();
+}
+
+/**
+ * Runs synchronous code on `jit` so that it saturates where compiled code does. The compiled sigmoid is
+ * 1 from 16.7 on, and that of `wasm` only from 17.4. Training reaches that gap first, so `wasm` alone
+ * would not repeat the `log(1 - p)` that has ended a run.
+ */
+export const withCompiledSaturation = <Result>(tf: Tf, run: () => Result): Result =>
+  compilingCalls(tf, (name) => saturating.test(name), run);
+
+function compilingCalls<Result>(tf: Tf, isWanted: IsWanted, run: () => Result): Result {
   const translate = createKernelTranslator(tf);
   const compiled = new Map<string, CompiledCall | undefined>();
-  const { restore } = interceptKernels(tf, 'cpu', ({ kernelName, kernelFunc }, given) => {
+  const { restore } = interceptKernels(tf, tf.getBackend(), ({ kernelName, kernelFunc }, given) => {
     const inputs = listInputs(given).map(([, info]) => info);
     if (sharingMemory.has(kernelName) || !inputs.every(hasWords)) return kernelFunc(given);
     const scalars = inputs.map((info) => scalarOf(tf, info));
     const key = `${describeCall(kernelName, given)} ${scalars.join()}`;
     if (!compiled.has(key)) {
       const results = translateCall(translate, kernelName, given, scalars);
-      const isWorthwhile =
-        results !== undefined && isLarge(inputs, results) && !staysInJavaScript(tf);
-      compiled.set(key, isWorthwhile ? compileCall(results) : undefined);
+      const isCompiled = results !== undefined && isWanted(kernelName, inputs, results);
+      compiled.set(key, isCompiled ? compileCall(results) : undefined);
     }
     const call = compiled.get(key);
     const results = call && runCall(tf, call, inputs);

@@ -237,6 +237,9 @@ function createPhaseCache(
       phases.get(`${phase}/${count}`),
     /** The inputs that reach `oneHot`. Known once the phase has been computed, as it is for the fingerprint. */
     oneHotInputs: (phase: number): ReadonlySet<string> => oneHotInputs.get(recipe.phases[phase]!)!,
+    /** Whether a phase has run, and from a recording. */
+    isRecorded: (phase: number): boolean =>
+      [...phases].some(([key, each]) => key.startsWith(`${phase}/`) && each.isRecorded()),
     /** A sentence for each phase that has turned out to be far slower than it could be. */
     remarks: (): string[] => [
       ...new Set([...phases.values()].flatMap(({ remark }) => remark() ?? [])),

@@ -17,7 +17,11 @@ import {
   systemClock,
   updatedNetworks,
 } from '@lockstep/shared';
-import type { PhaseFunction } from '@lockstep/tensorflow';
+import {
+  type PhaseFunction,
+  type PhaseOutputs,
+  withCompiledSaturation,
+} from '@lockstep/tensorflow';
 import { nameOf } from '../../networks/layer-errors.ts';
 import type { Network } from '../../networks/networks.ts';
 import type { ComputeContext } from '../compute-context.ts';
@@ -84,7 +88,7 @@ export async function replayBatch(
 
 /** Computes a shard as training does, but on a backend whose compiler only records. */
 async function replayShard(
-  { backend, recipe, networks, run, held }: ComputeContext,
+  { backend, recipe, networks, run, held, runner: training }: ComputeContext,
   { phase, round, sizes, random, fieldsOf }: Round,
   shard: number,
   activity: Activity,
@@ -96,12 +100,14 @@ async function replayShard(
   for (const [name, network] of Object.entries(networks))
     for (const [index, tensor] of weights[name]!.entries())
       recording.addWeight(parametersOf(network)[index]?.name ?? name, tensor);
+  const isCompiled = backend.compilingChangesBits === true && training.isRecorded(phase);
   let results: Value[] = [];
   const compile =
     (eager: PhaseFunction): PhaseFunction =>
     (given) => {
       for (const [name, tensor] of Object.entries(given.inputs)) recording.addInput(name, tensor);
-      const found = recording.record(() => eager(given));
+      const record = (): PhaseOutputs => recording.record(() => eager(given));
+      const found = isCompiled ? withCompiledSaturation(backend.tf, record) : record();
       results = [found.loss, found.gradient, ...(found.rest ?? [])].map(recording.valueOf);
       return found;
     };
