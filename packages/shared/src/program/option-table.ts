@@ -81,7 +81,9 @@ const within = (minimum: number, maximum: number, isWhole: boolean) =>
       if (fits) return value;
       const kind = isWhole ? 'a whole number' : 'a number';
       const isQuoted = typeof value === 'string' && /^-?\d+(\.\d+)?(e-?\d+)?$/i.test(value);
-      const shown = isQuoted ? `the text "${value}": leave out the quotes` : `'${String(value)}'`;
+      const shown = isQuoted
+        ? `the text "${value}": leave out the quotes`
+        : `'${withoutPassword(String(value))}'`;
       throw new LockstepError(
         'usage',
         `${flag} takes ${kind} from ${minimum} to ${maximum}, not ${shown}.`,
@@ -133,7 +135,7 @@ const stepsOr = <Other>(
       if (other !== undefined) return other;
       throw new LockstepError(
         'usage',
-        `${flag} takes a number of steps up to ${maximumSteps}, or ${meaning}, not '${String(value)}'.`,
+        `${flag} takes a number of steps up to ${maximumSteps}, or ${meaning}, not '${withoutPassword(String(value))}'.`,
       );
     },
     { placeholder: `N|${placeholder}` },
@@ -154,7 +156,7 @@ export const choice = <T extends string>(choices: readonly T[]) =>
       if (found !== undefined) return found;
       throw new LockstepError(
         'usage',
-        `${flag} takes one of ${choices.join(', ')}, not '${String(value)}'.`,
+        `${flag} takes one of ${choices.join(', ')}, not '${withoutPassword(String(value))}'.`,
       );
     },
     { placeholder: choices.join('|') },
@@ -252,7 +254,7 @@ export const truth = Object.assign(
     if (typeof value === 'boolean') return value;
     throw new LockstepError(
       'usage',
-      `${flag} is on or off: give it without a value (in a config file: true or false), not '${String(value)}'.`,
+      `${flag} is on or off: give it without a value (in a config file: true or false), not '${withoutPassword(String(value))}'.`,
     );
   },
   { type: 'boolean' } as const,

@@ -36,7 +36,7 @@ test('a password with spaces that the process was given is hidden in sentences a
       process.env['LOCKSTEP_TEST_ADDRESS'] = `https://${login}@host/x`;
       for (const text of [sentence, json]) assert.equal(withoutPasswords(text(login)), text('***'));
     }
-  process.argv.push('--data=s3://d:e f@host');
+  process.argv.push('--set=bases=https://a.org/x,s3://d:e f@host');
   t.after(() => process.argv.pop());
   assert.equal(withoutPasswords("Not 's3://d:e f@host'."), "Not 's3://***@host'.");
 });

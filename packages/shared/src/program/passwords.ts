@@ -13,8 +13,8 @@ const passwordLikePort =
 /** Some servers take a token in place of the user. */
 const userAlone = /(?<=https?:\/\/)[^\s/?#"]{1,8192}@/gi;
 
-/** An address, perhaps after its flag, up to the end of its login. */
-const addressWithLogin = /^(?:--[\w-]+=|\s*)[\w+.-]+:\/\/([^/:]*:.*@)/s;
+/** The login of each address in an argument or a variable, with its spaces. */
+const loginInValue = /(?<=\w:\/\/)(?=([^/:]*:.*@))/gs;
 
 /**
  * In a sentence, a password with a space cannot be told from a host and further words. So those that
@@ -22,9 +22,9 @@ const addressWithLogin = /^(?:--[\w-]+=|\s*)[\w+.-]+:\/\/([^/:]*:.*@)/s;
  */
 function listSpacedLogins(): string[] {
   // Browsers load this file too.
-  const { argv = [], env = {} }: Partial<NodeJS.Process> = globalThis.process ?? {};
-  return [...argv, ...Object.values(env)]
-    .map((value) => addressWithLogin.exec(value ?? '')?.[1] ?? '')
+  if (typeof process === 'undefined') return [];
+  return [...process.argv, ...Object.values(process.env)]
+    .flatMap((value = '') => Array.from(value.matchAll(loginInValue), (found) => found[1]!))
     .filter((login) => /\s/.test(login))
     .flatMap((login) => [login, JSON.stringify(login).slice(1, -1)]);
 }
