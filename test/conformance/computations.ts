@@ -201,6 +201,11 @@ const depthwise: Computation[] = (['same', 'valid'] as const).flatMap((pad) =>
 );
 
 const others: Computation[] = [
+  {
+    name: 'signs of tiny numbers',
+    inputs: [[3, 5]],
+    compute: (tf, x) => tf.mul(tf.sign(tf.mul(x, 1e-9)), x),
+  },
   { name: 'softplus', inputs: [[13, 7]], compute: (tf, x) => tf.softplus(tf.mul(x, 5)) },
   {
     name: 'leakyRelu, negative slope',

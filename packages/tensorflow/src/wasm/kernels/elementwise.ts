@@ -1,4 +1,4 @@
-/** Element-wise kernels on wasm: GELU, biases, leaky ReLU, and arithmetic on bools. */
+/** Element-wise kernels on wasm: GELU, biases, leaky ReLU, signs, and arithmetic on bools. */
 import { elementCount, type Tensor, type Tf } from '@lockstep/shared';
 import type { LeakyReluAttrs } from '@tensorflow/tfjs';
 import { countingKernels, onNumbers } from '../../repairs/arithmetic-on-bools.ts';
@@ -60,6 +60,15 @@ export function repairElementwise(tf: Tf): void {
     gradFunc: (dy, [x], attributes) => ({
       x: () => tf.mul(dy as Tensor, tf.step(x!, (attributes as unknown as LeakyReluAttrs).alpha)),
     }),
+  });
+
+  // TF.js's kernel gives 0 for all below 1.2e-7, as the elements of a gradient often are.
+  replaceKernel(tf, 'Sign', (host, { x }: Inputs<'x'>) => {
+    if (x.dtype !== 'float32') return undefined;
+    const signs = host.view(x).map((value) => Math.sign(value) || 0);
+    const result = host.allocate(x.shape);
+    host.view(result).set(signs);
+    return result;
   });
 
   for (const [kernelName, resultType] of countingKernels)
