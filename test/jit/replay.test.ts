@@ -23,6 +23,11 @@ const vanishing: Record<string, [(x: Tensor) => Tensor, number, number]> = {
   exp: [(x) => tf.exp(x.neg()), 80, 110],
   softplus: [(x) => tf.softplus(x.neg()), 10, 110],
   '1 + elu': [(x) => tf.elu(x.neg()).add(1), 15, 19],
+  'exp, beside a constant that only compiled code would round to 0': [
+    (x) => tf.exp(x.neg()).mul(tf.sign(fromOne(tf.sigmoid(tf.scalar(17))))),
+    80,
+    110,
+  ],
   '1 - erf': [(x) => fromOne(tf.erf(x)), 3, 5],
 };
 

@@ -34,7 +34,11 @@ const sharingMemory: ReadonlySet<string> = new Set(['Reshape', 'ExpandDims', 'Id
 /** The kernels whose results round to a limit, from an argument on that depends on their formula. */
 const saturating = /^(Sigmoid|Tanh|Softmax|Softplus|Exp|Expm1|Erf|Elu|Selu)$/;
 
-type IsWanted = (name: string, inputs: readonly TensorInfo[], results: readonly Typed[]) => boolean;
+/** Selects the calls to compile: first by their arguments, and then once for each shape. */
+interface Selection {
+  readonly isCandidate: (name: string, inputs: readonly TensorInfo[]) => boolean;
+  readonly isWorthwhile?: (inputs: readonly TensorInfo[], results: readonly Typed[]) => boolean;
+}
 
 interface CompiledCall {
   readonly executable: Executable;
@@ -49,30 +53,41 @@ export const staysInJavaScript = (tf: Tf): boolean =>
 
 /** Runs synchronous code. On any backend but `cpu`, and where `jit` cannot run, nothing changes. */
 export function withCompiledKernels<Result>(tf: Tf, run: () => Result): Result {
-  const isWorthwhile: IsWanted = (_, inputs, results) =>
-    isLarge(inputs, results) && !staysInJavaScript(tf);
-  return tf.getBackend() === 'cpu' ? compilingCalls(tf, isWorthwhile, run) : run();
+  const selection: Selection = {
+    isCandidate: (name, inputs) => !sharingMemory.has(name) && inputs.every(hasWords),
+    isWorthwhile: (inputs, results) => isLarge(inputs, results) && !staysInJavaScript(tf),
+  };
+  return tf.getBackend() === 'cpu' ? compilingCalls(tf, selection, run) : run();
 }
 
 /**
  * Runs synchronous code on `jit` so that it saturates where compiled code does. The compiled sigmoid is
  * 1 from 16.7 on, and that of `wasm` only from 17.4. Training reaches that gap first, so `wasm` alone
- * would not repeat the `log(1 - p)` that has ended a run.
+ * would not repeat the `log(1 - p)` that has ended a run. `varies` is false for constants, which
+ * `wasm` computes in training too.
  */
-export const withCompiledSaturation = <Result>(tf: Tf, run: () => Result): Result =>
-  compilingCalls(tf, (name) => saturating.test(name), run);
+export const withCompiledSaturation = <Result>(
+  tf: Tf,
+  varies: (info: TensorInfo) => boolean,
+  run: () => Result,
+): Result =>
+  compilingCalls(tf, { isCandidate: (name, [x]) => saturating.test(name) && varies(x!) }, run);
 
-function compilingCalls<Result>(tf: Tf, isWanted: IsWanted, run: () => Result): Result {
+function compilingCalls<Result>(
+  tf: Tf,
+  { isCandidate, isWorthwhile = () => true }: Selection,
+  run: () => Result,
+): Result {
   const translate = createKernelTranslator(tf);
   const compiled = new Map<string, CompiledCall | undefined>();
   const { restore } = interceptKernels(tf, tf.getBackend(), ({ kernelName, kernelFunc }, given) => {
     const inputs = listInputs(given).map(([, info]) => info);
-    if (sharingMemory.has(kernelName) || !inputs.every(hasWords)) return kernelFunc(given);
+    if (!isCandidate(kernelName, inputs)) return kernelFunc(given);
     const scalars = inputs.map((info) => scalarOf(tf, info));
     const key = `${describeCall(kernelName, given)} ${scalars.join()}`;
     if (!compiled.has(key)) {
       const results = translateCall(translate, kernelName, given, scalars);
-      const isCompiled = results !== undefined && isWanted(kernelName, inputs, results);
+      const isCompiled = results !== undefined && isWorthwhile(inputs, results);
       compiled.set(key, isCompiled ? compileCall(results) : undefined);
     }
     const call = compiled.get(key);

@@ -117,6 +117,11 @@ export function createRecording(tf: Tf, count: number, checkTime: () => void) {
     /** The result of each call of a layer. */
     outputs,
     valueOf,
+    /** Whether a tensor is known to depend on the weights or the samples. */
+    varies: ({ dataId }: Pick<Tensor, 'dataId'>): boolean => {
+      const value = values.get(dataId);
+      return value !== undefined && (value.dependsOnWeights || value.isBySample);
+    },
     addInput(name: string, tensor: Tensor): void {
       const source = { kind: 'input', name } as const;
       inputs.push(keep(tensor, { isBySample: tensor.rank > 0, dependsOnWeights: false, source }));

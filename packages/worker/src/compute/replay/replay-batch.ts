@@ -107,7 +107,9 @@ async function replayShard(
     (given) => {
       for (const [name, tensor] of Object.entries(given.inputs)) recording.addInput(name, tensor);
       const record = (): PhaseOutputs => recording.record(() => eager(given));
-      const found = isCompiled ? withCompiledSaturation(backend.tf, record) : record();
+      const found = isCompiled
+        ? withCompiledSaturation(backend.tf, recording.varies, record)
+        : record();
       results = [found.loss, found.gradient, ...(found.rest ?? [])].map(recording.valueOf);
       return found;
     };
