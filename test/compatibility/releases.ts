@@ -16,7 +16,7 @@ export const releases = [
   { version: '0.16.0', commit: '84d03c83f859e2ab33012c5091008e811fb003ea' },
   { version: '0.17.0', commit: '457bedde206130a919d2fc76571b2fcb8b8404f1' },
   { version: '0.18.0', commit: '09ab4fb7db190735a287018683acf340b97c6e42' },
-  { version: '0.19.0', commit: '53b0726d2a1f426dfb7075ca3de46e293e06b3cf' },
+  { version: '0.19.0', commit: '81bc3b010dd3df2550c7ac5f4c4489339a2ba0ab' },
 ] as const;
 
 export type Release = (typeof releases)[number];
