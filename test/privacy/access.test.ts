@@ -1,6 +1,8 @@
 /** Who can join a run, and read the pages of a private one, if no flag says so. */
 import assert from 'node:assert/strict';
+import { once } from 'node:events';
 import { chmod, copyFile, mkdir, readdir, rename, symlink, writeFile } from 'node:fs/promises';
+import { connect } from 'node:net';
 import { join } from 'node:path';
 import { describe, test, type TestContext } from 'node:test';
 import { defaultKeyFolders, readToken, silentLogger } from '@lockstep/shared';
@@ -46,11 +48,30 @@ function become(t: TestContext, { environment }: Awaited<ReturnType<typeof accou
 const statusOf = async (run: Run, headers = {}): Promise<number> =>
   (await fetch(`${await run.metricsUrl()}/status`, { headers })).status;
 
+/** The greeting of a ZeroMQ socket without a key (RFC 23, "ZMTP"). */
+const keylessGreeting = Buffer.concat(
+  [Buffer.from([0xff, 0, 0, 0, 0, 0, 0, 0, 1, 0x7f, 3, 0]), Buffer.from('NULL')],
+  64,
+);
+
+/**
+ * Makes the two handshakes that a coordinator may see of a worker without a key: one that ends
+ * before the greeting, then one with it. With a real worker, which of them it sees is a race.
+ */
+async function greetWithoutKey(endpoint: string): Promise<void> {
+  const { hostname, port } = new URL(endpoint);
+  await once(connect(Number(port), hostname).end().resume(), 'close');
+  const socket = connect(Number(port), hostname).resume();
+  socket.write(keylessGreeting);
+  await new Promise((closed) => socket.on('error', () => {}).on('close', closed));
+}
+
 describe('access to a run', { concurrency: false }, () => {
   test('is refused to other accounts, until they have the key that they are told of', async (t) => {
     const [owner, stranger, colleague] = [await account(t), await account(t), await account(t)];
     const run = await startRun(t, { args: ordinary, environment: owner.environment });
     const endpoint = await run.endpoint();
+    await greetWithoutKey(endpoint);
     become(t, colleague);
     await openDefaultKeys(false, silentLogger);
     for (const worker of [stranger.work(endpoint), colleague.work(endpoint)]) {

@@ -36,24 +36,23 @@ export async function listenForWorkers(
   };
   if (keys === undefined) return listen(options.bind, { refused: report, whenNeeded });
   // The user's own workers ask without a key first, hang up, and then show the default one.
-  let awaitingKey: NodeJS.Timeout | undefined;
+  // Each reason has its timer, so that a connection that was broken off hides no missing key.
+  const awaitingKey = new Map<HandshakeRefusal, NodeJS.Timeout>();
   let keyShownMs = -Infinity;
-  const stopAwaiting = (): void => {
-    clearTimeout(awaitingKey);
-    awaitingKey = undefined;
-  };
   const awaitKey = (why: HandshakeRefusal): void => {
-    if (performance.now() < keyShownMs + lateRefusalMs) return;
-    awaitingKey ??= setTimeout(() => {
-      stopAwaiting();
+    if (awaitingKey.has(why) || performance.now() < keyShownMs + lateRefusalMs) return;
+    const giveUp = (): void => {
+      awaitingKey.delete(why);
       report(why);
-    }, keyTimeoutMs).unref();
+    };
+    awaitingKey.set(why, setTimeout(giveUp, keyTimeoutMs).unref());
   };
   const transport = await listenWithKeys(options.bind, {
     keys: {
       secretKey: keys.server.secretKey,
       allows(publicKey) {
-        stopAwaiting();
+        for (const timer of awaitingKey.values()) clearTimeout(timer);
+        awaitingKey.clear();
         keyShownMs = performance.now();
         return keys.server.allows(publicKey);
       },
