@@ -153,10 +153,10 @@ describe('live page', { skip: noChromium, concurrency: false, timeout: 300_000 }
     ] as const)
       await until(page, name, async () => logged.test((await note(name)) ?? ''));
     assert.deepEqual(await Promise.all(defaultNames.map(note)), ['', '', '']);
-    assert.match(
-      (await page.locator('#events').textContent())!,
-      /Worker computes-long is in quarantine: /,
-    );
+    // Events come from the run's file, which may be behind the table of workers.
+    await page
+      .locator('#events', { hasText: 'Worker computes-long is in quarantine: ' })
+      .waitFor(timeLimit);
     run.child.kill('SIGTERM');
     await within(run, 'its end', run.exited);
   });
