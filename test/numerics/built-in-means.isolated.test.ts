@@ -27,7 +27,7 @@ import { writeTinyResNet } from '../../packages/models/src/families/resnet/testi
 import { proveSplit } from '../../packages/worker/src/compute/means/prove-split.ts';
 import { openBases } from '../../packages/worker/src/networks/base.ts';
 import { buildNetworks } from '../../packages/worker/src/networks/networks.ts';
-import { backend, recipeOf, tf } from './split-batches.ts';
+import { backend, openRecipe, recipeOf, tf } from './split-batches.ts';
 
 const folder = mkdtempSync(join(tmpdir(), 'lockstep-means-'));
 const baseFolders: Record<string, string> = {
@@ -221,6 +221,53 @@ describe('the proof of a mean', () => {
     for (const kind of ['bidirectional', 'timeDistributed']) {
       const inner = (): Layer => layerOf(kind === 'bidirectional' ? 'lstm' : 'dense', recurrent);
       await assertProved(recipeAround([5, 4], (x) => layerOf(kind, { layer: inner() }).apply(x)));
+    }
+  });
+
+  // Sequences of three time steps are traced whole, and longer ones are abridged.
+  it('holds for long sequences, with as many operations as for short ones', async (t) => {
+    const sequences = { ...recurrent, returnSequences: true };
+    const models: ((x: Node) => unknown)[] = [
+      (x) => layerOf('lstm', recurrent).apply(x),
+      (x) => layerOf('gru', sequences).apply(layerOf('masking').apply(x)),
+      (x) => layerOf('bidirectional', { layer: layerOf('lstm', sequences) }).apply(x),
+      (x) => {
+        const [, ...initialState] = layerOf('lstm', { ...sequences, returnState: true }).apply(
+          x,
+        ) as Node[];
+        return layerOf('lstm', sequences).apply(x, { initialState });
+      },
+    ];
+    const { mock } = t.mock.method(tf.engine(), 'runKernel');
+    for (const model of models) {
+      const operations = [];
+      for (const steps of [3, 32, 100]) {
+        mock.resetCalls();
+        await assertProved(recipeAround([steps, 4], model));
+        operations.push(mock.callCount());
+      }
+      assert.ok(operations[1]! > 0);
+      assert.equal(operations[2], operations[1]);
+    }
+  });
+
+  it('fails for a recurrent layer whose time steps are the samples', async () => {
+    const layers = () => [
+      layerOf('lstm', { ...recurrent, inputShape: [null, 4], returnSequences: true }),
+    ];
+    const loss = ({ networks, x }: { networks: { net: Apply }; x: Tensor }): Tensor =>
+      networks
+        .net(x.reshape([1, -1, 4]))
+        .square()
+        .mean();
+    for (const steps of [1, 3, 5]) {
+      const { prove } = await openRecipe({
+        ...recipeAround([steps, 4], (x) => x),
+        networks: { net: () => tf.sequential({ layers: layers() }) },
+        phases: [{ name: 'fit', updates: 'net', inputs: ['x'], loss }],
+      } as unknown as Recipe);
+      for (const batchSize of [4, 12, 32])
+        assert.match(prove(batchSize, 4).obstacles['loss'] ?? 'proved', /samples|batch size/);
     }
   });
 

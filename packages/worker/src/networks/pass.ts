@@ -10,6 +10,8 @@ export interface ForwardPass {
    * inference: dropout returns its input.
    */
   readonly training: boolean;
+  /** Whether the pass only shows how samples flow through the layers. Its values mean nothing. */
+  readonly isProof?: boolean;
   /**
    * Draws standard normal numbers, or uniform ones in [0, 1), for the next layer that needs any.
    * Constant to gradients.

@@ -4,6 +4,7 @@
  */
 import { builtInClassOf, type Layer } from '@lockstep/models/core';
 import type { Tensor, Tf } from '@lockstep/shared';
+import type { ForwardPass } from '../pass.ts';
 import { findActivation } from './activations.ts';
 import { type Cell, gruCell, lstmCell, simpleCell } from './cells.ts';
 import { scan } from './scan.ts';
@@ -50,10 +51,13 @@ type KnownCell = readonly [CellLayer, Cell];
  */
 const exampleOptions = { name: 'example', units: 1 };
 
-export function composeRecurrent(tf: Tf, given: Layer): void {
+/** The first time step, one that has both neighbours, and the last. All others repeat the second. */
+const provedSteps = 3;
+
+export function composeRecurrent(tf: Tf, given: Layer, currentPass: () => ForwardPass): void {
   const { forwardLayer, backwardLayer } = given as { forwardLayer?: Layer; backwardLayer?: Layer };
   for (const inner of [forwardLayer, backwardLayer])
-    if (inner instanceof tf.RNN) composeRecurrent(tf, inner);
+    if (inner instanceof tf.RNN) composeRecurrent(tf, inner, currentPass);
   if (given.getClassName() === 'TimeDistributed') composeTimeDistributed(tf, given);
   if (!(given instanceof tf.RNN) || given.stateful) return;
   const layer = given as Layer as RecurrentLayer;
@@ -68,9 +72,11 @@ export function composeRecurrent(tf: Tf, given: Layer): void {
       tf.engine().state.gradientDepth < 2 &&
       others.length === 0 &&
       hasUsualShapes(layer, input!, options);
-    return isCovered
-      ? tf.tidy(() => callLayer(tf, layer, cells, input!, options))
-      : stock(inputs, kwargs);
+    if (!isCovered) return stock(inputs, kwargs);
+    const isAbridged = currentPass().isProof === true && input!.shape[1]! > provedSteps;
+    return tf.tidy(() =>
+      (isAbridged ? callAbridged : callLayer)(tf, layer, cells, input!, options),
+    );
   };
 }
 
@@ -170,6 +176,26 @@ function callLayer(
   const output = layer.returnSequences
     ? tf.transpose(tf.reshape(rows, [steps, batch, -1]), [1, 0, 2])
     : rows;
+  return layer.returnState ? [output, ...states] : output;
+}
+
+/** Gives the shapes of `callLayer` from a few time steps, so that a proof is quick for long sequences. */
+function callAbridged(
+  tf: Tf,
+  layer: RecurrentLayer,
+  cells: readonly KnownCell[],
+  input: Tensor,
+  { mask, ...options }: CallOptions,
+): Tensor | Tensor[] {
+  const steps = input.shape[1]!;
+  const cut = (sequences: Tensor, length = provedSteps): Tensor =>
+    tf.slice(sequences, [0, 0], [-1, length]);
+  const [few, ...states] = [
+    callLayer(tf, layer, cells, cut(input), { ...options, mask: mask ? cut(mask) : null }),
+  ].flat();
+  const output = layer.returnSequences
+    ? cut(tf.tile(few!, [1, Math.ceil(steps / provedSteps), 1]), steps)
+    : few!;
   return layer.returnState ? [output, ...states] : output;
 }
 
