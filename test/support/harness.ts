@@ -306,6 +306,8 @@ export async function eventually<T>(
     if (found !== undefined && found !== null && found !== false) return found;
     const gone = program.child.exitCode !== null || program.child.signalCode !== null;
     if (gone || performance.now() > deadline) {
+      // Node may report the exit of a process before it has read the last output.
+      if (gone) await within(program, `${what}, or the last output`, program.exited, timeoutMs);
       const last = await probe();
       if (last !== undefined && last !== null && last !== false) return last;
       throw new Error(`No ${what} from: ${program.command}\n${lastLines(program)}`);
