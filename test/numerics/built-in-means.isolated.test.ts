@@ -251,25 +251,25 @@ describe('the proof of a mean', () => {
     }
   });
 
-  it('fails for a recurrent layer whose time steps are the samples', async () => {
-    const layers = () => [
-      layerOf('lstm', { ...recurrent, inputShape: [null, 4], returnSequences: true }),
-    ];
-    const loss = ({ networks, x }: { networks: { net: Apply }; x: Tensor }): Tensor =>
-      networks
-        .net(x.reshape([1, -1, 4]))
-        .square()
-        .mean();
-    for (const steps of [1, 3, 5]) {
+  const unsplittable: Record<string, (x: Tensor, count: number) => Tensor> = {
+    'are the samples': (x) => x.reshape([1, -1, 4]),
+    'are as many as the samples': (_, count) => tf.ones([1, count, 4]),
+    "end in a sample's place": (_, count) =>
+      tf.concat([tf.ones([count, 3, 4]), tf.range(0, 4 * count).reshape([count, 1, 4])], 1),
+  };
+  for (const [name, sequenceOf] of Object.entries(unsplittable))
+    it(`fails for a recurrent layer whose time steps ${name}`, async () => {
+      const lstm = (): Layer => layerOf('lstm', { ...recurrent, inputShape: [null, 4] });
+      const loss = ({ networks: { net }, x }: { networks: { net: Apply }; x: Tensor }): Tensor =>
+        net(sequenceOf(x, x.shape[0])).add(net(x)).square().mean();
       const { prove } = await openRecipe({
-        ...recipeAround([steps, 4], (x) => x),
-        networks: { net: () => tf.sequential({ layers: layers() }) },
+        ...recipeAround([5, 4], (x) => x),
+        networks: { net: () => tf.sequential({ layers: [lstm()] }) },
         phases: [{ name: 'fit', updates: 'net', inputs: ['x'], loss }],
       } as unknown as Recipe);
-      for (const batchSize of [4, 12, 32])
-        assert.match(prove(batchSize, 4).obstacles['loss'] ?? 'proved', /samples|batch size/);
-    }
-  });
+      for (const batchSize of [4, 16])
+        assert.match(prove(batchSize, 4).obstacles['loss'] ?? 'proved', /sample|batch size/);
+    });
 
   it('holds for the losses that compile takes by name', async () => {
     for (const loss of lossNames) {

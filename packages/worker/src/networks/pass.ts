@@ -10,8 +10,11 @@ export interface ForwardPass {
    * inference: dropout returns its input.
    */
   readonly training: boolean;
-  /** Whether the pass only shows how samples flow through the layers. Its values mean nothing. */
-  readonly isProof?: boolean;
+  /**
+   * Only in a proof, which follows the samples through the layers and whose values mean nothing:
+   * whether a tensor is computed from samples.
+   */
+  isOfSamples?(tensor: Tensor): boolean;
   /**
    * Draws standard normal numbers, or uniform ones in [0, 1), for the next layer that needs any.
    * Constant to gradients.

@@ -183,7 +183,7 @@ function callSubject(
   const { tf, recipe, networks } = model;
   const pass: ForwardPass = {
     training: 'phase' in subject,
-    isProof: true,
+    isOfSamples: (tensor) => recorder.isOfSamples(tensor),
     noise(_, shape) {
       const noise = tf.mul(tf.ones([...shape]), 0.5);
       recorder.noise(noise);

@@ -15,6 +15,7 @@ export interface Recorder {
   source(kind: 'Samples' | 'Weights' | 'StepNumber', tensor: Tensor, classes?: number): void;
   noise(tensor: Tensor): void;
   statistic(tensor: Tensor): void;
+  isOfSamples(tensor: Tensor): boolean;
 }
 
 export interface TraceOptions extends Pick<Trace, 'count' | 'isDifferentiated'> {
@@ -36,6 +37,7 @@ export function recordTrace(
   const makers: Step[] = [];
   const gradients: Trace['gradients'][number][] = [];
   const learned = new Set<number | undefined>();
+  const ofSamples = new Set<number | undefined>();
   const statistics = new Set<number | undefined>();
   let isInGradient = false;
 
@@ -48,11 +50,14 @@ export function recordTrace(
 
   function addStep({ name, attributes, inputs, outputs }: KernelCall): void {
     const given = usesOf(inputs);
-    const isLearned =
-      name === 'Weights' || Object.values(given).some(({ slot }) => learned.has(slot));
+    const uses = (found: typeof learned): boolean =>
+      Object.values(given).some(({ slot }) => found.has(slot));
+    const isLearned = name === 'Weights' || uses(learned);
+    const isOfSamples = name === 'Samples' || uses(ofSamples);
     outputs.forEach(({ dataId, dtype }, index) => {
       slots.set(dataId, makers.length + index);
       if (isLearned && dtype !== 'bool' && dtype !== 'int32') learned.add(makers.length + index);
+      if (isOfSamples) ofSamples.add(makers.length + index);
     });
     const made = { name, attributes, inputs: given, outputs: outputs.map(useOf) };
     const step = withoutPlaces(made, makers);
@@ -106,6 +111,7 @@ export function recordTrace(
       addStep({ name, attributes: { classes }, inputs: {}, outputs: [tensor] }),
     noise: ({ dataId }) => void noises.add(dataId),
     statistic: ({ dataId }) => void statistics.add(slots.get(dataId)),
+    isOfSamples: ({ dataId }) => ofSamples.has(slots.get(dataId)),
   };
   const watcher = { ran, answered, read, ...(hasGradients && { ranCustom }) };
   const results = usesOf(watchKernels(tf, watcher, () => run(recorder)));

@@ -73,7 +73,10 @@ export function composeRecurrent(tf: Tf, given: Layer, currentPass: () => Forwar
       others.length === 0 &&
       hasUsualShapes(layer, input!, options);
     if (!isCovered) return stock(inputs, kwargs);
-    const isAbridged = currentPass().isProof === true && input!.shape[1]! > provedSteps;
+    // In any other sequence, the later time steps could hide a dependence on the batch.
+    const isAbridged =
+      input!.shape[1]! > provedSteps &&
+      [input, options.mask].every((each) => !each || currentPass().isOfSamples?.(each));
     return tf.tidy(() =>
       (isAbridged ? callAbridged : callLayer)(tf, layer, cells, input!, options),
     );
