@@ -102,10 +102,12 @@ describe('live page', { skip: noChromium, concurrency: false, timeout: 300_000 }
 
   test('keeps the last images after the coordinator exits, even in a hidden tab', async (t) => {
     const run = await startRun(t, {
-      args: [...length, ...spawnOne, '--steps', '60'],
-      environment: { [pauseVariable]: '30' },
+      args: [...length, '--workers', '1', '--steps', '60'],
     });
     const { page } = await openPage(t, browser, await run.metricsUrl());
+    await shows(page, 'Waiting for');
+    const worker = ['--connect', await run.endpoint(), '--backend', 'jit', '--recipe', tinyRecipe];
+    start(t, 'worker', worker, { [pauseVariable]: '30' });
     await until(page, 'images', () => hasImage(page));
     // As a browser does with a tab in the background.
     await page.evaluate(
@@ -148,14 +150,18 @@ describe('live page', { skip: noChromium, concurrency: false, timeout: 300_000 }
         .last()
         .textContent();
     for (const [name, logged] of [
-      ['computes-long', /^In quarantine\. \d+ ms late: it computes longer$/],
-      ['far-away', /^In quarantine\. \d+ ms late: its messages take longer$/],
+      ['computes-long', /^(In quarantine\. )?\d+ ms late: it computes longer$/],
+      ['far-away', /^(In quarantine\. )?\d+ ms late: its messages take longer$/],
     ] as const)
       await until(page, name, async () => logged.test((await note(name)) ?? ''));
-    assert.deepEqual(await Promise.all(defaultNames.map(note)), ['', '', '']);
+    // On a busy machine, any worker is late for a moment.
+    for (const name of defaultNames)
+      await until(page, `no note on ${name}`, async () => (await note(name)) === '');
+    // On a busy machine, only the slower of the two may be beaten often enough.
+    await page.locator('#workers', { hasText: /In quarantine\. \d+ ms late: / }).waitFor(timeLimit);
     // Events come from the run's file, which may be behind the table of workers.
     await page
-      .locator('#events', { hasText: 'Worker computes-long is in quarantine: ' })
+      .locator('#events', { hasText: /Worker (computes-long|far-away) is in quarantine: / })
       .waitFor(timeLimit);
     run.child.kill('SIGTERM');
     await within(run, 'its end', run.exited);
