@@ -50,10 +50,8 @@ export function recordTrace(
 
   function addStep({ name, attributes, inputs, outputs }: KernelCall): void {
     const given = usesOf(inputs);
-    const uses = (found: typeof learned): boolean =>
-      Object.values(given).some(({ slot }) => found.has(slot));
-    const isLearned = name === 'Weights' || uses(learned);
-    const isOfSamples = name === 'Samples' || uses(ofSamples);
+    const isLearned = name === 'Weights' || usesAny(given, learned);
+    const isOfSamples = name === 'Samples' || usesAny(given, ofSamples);
     outputs.forEach(({ dataId, dtype }, index) => {
       slots.set(dataId, makers.length + index);
       if (isLearned && dtype !== 'bool' && dtype !== 'int32') learned.add(makers.length + index);
@@ -116,6 +114,10 @@ export function recordTrace(
   const watcher = { ran, answered, read, ...(hasGradients && { ranCustom }) };
   const results = usesOf(watchKernels(tf, watcher, () => run(recorder)));
   return { ...described, steps, makers, results, gradients, learned, statistics };
+}
+
+function usesAny(inputs: Step['inputs'], slots: ReadonlySet<number | undefined>): boolean {
+  return Object.values(inputs).some(({ slot }) => slots.has(slot));
 }
 
 /** Reads a constant once, and keeps only one element if all are equal. */
