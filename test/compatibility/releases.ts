@@ -16,7 +16,7 @@ export const releases = [
   { version: '0.16.0', commit: '84d03c83f859e2ab33012c5091008e811fb003ea' },
   { version: '0.17.0', commit: '457bedde206130a919d2fc76571b2fcb8b8404f1' },
   { version: '0.18.0', commit: '09ab4fb7db190735a287018683acf340b97c6e42' },
-  { version: '0.19.0', commit: '81bc3b010dd3df2550c7ac5f4c4489339a2ba0ab' },
+  { version: '0.19.0', commit: '7d475f74a97c8d814327f990fa7998be9223da2c' },
 ] as const;
 
 export type Release = (typeof releases)[number];
