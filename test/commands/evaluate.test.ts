@@ -108,6 +108,41 @@ describe('evaluate, for the evaluations of a recipe', () => {
     assert.deepEqual([scored!.samples, scored!.metrics], [6, (JSON.parse(line) as Scored).metrics]);
   });
 
+  test('scores every batch of a folder of images, which a thread reads', async (t) => {
+    const folder = await temporaryDirectory(t);
+    // Batches have 4 images. Folders are sorted by class, so each batch has another mean.
+    const sets = {
+      'pets/train': { cat: 2, dog: 2, eel: 2 },
+      'pets/test': { cat: 4, dog: 4, eel: 2 },
+      whole: { cat: 4, eel: 4 },
+      oneMore: { cat: 4, eel: 1 },
+      short: { dog: 1, eel: 1 },
+    };
+    const images = Object.entries(sets).flatMap(([set, counts]) =>
+      Object.entries(counts).flatMap(([name, length]) =>
+        Array.from({ length }, (_, index) => `${set}/${name}/${index}.png`),
+      ),
+    );
+    await writeFiles(folder, {
+      'recipe.mjs': recipeOn('label'),
+      ...Object.fromEntries(images.map((name, index) => [name, png(16 + index)])),
+    });
+    const data = ['--recipe', join(folder, 'recipe.mjs'), '--data', join(folder, 'pets')];
+    const { directory } = await trainHere(t, {
+      args: [...data, '--steps', '2', '--evaluate-every', '0'],
+    });
+    const score = async (...flags: string[]) => {
+      const [scored] = await scoresOf(t, directory, ...flags);
+      return [scored!.samples, scored!.metrics['index']];
+    };
+    const own = JSON.parse(await readFile(join(directory, 'evaluations.jsonl'), 'utf8')) as Scored;
+    assert.deepEqual([own.samples, own.metrics['index']], [10, 0.8]);
+    assert.deepEqual(await score(), [10, 0.8]);
+    assert.deepEqual(await score('--data', join(folder, 'whole')), [8, 1]);
+    assert.deepEqual(await score('--data', join(folder, 'oneMore')), [5, 0.4]);
+    assert.deepEqual(await score('--data', join(folder, 'short')), [2, 1.5]);
+  });
+
   test('says what to do without a test split, or with data of another kind', async (t) => {
     const { run } = await trainOnTowns(t);
     await assert.rejects(scoresOf(t, run.directory), /no test split .* Give --data other samples/);

@@ -31,7 +31,7 @@ import { changeRates, lowerRates } from './arithmetic/lower-rates.ts';
 import { type Model, savedModel } from './arithmetic/model.ts';
 import { type CommittedRound, withoutMetrics } from './arithmetic/round.ts';
 import { createTrainer, type Trainer, type TrainerOptions } from './arithmetic/trainer.ts';
-import { advance } from './core/cursor.ts';
+import { advance, nextEvaluation } from './core/cursor.ts';
 import type { Do, Effect, Event, Verdict } from './core/events.ts';
 import { wouldSkip } from './core/nonfinite.ts';
 import { type Start, State } from './core/state.ts';
@@ -310,7 +310,8 @@ export class Runtime {
     const { nowMs } = this.options.clock;
     const startMs = nowMs();
     if (event.type === 'tallied') {
-      const reading = this.trainer.untilAfter(evaluation!);
+      // Only the core's plan has the size of an evaluation that a program has requested.
+      const reading = this.trainer.untilBatch(nextEvaluation(plan, evaluation!));
       if (reading !== undefined) yield* this.awaitSamples(reading);
     } else if (
       event.type === 'loan-ended' ||

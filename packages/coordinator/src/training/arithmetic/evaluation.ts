@@ -17,12 +17,7 @@ import {
   type Total,
   startsOf,
 } from '@lockstep/shared';
-import {
-  type Cursor,
-  type EvaluationBatch,
-  firstEvaluation,
-  nextEvaluation,
-} from '../core/cursor.ts';
+import { type Cursor, type EvaluationBatch, firstEvaluation } from '../core/cursor.ts';
 import type { Plan } from '../core/plan.ts';
 import type { HeldOut, ShardOutputs } from '../data/held-out.ts';
 
@@ -164,8 +159,7 @@ export function createEvaluation(
      * undefined if none are awaited.
      */
     untilFirst: (cursor: Cursor): Promise<void> | undefined => until(firstEvaluation(plan, cursor)),
-    untilAfter: (tallied: EvaluationBatch): Promise<void> | undefined =>
-      until(nextEvaluation(plan, tallied)),
+    until,
   };
 }
 

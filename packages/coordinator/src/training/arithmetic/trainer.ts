@@ -168,8 +168,9 @@ export function createTrainer(options: TrainerOptions) {
      */
     until: (next: Cursor): Promise<void> | undefined =>
       untilBoth(batches.until(next), evaluation?.untilFirst(next)),
-    untilAfter: (tallied: EvaluationBatch): Promise<void> | undefined =>
-      evaluation!.untilAfter(tallied),
+    /** The same for a batch of an evaluation. */
+    untilBatch: (batch: EvaluationBatch | undefined): Promise<void> | undefined =>
+      evaluation!.until(batch),
   };
 }
 

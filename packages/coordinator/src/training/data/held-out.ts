@@ -153,26 +153,29 @@ async function openInThread(
   const { thread, memories } = await readInThread(reading, [inputs], 1, (sentence, kind) =>
     reading.log[kind === undefined ? 'info' : 'warn'](sentence),
   );
-  /** Index in the split of the first sample of the batch in memory; -1 while there is none. */
-  let held = -1;
+  /** The batch in memory, if any. */
+  let held: EvaluationBatch | undefined;
+  const isHeld = ({ start, count }: EvaluationBatch): boolean =>
+    held?.start === start && held.count === count;
   return {
     count: dataset.count,
-    until({ start, count }) {
-      if (held === start) return undefined;
-      held = -1;
+    until(batch) {
+      if (isHeld(batch)) return undefined;
+      held = undefined;
       return thread
         .ask({
           do: 'read',
           phase: 0,
-          position: start,
+          position: batch.start,
           slot: 0,
-          ...(!isShuffled && { rows: count }),
+          ...(!isShuffled && { rows: batch.count }),
         })
-        .then(() => void (held = start));
+        .then(() => void (held = batch));
     },
-    at({ count }) {
+    at(batch) {
+      if (!isHeld(batch)) throw new Error(`The held-out batch at ${batch.start} has not been read`);
       // Shuffled samples are read in whole batches, as for training.
-      const rows = isShuffled ? reading.batchSize : count;
+      const rows = isShuffled ? reading.batchSize : batch.count;
       const bytes = sampleBytes(sampleBlocks(inputs, rows));
       return batchIn(memories[0]!.subarray(0, bytes), inputs, rows);
     },
