@@ -1,10 +1,16 @@
 import { along, fold, type Node, repeated, view, type ViewAxis } from '../graph/node.ts';
+import { inBlocks } from './blocks.ts';
 import { broadcastShape } from './movement.ts';
 import { reducers } from './reductions.ts';
 
+/** A product with no more columns, such as a discriminator's last layer, is cut as if it had so many results. */
+const fewColumns = 16;
+const assumedResults = 2 ** 14;
+
 /**
  * Multiplies matrices, whose leading axes broadcast. Each element is one chain of fused
- * multiply-adds along the inner axis, so a row does not depend on how many others there are.
+ * multiply-adds along the inner axis, or the sum of a few `inBlocks`. A row does not depend on how
+ * many others there are, unless `a` is transposed, as for the gradient of a weight.
  */
 export function matMul(a: Node, b: Node, transposesA = false, transposesB = false): Node {
   const batch = broadcastShape(a.shape.slice(0, -2), b.shape.slice(0, -2));
@@ -25,5 +31,7 @@ export function matMul(a: Node, b: Node, transposesA = false, transposesB = fals
     view(a, [...batchOf(a), rows, repeated(columns.size), depthOfA]),
     view(b, [...batchOf(b), repeated(rows.size), columns, depthOfB]),
   ];
-  return fold(reducers.dot, factors, 1);
+  const product = fold(reducers.dot, factors, 1);
+  if (transposesA) return inBlocks(product);
+  return columns.size <= fewColumns ? inBlocks(product, assumedResults) : product;
 }

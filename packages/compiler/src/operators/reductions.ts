@@ -1,5 +1,5 @@
 /** Sums and maxima along axes. The order of their additions depends on shapes alone. */
-import { defineFormula, scalar } from '../graph/formula.ts';
+import { defineFormula, type Scalar, scalar } from '../graph/formula.ts';
 import {
   concat,
   constant,
@@ -14,6 +14,8 @@ import { range, sizeOf } from '../graph/shape.ts';
 import { apply, formulas } from './elementwise.ts';
 import { narrow, transpose } from './movement.ts';
 
+const addProduct = (total: Scalar, a: Scalar, b: Scalar): Scalar => scalar.fma(a, b, total);
+
 export const reducers = {
   sum: { formula: formulas.add, initial: 0 },
   sumInts: { formula: formulas.addInts, initial: 0 },
@@ -21,7 +23,9 @@ export const reducers = {
   max: { formula: formulas.maximum, initial: -Infinity },
   min: { formula: formulas.minimum, initial: Infinity },
   /** A sum of products, each of which is added without being rounded. */
-  dot: { formula: defineFormula('dot', (total, a, b) => scalar.fma(a, b, total)), initial: 0 },
+  dot: { formula: defineFormula('dot', addProduct), initial: 0 },
+  /** The same, but a GPU computes it on tensor cores, whose bits are not defined here. */
+  tf32Dot: { formula: defineFormula('tf32Dot', addProduct), initial: 0 },
 } as const satisfies Record<string, Reducer>;
 
 /** Reduces along some axes, which keep a size of 1. Runs of neighbouring axes go from the first. */
@@ -39,19 +43,34 @@ export function reduce(reducer: Reducer, x: Node, axes: readonly number[]): Node
 /**
  * Reduces [outer, rows, width] to [outer, width]. One chain along narrow rows would leave the lanes
  * of a vector idle, and would round more. So row i goes to chain i mod `chains`. The totals of the
- * chains, followed by the rows that were left over, are then reduced in the same way. The order does
- * not depend on `outer`, so a sample gets the same result in any batch.
+ * chains, followed by the rows that were left over, are then reduced in the same way. Long chains
+ * would leave a GPU idle, so many rows are first cut into blocks, each with its own chains. The order
+ * does not depend on `outer`, so a sample gets the same result in any batch.
  */
 function reduceRows(reducer: Reducer, x: Node): Node {
   const [outer, rows, width] = x.shape as [number, number, number];
   const chains = countChains(rows, width);
-  if (chains === 1) return fold(reducer, [transpose(x, [0, 2, 1])], 1);
-  const whole = rows - (rows % chains);
-  const dealt = reshape(narrow(x, 1, 0, whole), [outer, whole / chains, chains, width]);
-  const totals = fold(reducer, [transpose(dealt, [0, 2, 3, 1])], 1);
+  const steps = Math.floor(rows / chains);
+  const length = steps > longestChain ? pieceLength(steps, longestChain / 4) : steps;
+  if (length === rows) return fold(reducer, [transpose(x, [0, 2, 1])], 1);
+  const blocks = Math.floor(steps / length);
+  const whole = blocks * length * chains;
+  const dealt = reshape(narrow(x, 1, 0, whole), [outer, blocks, length, chains, width]);
+  const totals = fold(reducer, [transpose(dealt, [0, 1, 3, 4, 2])], 1);
   const rest = whole < rows ? [narrow(x, 1, whole, rows - whole)] : [];
-  return reduceRows(reducer, concat([totals, ...rest], 1));
+  const all = [reshape(totals, [outer, blocks * chains, width]), ...rest];
+  return reduceRows(reducer, concat(all, 1));
 }
+
+const longestChain = 256;
+
+/** The first length from `least` to twice that which divides `size`, or else `least`. */
+export const pieceLength = (size: number, least: number): number =>
+  least +
+  Math.max(
+    0,
+    range(least + 1).findIndex((more) => size % (least + more) === 0),
+  );
 
 /** The least power of two that gives enough elements side by side. A chain has two rows or more. */
 function countChains(rows: number, width: number): number {

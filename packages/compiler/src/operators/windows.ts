@@ -2,7 +2,16 @@
  * Sliding windows, from which convolutions and pooling are made. Images are [batch, ...sides,
  * ...channels], with any number of sides.
  */
-import { along, axesOf, filled, type Node, reshape, view, type ViewAxis } from '../graph/node.ts';
+import {
+  along,
+  axesOf,
+  filled,
+  type Node,
+  repeated,
+  reshape,
+  view,
+  type ViewAxis,
+} from '../graph/node.ts';
 import { range, type Shape } from '../graph/shape.ts';
 import { pad, type Padding, slice, stack } from './movement.ts';
 
@@ -66,11 +75,12 @@ function phasesOf({ taps, stride, dilation, before }: Slide): Phase[] {
   });
 }
 
-/** The windows that contain the pixels of one phase. */
+/** The windows that contain the pixels of one phase, or of all that are joined. */
 export interface ReadingWindows extends Omit<Windows, 'padded' | 'channels'> {
   /** Views a tensor with an element for each window. Beyond the image's windows, it is zero. */
   readonly ofWindows: (x: Node, axes: readonly ViewAxis[]) => Node;
-  /** The taps of `taps`, as axes of a filter [...taps, ...channels]. */
+  /** `positions` and `taps`, as axes of a filter [...taps, ...channels]. */
+  readonly filterPositions: readonly ViewAxis[];
   readonly filterTaps: readonly ViewAxis[];
   readonly ofFilter: (filter: Node, axes: readonly ViewAxis[]) => Node;
 }
@@ -78,11 +88,15 @@ export interface ReadingWindows extends Omit<Windows, 'padded' | 'channels'> {
 /**
  * Makes an image in which each pixel is computed from the windows that contain it, as the gradient
  * of a convolution is. Each phase is computed by itself, so that no work goes to the taps that skip it.
+ *
+ * Two phases with as many taps differ by constant steps. With `mayJoin`, they are then computed
+ * together: each side has a second axis among the `positions`, which goes through its phases.
  */
 export function fromReadingWindows(
   shape: Shape,
   slides: readonly Slide[],
   computePhase: (windows: ReadingWindows) => Node,
+  mayJoin = false,
 ): Node {
   const phases = slides.map(phasesOf);
   const counts = slides.map(({ size, stride }) => Math.ceil(size / stride));
@@ -95,6 +109,14 @@ export function fromReadingWindows(
     ] as const;
   });
   const channels = shape.slice(1 + slides.length);
+  const isJoined =
+    mayJoin &&
+    phases.every((all) => all.length <= 2 && all.every(({ taps }) => taps === all[0]!.taps));
+  /** The axis that goes through the phases of a side, if they are joined. */
+  const ofPhases = (side: number, source: number, field: 'tap' | 'position'): ViewAxis[] => {
+    const all = phases[side]!;
+    return isJoined ? [along(source, all.length, all.at(-1)![field] - all[0]![field])] : [];
+  };
   const compute = (chosen: readonly Phase[]): Node => {
     const side = chosen.length;
     // The phases of each side are interleaved: they become an axis behind that side's.
@@ -112,7 +134,11 @@ export function fromReadingWindows(
     return computePhase({
       borders: [[0, 0], ...borders],
       batch: along(0, shape[0]!),
-      positions: counts.map((count, at) => along(1 + at, count)),
+      positions: counts.flatMap((count, at) => [
+        along(1 + at, count),
+        ...ofPhases(at, 1 + at, 'position'),
+      ]),
+      filterPositions: counts.flatMap((count, at) => [repeated(count), ...ofPhases(at, at, 'tap')]),
       taps: chosen.map((phase, at) => along(1 + at, phase.taps, phase.positionStep)),
       filterTaps: chosen.map((phase, at) => along(at, phase.taps, phase.tapStep)),
       ofWindows: (x, axes) => view(pad(x, [[0, 0], ...borders]), axes, startOf(x, positions)),
@@ -120,7 +146,11 @@ export function fromReadingWindows(
     });
   };
   const sides = counts.map((count, side) => count * slides[side]!.stride);
-  const whole = reshape(compute([]), [shape[0]!, ...sides, ...channels]);
+  const whole = reshape(compute(isJoined ? phases.map(([first]) => first!) : []), [
+    shape[0]!,
+    ...sides,
+    ...channels,
+  ]);
   return slice(
     whole,
     shape.map(() => 0),

@@ -15,8 +15,13 @@ interface Sizes extends Readonly<Record<'batch' | 'groups' | 'inputs' | 'outputs
   readonly slides: readonly Slide[];
 }
 
+/** From so many samples on, no image stays in a cache, and the shard is most likely a GPU's. */
+export const largeBatch = 256;
+
 /** An element that is written to memory and read again costs as much as so many multiply-adds. */
 const moveCost = 32;
+/** The same in a large batch, for the transforms of Winograd's algorithm. */
+const largeMoveCost = 160;
 /** The floats in a vector of AVX2. The number is fixed, so that all processors choose alike. */
 const lanes = 8;
 
@@ -46,7 +51,8 @@ function costOfWinograd({ batch, inputs, outputs, slides }: Sizes): number {
   const depth = inputs * sizeOf(sides.map(({ stride }) => stride));
   const patches = batch * sizeOf(sides.map(({ count }) => count));
   const moved = patches * (depth + outputs) + depth * outputs;
-  return sizeOf(sides.map(({ points }) => points)) * (patches * depth * outputs + moveCost * moved);
+  const moving = (batch >= largeBatch ? largeMoveCost : moveCost) * moved;
+  return sizeOf(sides.map(({ points }) => points)) * (patches * depth * outputs + moving);
 }
 
 export type Algorithm = 'direct' | 'shift-add' | 'winograd';
@@ -69,12 +75,17 @@ export type Decide = (cheapest: Algorithm) => Algorithm;
 
 const indirect = { 'shift-add': convolveByShifting, winograd: convolveByWinograd };
 
-/** `batchFactor`: the choice is made for so many times the batch, so that batches of several sizes round alike. */
+/**
+ * `batchFactor`: the choice is made for so many times the batch, so that batches of several sizes round
+ * alike. `forSmallBatches`: the direct algorithm, except in a large batch.
+ */
 export function chooseConvolutions(
   decide: Decide = (cheapest) => cheapest,
-  direct = directConvolutions(skipPadding),
+  forSmallBatches = directConvolutions(skipPadding),
   batchFactor = 1,
 ): Convolutions {
+  const directFor = ({ shape }: Node): Convolutions =>
+    batchFactor * shape[0]! >= largeBatch ? directConvolutions() : forSmallBatches;
   const enlarged = (sizes: Sizes): Sizes => ({ ...sizes, batch: batchFactor * sizes.batch });
   // For the gradient of an image whose padding is as long as the window, any algorithm but the direct
   // one would shift the result.
@@ -85,13 +96,17 @@ export function chooseConvolutions(
   return {
     convolve(x, filter, slides) {
       const algorithm = choose(sizesOf(x, filter.shape.at(-1)!, slides));
-      return (algorithm === 'direct' ? direct.convolve : indirect[algorithm])(x, filter, slides);
+      return (algorithm === 'direct' ? directFor(x).convolve : indirect[algorithm])(
+        x,
+        filter,
+        slides,
+      );
     },
 
     filterGradient: (x, dy, slides) =>
       choose(sizesOf(x, dy.shape.at(-1)!, slides)) === 'winograd'
         ? filterGradientByWinograd(x, dy, slides)
-        : direct.filterGradient(x, dy, slides),
+        : directFor(x).filterGradient(x, dy, slides),
 
     /**
      * The image's gradient is either direct, or a sub-pixel convolution: see `backwardOf` and
@@ -106,7 +121,7 @@ export function chooseConvolutions(
         sizesOf(dy, inputs, overResult),
         sizesOf(dy, inputs * sizeOf(strides), backward),
       );
-      if (algorithm === 'direct') return direct.inputGradient(dy, filter, slides);
+      if (algorithm === 'direct') return directFor(dy).inputGradient(dy, filter, slides);
       const y = indirect[algorithm](dy, flip(filter, slides), backward);
       const image = interleave(reshape(y, [...y.shape.slice(0, -2), ...strides, inputs]));
       const start = [0, ...slides.map(({ before, stride }) => before % stride), 0];

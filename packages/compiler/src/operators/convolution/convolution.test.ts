@@ -68,7 +68,9 @@ describe('every small window, stride, dilation and padding', () => {
     ['a direct convolution', plain, () => true],
     [
       'a convolution that skips the padding',
-      directConvolutions((...given) => skipPadding(...given, () => true)),
+      directConvolutions((product, image, borders, finish) =>
+        skipPadding(product, image, borders, finish, () => true),
+      ),
       () => true,
     ],
     ["Winograd's algorithm", forcing('winograd'), isDense],

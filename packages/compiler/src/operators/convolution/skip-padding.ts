@@ -3,12 +3,12 @@
  * The results at the edges become products of their own, with fewer taps. The other terms keep their
  * order, so a finite result keeps its value.
  */
-import { concat, fold, type Node, type NodeOf, view } from '../../graph/node.ts';
+import { concat, fold, type Node, view } from '../../graph/node.ts';
 import { range, sizeOf, sumOf } from '../../graph/shape.ts';
+import { narrowed, type View } from '../blocks.ts';
 import { pad, type Padding } from '../movement.ts';
 import { reducers } from '../reductions.ts';
 
-type View = Pick<NodeOf<'view'>, 'axes' | 'start'>;
 type Span = readonly [first: number, count: number];
 
 /** Neighbouring results along one axis whose chains have the same steps within the image. */
@@ -23,16 +23,18 @@ const savesEnough: Pays = (share, products, pieces) =>
 /** What stays in the second cache, in elements. */
 const cacheSize = 2 ** 18;
 
+/** `finish` gets each product. */
 export function skipPadding(
   product: Node,
   image: Node,
   borders: Padding,
+  finish = (piece: Node): Node => piece,
   pays = savesEnough,
 ): Node {
   const [windows, other] = product.operands as [Node, Node];
-  if (windows.kind !== 'view' || other.kind !== 'view') return product;
+  if (windows.kind !== 'view' || other.kind !== 'view') return finish(product);
   // Each piece reads the other factor again.
-  if (sizeOf(other.operands[0]!.shape) > cacheSize) return product;
+  if (sizeOf(other.operands[0]!.shape) > cacheSize) return finish(product);
   const { axes, start, shape } = windows;
   const rank = product.shape.length;
   const cuts = borders.map(([before], side) => {
@@ -61,10 +63,10 @@ export function skipPadding(
   const compute = (views: readonly View[], [cut, ...rest]: readonly Cut[]): Node => {
     if (cut === undefined) {
       const factors = views.map((each, index) => view(sources[index]!, each.axes, each.start));
-      return fold(reducers.dot, factors, shape.length - rank);
+      return finish(fold(reducers.dot, factors, shape.length - rank));
     }
     const pieces = cut.runs.map(({ results, steps }) =>
-      views.map((each) => narrowed(narrowed(each, cut.result, results), cut.step, steps)),
+      views.map((each) => narrowed(narrowed(each, cut.result, ...results), cut.step, ...steps)),
     );
     return concat(
       pieces.map((each) => compute(each, rest)),
@@ -96,12 +98,4 @@ function findRuns(
     runs.push({ results: [first, result + 1 - first], steps: own });
   }
   return runs;
-}
-
-function narrowed({ axes, start }: View, axis: number, [first, size]: Span): View {
-  const { source, step } = axes[axis]!;
-  return {
-    axes: axes.with(axis, { size, source, step }),
-    start: start.with(source, start[source]! + first * step),
-  };
 }
