@@ -14,13 +14,14 @@ import {
 } from 'node:fs';
 import { basename, dirname, join, resolve } from 'node:path';
 import {
+  cacheFolder,
   isHeldRename,
   LockstepError,
   ownTemporaryOf,
   renamePatientlySync,
   sha256,
 } from '@lockstep/shared';
-import { cacheFolder, writingToCache } from '../common/cache.ts';
+import { writingToCache } from '../common/cache.ts';
 import { tidyCacheFolder } from '../common/cached-file.ts';
 import { unpackingLimit as limit } from '../common/data-file.ts';
 import { archiveEnding, isParquet } from '../common/file-kinds.ts';

@@ -5,8 +5,8 @@
 import { hash } from 'node:crypto';
 import { dirname, join } from 'node:path';
 import { deserialize, serialize } from 'node:v8';
-import { sha256, version } from '@lockstep/shared';
-import { cacheFolder, roomInCache } from '../common/cache.ts';
+import { cacheFolder, sha256, version } from '@lockstep/shared';
+import { roomInCache } from '../common/cache.ts';
 import { openCached, tidyCacheFolder, writeCached } from '../common/cached-file.ts';
 import type { DataFile } from '../common/data-file.ts';
 import type { Remarks } from './remarks.ts';

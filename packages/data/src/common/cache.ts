@@ -2,22 +2,18 @@
  * The user's cache folder, which keeps results that take long to compute. Without it, they are
  * computed again.
  */
-import { accessSync, constants, existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
-import { basename, dirname, join } from 'node:path';
+import { accessSync, constants, readFileSync, writeFileSync } from 'node:fs';
+import { basename, join } from 'node:path';
 import {
-  cacheFolderOfUser,
-  closeCache,
+  cacheFolder,
   freeBytesAt,
   isHeldRename,
   LockstepError,
+  makeCacheFolder,
   sha256,
   shellWord,
 } from '@lockstep/shared';
 import type { Dataset } from './dataset.ts';
-
-export function cacheFolder(name: string): string {
-  return join(cacheFolderOfUser(), 'lockstep', name);
-}
 
 /**
  * The option that reads this file or folder alone. What was unpacked from an archive has no lasting
@@ -27,13 +23,6 @@ export const adviceToRead = (path: string, pattern = basename(path)): string =>
   path.startsWith(cacheFolder('unpacked'))
     ? `--include ${shellWord(pattern)}`
     : `--data ${shellWord(path)}`;
-
-export function makeCacheFolder(folder: string): void {
-  // Not `recursive`: below /proc, Node would try forever.
-  for (const each of [dirname(dirname(folder)), dirname(folder), folder])
-    if (!existsSync(each)) mkdirSync(each);
-  closeCache();
-}
 
 /**
  * The bytes that optional files may still take in a cache folder; 0 if it cannot be written. Half of

@@ -17,8 +17,8 @@ import {
   writeSync,
 } from 'node:fs';
 import { dirname, join } from 'node:path';
-import { ownTemporaryOf, renamePatientlySync } from '@lockstep/shared';
-import { makeCacheFolder, writingToCache } from './cache.ts';
+import { makeCacheFolder, ownTemporaryOf, renamePatientlySync } from '@lockstep/shared';
+import { writingToCache } from './cache.ts';
 import { type DataFile, maximumResidentBytes, openByPosition, residentFile } from './data-file.ts';
 
 /** The number of bytes that are written to a file at once. */

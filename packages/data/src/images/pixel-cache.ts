@@ -5,8 +5,8 @@
  */
 import { rmSync, utimesSync } from 'node:fs';
 import { join } from 'node:path';
-import { sha256 } from '@lockstep/shared';
-import { cacheFolder, roomInCache } from '../common/cache.ts';
+import { cacheFolder, sha256 } from '@lockstep/shared';
+import { roomInCache } from '../common/cache.ts';
 import { bytesCached, createEvictor, tidyCacheFolder, writeCached } from '../common/cached-file.ts';
 import { maximumResidentBytes, readWhole } from '../common/data-file.ts';
 import type { PixelImage } from '../common/dataset.ts';

@@ -3,8 +3,7 @@
  * them in any order. The file has the records, then their index as JSON, then the length of that.
  */
 import { join } from 'node:path';
-import { type MediumFormat, sha256 } from '@lockstep/shared';
-import { cacheFolder } from '../common/cache.ts';
+import { cacheFolder, type MediumFormat, sha256 } from '@lockstep/shared';
 import { type CacheWriter, createWriter, openCached } from '../common/cached-file.ts';
 import { type DataFile, partOf, residentFile } from '../common/data-file.ts';
 import { refuseData } from '../common/refuse-data.ts';

@@ -4,8 +4,7 @@
  */
 import { stat } from 'node:fs/promises';
 import { join } from 'node:path';
-import { byteTokenizer, sha256, sizeText, type Tokenizer } from '@lockstep/shared';
-import { cacheFolder } from '../common/cache.ts';
+import { byteTokenizer, cacheFolder, sha256, sizeText, type Tokenizer } from '@lockstep/shared';
 import { createWriter, openCached } from '../common/cached-file.ts';
 import { type DataFile, openByPosition, residentFile } from '../common/data-file.ts';
 import { checkPath } from '../common/refuse-data.ts';
