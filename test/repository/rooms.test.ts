@@ -57,7 +57,7 @@ const rooms: Readonly<Record<string, readonly string[]>> = {
     'repairs',
     'backend',
   ],
-  compiler: ['passes', 'targets', 'ir', 'operators', 'graph'],
+  compiler: ['gpu', 'passes', 'targets', 'ir', 'operators', 'graph'],
   models: ['export', 'recipes', 'bases', 'hub', 'formats', 'families', 'layers', 'inference'],
   data: [
     'inputs',

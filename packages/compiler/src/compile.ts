@@ -2,9 +2,8 @@
 import type { Graph } from './graph/graph.ts';
 import { sizeOf, sumOf } from './graph/shape.ts';
 import { frameSize } from './ir/kernel.ts';
-import type { Buffer, Place } from './ir/layout.ts';
-import { describeNest, type ExternalOp, type NestOp } from './ir/nest.ts';
-import type { Address, Launch, Plan } from './ir/plan.ts';
+import { describeNest, type ExternalOp, mostPointers, type NestOp } from './ir/nest.ts';
+import type { Launch, Plan } from './ir/plan.ts';
 import type { TiledOp, Tiling } from './ir/tiling.ts';
 import { createDumper, type Dump, type Dumper } from './dump.ts';
 import { type Copies, copyPlan } from './passes/copies.ts';
@@ -14,8 +13,8 @@ import { type EarlyStage, findEarlyOps } from './passes/early.ts';
 import { emit } from './passes/emit.ts';
 import { fuse } from './passes/fuse/fuse.ts';
 import { hoist } from './passes/hoist.ts';
-import { groupLaunches } from './passes/launches.ts';
-import { planScratch, type ScratchPlan } from './passes/memory.ts';
+import { groupLaunches, type OpGroup } from './passes/launches.ts';
+import { createAddresses, planScratch } from './passes/memory.ts';
 import { pack } from './passes/pack.ts';
 import { allocateRegisters } from './passes/registers.ts';
 import { split } from './passes/split.ts';
@@ -74,7 +73,8 @@ export function compile(given: Graph, options: CompileOptions): Plan {
   if (cache.kernels.size > mostCachedKernels) for (const each of Object.values(cache)) each.clear();
   const graph = after.hoist(hoist(after.cse(eliminateCommonSubexpressions(given))));
   const tiled = createTiler(target, cache);
-  const fused = after.fuse(fuse(graph, target));
+  const fusion = { mostPointers, joinsProducts: true, padsLoads: false, machine: target };
+  const fused = after.fuse(fuse(graph, fusion));
   const packed = after.pack(
     after.tile(fused.map((op) => ('nest' in op ? tiled(op) : op))).flatMap((op): Scheduled[] => {
       if (!('nest' in op)) return [op];
@@ -82,7 +82,9 @@ export function compile(given: Graph, options: CompileOptions): Plan {
       return [...copies.map((copy) => tiled({ ...copy, origin: op.origin })), product];
     }),
   );
-  const early = options.early ? findEarlyOps(packed, options.early) : new Set<Scheduled>();
+  const early = options.early
+    ? findEarlyOps(packed, options.early, ({ tiling }) => tiling.cycles)
+    : new Set<Scheduled>();
   const late = packed.filter((op) => !early.has(op));
   const ops = [...early, ...late];
   const scratch = after.memory(planScratch(ops));
@@ -101,8 +103,13 @@ export function compile(given: Graph, options: CompileOptions): Plan {
     );
   }
 
-  const earlyGroups = groupLaunches([...early], [], isProfiled);
-  const groups = after.launches([...earlyGroups, ...groupLaunches(late, pausesAfter, isProfiled)]);
+  function groupsOf(some: readonly Scheduled[], pauses: readonly number[]): OpGroup[] {
+    // That is usually an embedding's, and the host learns of a bad index before all else is computed.
+    const firstLookup = some.find((op) => 'nest' in op && op.nest.rows !== undefined);
+    return groupLaunches(some, pauses, (op) => isProfiled || op === firstLookup);
+  }
+  const earlyGroups = groupsOf([...early], []);
+  const groups = after.launches([...earlyGroups, ...groupsOf(late, pausesAfter)]);
   const launches = groups.map(({ completes, ...group }, index): Launch => {
     if (!('nests' in group)) {
       const [result, ...operands] = group.places.map(memory.addressOf);
@@ -179,31 +186,5 @@ function createTiler(target: Target, { tilings }: KernelCache): (op: NestOp) => 
     const description = describeNest(op.nest);
     if (!tilings.has(description)) tilings.set(description, tile(op.nest, target));
     return { ...op, tiling: tilings.get(description)! };
-  };
-}
-
-/** Gives the places in buffers their addresses, and notes the inputs and constants that are used. */
-function createAddresses(scratch: ScratchPlan) {
-  const constants = new Map<Buffer, Plan['constants'][number]>();
-  const inputSizes = new Map<number, number>();
-  let constantBytes = 0;
-
-  function startOf(buffer: Buffer): Address {
-    if (buffer.kind === 'input') inputSizes.set(buffer.index, buffer.size);
-    if ('index' in buffer) return { region: `${buffer.kind} ${buffer.index}`, bytes: 0 };
-    if (buffer.kind !== 'constant')
-      return { region: buffer.kind, bytes: 4 * (scratch.offsets.get(buffer) ?? 0) };
-    if (!constants.has(buffer)) {
-      constants.set(buffer, { words: buffer.words, bytes: constantBytes });
-      constantBytes += Math.ceil((4 * buffer.size) / lineBytes) * lineBytes;
-    }
-    return { region: 'constants', bytes: constants.get(buffer)!.bytes };
-  }
-  return {
-    addressOf({ buffer, offset }: Place): Address {
-      const { region, bytes } = startOf(buffer);
-      return { region, bytes: bytes + 4 * offset };
-    },
-    describe: () => ({ constants: [...constants.values()], constantBytes, inputSizes }),
   };
 }

@@ -4,15 +4,34 @@ import type { Node, Reducer } from '../graph/node.ts';
 import { isSameShape, type Shape, sumOf } from '../graph/shape.ts';
 import { type Layout, reshapeLayout } from './layout.ts';
 
+/**
+ * Pads a load with zeros along one axis, in place of a padded copy. `layout` gives each element's index
+ * along that axis, and an element whose index lies outside its buffer is +0.
+ */
+export interface Bound {
+  readonly layout: Layout;
+  /** The load's stride along that axis. */
+  readonly stride: number;
+}
+
 /** The layouts within a fold have further strides, for the axes of its depth. */
 export type Expression = Pick<Node, 'origin'> & { readonly operands: readonly Expression[] } & (
     | { readonly kind: 'word'; readonly word: number }
-    | { readonly kind: 'load'; readonly layout: Layout }
+    | { readonly kind: 'load'; readonly layout: Layout; readonly bounds: readonly Bound[] }
     | { readonly kind: 'apply'; readonly formula: Formula }
     | { readonly kind: 'fold'; readonly reducer: Reducer; readonly depth: Shape }
   );
 
-export const load = (layout: Layout): Expression => ({ kind: 'load', layout, operands: [] });
+export const load = (layout: Layout, bounds: readonly Bound[] = []): Expression => ({
+  kind: 'load',
+  layout,
+  bounds,
+  operands: [],
+});
+
+/** The layout of an expression that only reads memory, and pads nothing. */
+export const plainLayoutOf = (expression: Expression): Layout | undefined =>
+  expression.kind === 'load' && expression.bounds.length === 0 ? expression.layout : undefined;
 
 /** An expression and all that it is made of, each once, and after its operands. */
 function partsOf(expression: Expression, found = new Set<Expression>()): Set<Expression> {
@@ -37,8 +56,11 @@ export function changeLayouts(
 ): Expression {
   const changed = new Map<Expression, Expression>();
   for (const part of partsOf(expression)) {
-    const operands = part.operands.map((operand) => changed.get(operand)!);
-    changed.set(part, part.kind === 'load' ? load(change(part.layout)) : { ...part, operands });
+    if (part.kind === 'load') {
+      const bounds = part.bounds.map((bound) => ({ ...bound, layout: change(bound.layout) }));
+      changed.set(part, load(change(part.layout), bounds));
+    } else
+      changed.set(part, { ...part, operands: part.operands.map((each) => changed.get(each)!) });
   }
   return changed.get(expression)!;
 }

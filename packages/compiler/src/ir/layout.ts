@@ -2,9 +2,12 @@
 import type { NodeOf } from '../graph/node.ts';
 import { type Shape, sizeOf, stridesOf, sumOf } from '../graph/shape.ts';
 
-/** A piece of memory, which gets its address last. `report` is where a bad index is noted. */
+/**
+ * A piece of memory, which gets its address last. `report` is where a bad index is noted. `axis` is
+ * no memory: an offset in it is an index along an axis that is padded (`Bound`).
+ */
 export type Buffer = { readonly size: number } & (
-  | { readonly kind: 'scratch' | 'report' }
+  | { readonly kind: 'scratch' | 'report' | 'axis' }
   | { readonly kind: 'input' | 'output'; readonly index: number }
   | { readonly kind: 'constant'; readonly words: Int32Array }
 );

@@ -6,7 +6,7 @@ import type { Formula } from '../graph/formula.ts';
 import type { Node, Reducer } from '../graph/node.ts';
 import type { Shape } from '../graph/shape.ts';
 import type { Layout, Place } from './layout.ts';
-import { type Expression, foldsOf } from './expression.ts';
+import { type Bound, type Expression, foldsOf } from './expression.ts';
 
 export interface Loop {
   readonly count: number;
@@ -16,10 +16,15 @@ export interface Loop {
   readonly stepsInTile?: readonly number[];
 }
 
+/** A `Bound`, whose index is the offset of a pointer. */
+export interface PointerBound extends Pick<Bound, 'stride'> {
+  readonly pointer: number;
+}
+
 /** An `Expression` as a list. Operands are indices of earlier entries, and the last entry is the result. */
 export type Assignment = { readonly operands: readonly number[] } & (
   | { readonly kind: 'word'; readonly word: number }
-  | { readonly kind: 'load'; readonly pointer: number }
+  | { readonly kind: 'load'; readonly pointer: number; readonly bounds: readonly PointerBound[] }
   | { readonly kind: 'apply'; readonly formula: Formula }
   | { readonly kind: 'fold'; readonly reducer: Reducer; readonly depth: readonly Loop[] }
 );
@@ -51,12 +56,14 @@ export interface NestOp extends Pick<Node, 'origin'> {
 export interface ExternalOp extends Pick<Node, 'origin'> {
   readonly id: number;
   readonly places: readonly Place[];
+  /** The elements at each place. */
+  readonly sizes: readonly number[];
 }
 
 /** What a plan does, one after the other. Each op writes to its first place. */
 export type Op = NestOp | ExternalOp;
 
-/** The most pointers of a nest: x64 has no more registers to spare. */
+/** The most pointers of a nest on a CPU: x64 has no more registers to spare. */
 export const mostPointers = 12;
 
 interface Pointer {
@@ -96,8 +103,12 @@ export function createNest(
     if (known.has(part)) return known.get(part)!;
     const operands = part.operands.map((each) => list(each, part.kind === 'fold' ? part : fold));
     const pointer = part.kind === 'load' ? pointerTo(part.layout, fold) : 0;
+    const bounds = (part.kind === 'load' ? part.bounds : []).map(({ layout, stride }) => ({
+      pointer: pointerTo(layout, fold),
+      stride,
+    }));
     entries.push(() => {
-      if (part.kind === 'load') return { kind: 'load', pointer, operands };
+      if (part.kind === 'load') return { kind: 'load', pointer, bounds, operands };
       if (part.kind !== 'fold') return { ...part, operands };
       return { ...part, operands, depth: mergeLoops(loopsOf(part.depth, shape.length, part)) };
     });
@@ -143,7 +154,8 @@ export function describeNest({ loops, assignments, rows }: Nest): string {
       .join(' ');
   const described = assignments.map((each) => {
     if (each.kind === 'word') return each.word;
-    if (each.kind === 'load') return `*${each.pointer}`;
+    if (each.kind === 'load')
+      return `*${[each, ...each.bounds].map(({ pointer }) => pointer).join()}`;
     if (each.kind === 'apply') return `${each.formula.name}(${each.operands.join()})`;
     const { formula, initial } = each.reducer;
     return `${formula.name}(${each.operands.join()}) from ${initial} ${describeLoops(each.depth)}`;

@@ -120,15 +120,19 @@ function printBody(op: NestOp | TiledOp, nameOf: NameOf): string[] {
         each.kind === 'fold' ? multiples('depth', each.depth, pointer) : [],
       ),
     ]);
-    return `${nameOf(buffer)}[${index}]`;
+    return buffer.kind === 'axis'
+      ? `0 <= ${index} < ${buffer.size}`
+      : `${nameOf(buffer)}[${index}]`;
   }
   const lines = rows ? [`row = ${element(rows.lookup.pointers.index)}`] : [];
   const operands = assignments.flatMap((each) => each.operands);
   const texts: string[] = [];
   for (const [index, each] of assignments.entries()) {
     if (each.kind === 'word') texts.push(printWord(each.word));
-    else if (each.kind === 'load') texts.push(element(each.pointer));
-    else {
+    else if (each.kind === 'load') {
+      const bounds = each.bounds.map(({ pointer }) => element(pointer)).join(' and ');
+      texts.push(`${element(each.pointer)}${bounds && ` if ${bounds}`}`);
+    } else {
       const { name } = each.kind === 'fold' ? each.reducer.formula : each.formula;
       const call = `${name}(${each.operands.map((operand) => texts[operand]).join(', ')})`;
       const over =

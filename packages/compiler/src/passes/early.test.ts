@@ -20,7 +20,7 @@ function findEarly(lines: readonly string[], cycles = 100): string[] {
         places: line.split(' ').map(placeOf),
       }) as unknown as TiledOp,
   );
-  const early = findEarlyOps(ops, { lateInputs: [1], cycles });
+  const early = findEarlyOps(ops, { lateInputs: [1], cycles }, ({ tiling }) => tiling.cycles);
   return lines.filter((_, index) => early.has(ops[index]!));
 }
 

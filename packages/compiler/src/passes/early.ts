@@ -3,8 +3,7 @@
  * inputs. Each op computes what it did before, so no bit changes.
  */
 import type { Buffer } from '../ir/layout.ts';
-import type { ExternalOp } from '../ir/nest.ts';
-import type { TiledOp } from '../ir/tiling.ts';
+import type { ExternalOp, NestOp } from '../ir/nest.ts';
 
 export interface EarlyStage {
   readonly lateInputs: readonly number[];
@@ -38,11 +37,12 @@ const leastShare = 0.2;
  *     d = f(a)
  *     output = f(d)        uses an output
  */
-export function findEarlyOps(
-  ops: readonly (TiledOp | ExternalOp)[],
+export function findEarlyOps<Nested extends NestOp>(
+  ops: readonly (Nested | ExternalOp)[],
   { lateInputs, cycles }: EarlyStage,
-): Set<TiledOp | ExternalOp> {
-  const early = new Set<TiledOp>();
+  cyclesOf: (op: Nested) => number,
+): Set<Nested | ExternalOp> {
+  const early = new Set<Nested>();
   /** The buffers that the ops which stay behind have written and read so far. */
   const written = new Set<Buffer>();
   const read = new Set<Buffer>();
@@ -54,9 +54,9 @@ export function findEarlyOps(
   for (const op of ops) {
     const buffers = op.places.map(({ buffer }) => buffer);
     const mayMove = 'nest' in op && !read.has(buffers[0]!) && !buffers.some(isLate);
-    if (mayMove && spent + op.tiling.cycles <= cycles) {
+    if (mayMove && spent + cyclesOf(op) <= cycles) {
       early.add(op);
-      spent += op.tiling.cycles;
+      spent += cyclesOf(op);
       continue;
     }
     written.add(buffers[0]!);

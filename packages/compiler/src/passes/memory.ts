@@ -1,6 +1,8 @@
 /** Gives each temporary buffer its place in one scratch memory. One that is read no more makes room. */
-import type { Buffer } from '../ir/layout.ts';
+import type { Buffer, Place } from '../ir/layout.ts';
 import type { Op } from '../ir/nest.ts';
+import type { Address, Plan } from '../ir/plan.ts';
+import { lineBytes } from './dispatch.ts';
 
 export interface ScratchPlan {
   /** In elements. */
@@ -59,4 +61,32 @@ export function planScratch(ops: readonly Op[]): ScratchPlan {
     }
   }
   return { size, offsets };
+}
+
+/** Gives the places in buffers their addresses, and notes the inputs and constants that are used. */
+export function createAddresses(scratch: ScratchPlan) {
+  const constants = new Map<Buffer, Plan['constants'][number]>();
+  const inputSizes = new Map<number, number>();
+  let constantBytes = 0;
+
+  function startOf(buffer: Buffer): Address {
+    if (buffer.kind === 'input') inputSizes.set(buffer.index, buffer.size);
+    if ('index' in buffer) return { region: `${buffer.kind} ${buffer.index}`, bytes: 0 };
+    if (buffer.kind === 'scratch')
+      return { region: 'scratch', bytes: 4 * scratch.offsets.get(buffer)! };
+    if (buffer.kind !== 'constant')
+      return { region: buffer.kind === 'axis' ? 'number' : 'report', bytes: 0 };
+    if (!constants.has(buffer)) {
+      constants.set(buffer, { words: buffer.words, bytes: constantBytes });
+      constantBytes += Math.ceil((4 * buffer.size) / lineBytes) * lineBytes;
+    }
+    return { region: 'constants', bytes: constants.get(buffer)!.bytes };
+  }
+  return {
+    addressOf({ buffer, offset }: Place): Address {
+      const { region, bytes } = startOf(buffer);
+      return { region, bytes: bytes + 4 * offset };
+    },
+    describe: () => ({ constants: [...constants.values()], constantBytes, inputSizes }),
+  };
 }

@@ -66,6 +66,7 @@ describe('the proof that live buffers do not overlap', () => {
   const [a, b, c] = [0, 1, 2].map((): Buffer => ({ kind: 'scratch', size: 10 }));
   const op = (...buffers: (Buffer | undefined)[]) => ({
     id: 0,
+    sizes: [],
     places: buffers.map((buffer) => ({ buffer: buffer!, offset: 0 })),
   });
   const verify = (starts: number[], ops = [op(a), op(b, a), op(c, b)]) =>

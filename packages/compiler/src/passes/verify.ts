@@ -12,7 +12,7 @@ import { mostPointers, type NestOp, type Op } from '../ir/nest.ts';
 import type { ScratchPlan } from './memory.ts';
 
 /** The least and the greatest offset from where a pointer began. */
-interface Interval {
+export interface Interval {
   readonly low: number;
   readonly high: number;
 }
@@ -78,11 +78,11 @@ export function findReach(kernel: Kernel): Reach {
 /** The most elements of a buffer: an instruction holds distances of 2 GiB. */
 const largestBuffer = 2 ** 29 - 1;
 
-/** A graph has a tensor of 2 GiB or more that has to be stored. */
+/** A graph has a tensor that has to be stored, and is larger than its target's offsets can be. */
 export class TensorTooLarge extends Error {
   readonly bytes: number;
   constructor(size: number) {
-    super(`a tensor has ${size} elements, and a buffer at most ${largestBuffer}`);
+    super(`a tensor has ${size} elements, which is more than a buffer can have`);
     this.bytes = 4 * size;
   }
 }
@@ -95,15 +95,23 @@ export function verifyCall(reach: Reach, places: readonly Place[]): void {
   for (const [pointer, { low, high, stores }] of reach) {
     const place = pointer === framePointer ? frame : places[pointer];
     if (place === undefined) throw new Error(`a kernel has no place for its pointer ${pointer}`);
-    const { buffer, offset } = place;
-    if (buffer.size > largestBuffer) throw new TensorTooLarge(buffer.size);
-    if (!(offset + low >= 0 && offset + high < buffer.size))
-      throw new Error(
-        `a kernel would reach the elements ${offset + low} to ${offset + high} of a buffer of ${buffer.size}`,
-      );
-    if (stores.length > 0 && (buffer.kind === 'input' || buffer.kind === 'constant'))
-      throw new Error(`a kernel would write to a buffer of the kind '${buffer.kind}'`);
+    if (place.buffer.size > largestBuffer) throw new TensorTooLarge(place.buffer.size);
+    verifyPlace(place, { low, high }, stores.length > 0);
   }
+}
+
+/** The same for one pointer, which reaches these offsets from its place. */
+export function verifyPlace(
+  { buffer, offset }: Place,
+  { low, high }: Interval,
+  isWritten: boolean,
+): void {
+  if (!(offset + low >= 0 && offset + high < buffer.size))
+    throw new Error(
+      `a kernel would reach the elements ${offset + low} to ${offset + high} of a buffer of ${buffer.size}`,
+    );
+  if (isWritten && (buffer.kind === 'input' || buffer.kind === 'constant'))
+    throw new Error(`a kernel would write to a buffer of the kind '${buffer.kind}'`);
 }
 
 /** Throws unless each temporary buffer has scratch memory to itself, from its first use to its last. */

@@ -5,7 +5,7 @@
  */
 import { contiguous, viewLayout } from '../../ir/layout.ts';
 import type { Machine } from '../../ir/machine.ts';
-import { mostPointers, type Op } from '../../ir/nest.ts';
+import type { Op } from '../../ir/nest.ts';
 import { changeLayouts, costOf, foldsOf, layoutsOf, type Expression } from '../../ir/expression.ts';
 import type { Graph } from '../../graph/graph.ts';
 import { type Node, type NodeOf, uniformWord, withoutReshape } from '../../graph/node.ts';
@@ -13,14 +13,30 @@ import { sizeOf } from '../../graph/shape.ts';
 import { findHomes, outputHome, partHomes } from './homes.ts';
 import { createLookups } from './lookups.ts';
 import { createOrienter } from './orient.ts';
+import { createPaddingTest, padLoad } from './padding.ts';
 import { findShared } from './sharing.ts';
 import { createValues, hasFold, inMemory, type Value, type Values } from './values.ts';
 
-export function fuse(graph: Graph, machine: Machine): Op[] {
+/** What the nests of a target can do. */
+export interface Fusion {
+  readonly mostPointers: number;
+  /** Whether several products may share a nest. */
+  readonly joinsProducts: boolean;
+  /** Whether a load can test `Bound`s, so that a padded tensor need not be in memory. */
+  readonly padsLoads: boolean;
+  /** A processor with vectors, for whose lanes factors are transposed. */
+  readonly machine?: Machine;
+}
+
+export function fuse(graph: Graph, fusion: Fusion): Op[] {
   const ops: Op[] = [];
   const values = createValues(ops);
   const ofOutputs = graph.outputs.map(outputHome);
-  const homes = findHomes(graph, ofOutputs);
+  const homes = findHomes(
+    graph,
+    ofOutputs,
+    fusion.padsLoads ? createPaddingTest(graph) : () => false,
+  );
   const returned = graph.outputs.map(withoutReshape);
   const shared = findShared(graph, homes);
   const viewsOfFolds = new Set(
@@ -28,9 +44,11 @@ export function fuse(graph: Graph, machine: Machine): Op[] {
   );
   const known = new Map<Node, Value>();
   const valueOf = (node: Node): Value => known.get(withoutReshape(node))!;
-  const orient = createOrienter(graph, machine, ops, (node) =>
-    values.layoutOf(valueOf(node), node.shape),
-  );
+  const orient =
+    fusion.machine &&
+    createOrienter(graph, fusion.machine, ops, (node) =>
+      values.layoutOf(valueOf(node), node.shape),
+    );
   const lookups = createLookups(ops, values);
 
   function lower(node: Node, operands: readonly Value[]): Value {
@@ -51,10 +69,13 @@ export function fuse(graph: Graph, machine: Machine): Op[] {
         if (hasFold(operands[0]!) && viewsOfFolds.has(node)) values.store(operands[0]!);
         return lowerView(node, operands[0]!, values);
       case 'map':
-        return lowerMap(node, operands, values);
-      case 'fold':
-        return lowerFold(node, operands, values, orient);
+        return lowerMap(node, operands, values, fusion);
+      case 'fold': {
+        const expression = lowerFold(node, operands, values, fusion);
+        return { shape, expression: orient?.(node, expression) ?? expression };
+      }
       case 'concat': {
+        if (!homes.has(node)) return padLoad(node, operands, values);
         const { layout } = homes.get(node)!;
         partHomes(node, layout).forEach((home, index) => values.moveInto(operands[index]!, home));
         return inMemory(layout, shape);
@@ -64,7 +85,12 @@ export function fuse(graph: Graph, machine: Machine): Op[] {
         return lookups[node.kind](node, operands[0]!, operands[1]!, homes.get(node));
       case 'external': {
         const result = contiguous({ kind: 'scratch', size }, shape);
-        ops.push({ id: node.id, places: [result, ...operands.map(values.contiguousLayoutOf)] });
+        const places = [result, ...operands.map(values.contiguousLayoutOf)];
+        ops.push({
+          id: node.id,
+          places,
+          sizes: [node, ...node.operands].map((each) => sizeOf(each.shape)),
+        });
         return inMemory(result, shape);
       }
     }
@@ -105,19 +131,21 @@ function lowerView(node: NodeOf<'view'>, source: Value, { store, expressionOf }:
   return { shape: node.shape, expression };
 }
 
-/** Limits of one nest, which bound its code and its frame. A lookup needs three more pointers. */
-const mostLoads = mostPointers - 3;
+/** Limits of one nest, which bound its code and its frame. */
+const pointersOfLookup = 3;
 const mostPrimitives = 100;
 const mostFolds = 4;
 /** Folds that share a nest cannot be taken in blocks of their depth. */
 const longestJoinedDepth = 256;
 
-function fitsOneNest(expression: Expression, rank: number): boolean {
+function fitsOneNest(expression: Expression, rank: number, fusion: Fusion): boolean {
+  const { mostPointers, joinsProducts } = fusion;
   const folds = foldsOf(expression);
   // Several folds share their tile, and so the axis along which the lanes lie.
   const isPlainProduct = ({ reducer, operands, depth }: (typeof folds)[number]): boolean =>
     sizeOf(depth) <= longestJoinedDepth &&
     reducer.formula.cost === 1 &&
+    (joinsProducts || operands.length === 1) &&
     operands.every(
       (each) => each.kind === 'load' && [0, 1].includes(each.layout.strides[rank - 1]!),
     );
@@ -126,7 +154,7 @@ function fitsOneNest(expression: Expression, rank: number): boolean {
   const factors = folds.flatMap(layoutsOf);
   const pointers = loads + factors.length - new Set(factors).size + 1;
   return (
-    loads <= mostLoads &&
+    loads <= mostPointers - pointersOfLookup &&
     pointers <= mostPointers &&
     costOf(expression) <= mostPrimitives &&
     (folds.length <= 1 || (folds.length <= mostFolds && folds.every(isPlainProduct)))
@@ -140,21 +168,26 @@ function storeOne(operands: readonly Value[], { store }: Values): void {
   store(operands.reduce((most, each) => (weightOf(each) > weightOf(most) ? each : most)));
 }
 
-function lowerMap(node: NodeOf<'map'>, operands: readonly Value[], values: Values): Value {
+function lowerMap(
+  node: NodeOf<'map'>,
+  operands: readonly Value[],
+  values: Values,
+  fusion: Fusion,
+): Value {
   const { shape, expressions } = values.align(operands);
   const { formula, origin } = node;
   const expression: Expression = { kind: 'apply', formula, operands: expressions, origin };
-  if (fitsOneNest(expression, shape.length)) return { shape, expression };
+  if (fitsOneNest(expression, shape.length, fusion)) return { shape, expression };
   storeOne(operands, values);
-  return lowerMap(node, operands, values);
+  return lowerMap(node, operands, values, fusion);
 }
 
 function lowerFold(
   node: NodeOf<'fold'>,
   operands: readonly Value[],
   values: Values,
-  orient: ReturnType<typeof createOrienter>,
-): Value {
+  fusion: Fusion,
+): Expression {
   const { shape, reducer, origin } = node;
   const whole = node.operands[0]!.shape;
   operands.filter(hasFold).forEach(values.store);
@@ -166,7 +199,7 @@ function lowerFold(
     operands: expressions,
     origin,
   };
-  if (fitsOneNest(expression, shape.length)) return { shape, expression: orient(node, expression) };
+  if (fitsOneNest(expression, shape.length, fusion)) return expression;
   storeOne(operands, values);
-  return lowerFold(node, operands, values, orient);
+  return lowerFold(node, operands, values, fusion);
 }

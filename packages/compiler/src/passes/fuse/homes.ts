@@ -29,9 +29,13 @@ export function partHomes({ operands, axis }: NodeOf<'concat'>, whole: Layout): 
 
 /**
  * A node that is wanted in several places gets the last of them. Every concatenation gets a home of
- * its own shape.
+ * its own shape, except one that `mayStayOut` of memory and is wanted in no other.
  */
-export function findHomes({ nodes, outputs }: Graph, ofOutputs: readonly Home[]): Map<Node, Home> {
+export function findHomes(
+  { nodes, outputs }: Graph,
+  ofOutputs: readonly Home[],
+  mayStayOut: (node: NodeOf<'concat'>) => boolean,
+): Map<Node, Home> {
   const homes = new Map<Node, Home>();
   const offer = (node: Node, home: Home): void => {
     if (!homes.has(withoutReshape(node))) homes.set(withoutReshape(node), home);
@@ -41,6 +45,7 @@ export function findHomes({ nodes, outputs }: Graph, ofOutputs: readonly Home[])
     if (node.kind !== 'concat') continue;
     const { shape } = node;
     const home = homes.get(node);
+    if (home === undefined && mayStayOut(node)) continue;
     const layout = (home && reshapeLayout(home.layout, home.shape, shape)) ?? temporary(shape);
     homes.set(node, { layout, shape });
     partHomes(node, layout).forEach((part, index) => offer(node.operands[index]!, part));

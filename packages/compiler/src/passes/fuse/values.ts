@@ -1,7 +1,13 @@
 /** The bookkeeping of `fuse.ts`: tensors that are not computed before something needs them in memory. */
 import { isContiguous, type Layout, reshapeLayout, temporary } from '../../ir/layout.ts';
 import { nestFor, type Op } from '../../ir/nest.ts';
-import { foldsOf, load, reshapeExpression, type Expression } from '../../ir/expression.ts';
+import {
+  foldsOf,
+  load,
+  plainLayoutOf,
+  reshapeExpression,
+  type Expression,
+} from '../../ir/expression.ts';
 import type { Shape } from '../../graph/shape.ts';
 import type { Home } from './homes.ts';
 
@@ -46,20 +52,20 @@ export function createValues(ops: Op[]) {
   }
 
   function layoutOf(value: Value, shape: Shape): Layout {
-    if (value.expression.kind !== 'load') copy(value);
-    return (expressionOf(value, shape) as Extract<Expression, { kind: 'load' }>).layout;
+    if (plainLayoutOf(value.expression) === undefined) copy(value);
+    return plainLayoutOf(expressionOf(value, shape))!;
   }
 
   function contiguousLayoutOf(value: Value): Layout {
-    if (value.expression.kind !== 'load' || !isContiguous(value.expression.layout, value.shape))
-      copy(value);
+    const layout = plainLayoutOf(value.expression);
+    if (layout === undefined || !isContiguous(layout, value.shape)) copy(value);
     return layoutOf(value, value.shape);
   }
 
   /** Writes a value into a home, unless it is there. One that had to be computed is then read from there. */
   function moveInto(value: Value, { layout, shape }: Home): void {
     const present = reshapeExpression(value.expression, value.shape, shape);
-    const there = present?.kind === 'load' ? present.layout : undefined;
+    const there = present && plainLayoutOf(present);
     const isThere =
       there?.buffer === layout.buffer &&
       there.offset === layout.offset &&
@@ -100,5 +106,5 @@ export function createValues(ops: Op[]) {
     return { shape, expressions: values.map((value) => expressionOf(value, shape)) };
   }
 
-  return { store, expressionOf, layoutOf, contiguousLayoutOf, moveInto, align };
+  return { copy, store, expressionOf, layoutOf, contiguousLayoutOf, moveInto, align };
 }
