@@ -1,8 +1,11 @@
 /** `calls`: where the time of a step on `jit` goes, nest by nest. It computes in this process, without the update. */
 import type { OpSummary } from '@lockstep/compiler';
 import {
+  chooseGpu,
   dataInputsOf,
+  type DeviceKind,
   initialFlat,
+  listGpus,
   LockstepError,
   sampleBlocks,
   sampleBytes,
@@ -13,6 +16,8 @@ import { resolveOptions } from '../packages/coordinator/src/options/resolve-opti
 import { resolveInitFrom } from '../packages/coordinator/src/planning/initial-weights/source.ts';
 import { planRun } from '../packages/coordinator/src/planning/plan-run.ts';
 import type { Backend } from '../packages/tensorflow/src/index.ts';
+import { loadJitOnGpu } from '../packages/tensorflow/src/cuda/jit-on-gpu.ts';
+import type { TimedLaunch } from '../packages/tensorflow/src/jit/runtime/executable.ts';
 import { loadJit } from '../packages/tensorflow/src/jit/backend.ts';
 import { createCompute } from '../packages/worker/src/compute/compute.ts';
 import { unitSamples } from '../packages/worker/src/compute/inputs/fixed-rows.ts';
@@ -21,7 +26,7 @@ import type { Options } from './options.ts';
 import { flagsOf } from './processes.ts';
 import type { Report, Table } from './report.ts';
 import { median } from './statistics.ts';
-import { flagsFor, subjects } from './subjects.ts';
+import { flagsFor, type SubjectName, subjects } from './subjects.ts';
 import { findModel, writeModel } from './tutorial-models.ts';
 
 /** By then, a worker has compiled the plans that it keeps. */
@@ -36,13 +41,40 @@ interface Timed {
   readonly samplesMs: number[];
 }
 
-export async function calls({ rows, recipe, repeats }: Options): Promise<Report> {
-  let timed = new Map<string, Timed>();
-  const backend = await loadJit(undefined, (launch, ms) => {
+const noteIn =
+  (timed: Map<string, Timed>) =>
+  (launch: TimedLaunch, ms: number): void => {
     const summary = 'id' in launch ? ofWasm(launch.origin) : launch.summary!;
     const key = `${summary.origin} ${summary.name}`;
     (timed.get(key) ?? timed.set(key, { summary, samplesMs: [] }).get(key)!).samplesMs.push(ms);
-  });
+  };
+
+/** The slowest kernels of a step on the first GPU, with the recipe's defaults for GPUs. Each is timed alone. */
+export async function profileOnGpu(
+  name: SubjectName,
+  precision: 'float32' | 'tf32',
+  shown = shownCalls,
+): Promise<Table> {
+  const timed = new Map<string, Timed>();
+  const { gpus, problem } = await listGpus(process.env);
+  const backend = await loadJitOnGpu(chooseGpu(gpus, '0', problem), noteIn(timed));
+  const { step, compute, close } = await openStep(
+    flagsOf(await flagsFor(name)),
+    backend.withPrecision!(precision),
+    'gpu',
+  );
+  await compute.checkReplica!(() => {});
+  for (let round = 0; round <= warmUpSteps; round += 1) {
+    timed.clear();
+    await step(round);
+  }
+  close();
+  return tabulate(`${subjects[name].about} in ${precision}`, [...timed.values()], 1, shown);
+}
+
+export async function calls({ rows, recipe, repeats }: Options): Promise<Report> {
+  const timed = new Map<string, Timed>();
+  const backend = await loadJit(undefined, noteIn(timed));
   const tables: Table[] = [];
   const results: object[] = [];
   for (const name of rows ?? [recipe]) {
@@ -52,7 +84,7 @@ export async function calls({ rows, recipe, repeats }: Options): Promise<Report>
       : flagsOf(await flagsFor(recipe));
     const { step, close } = await openStep(flags, backend);
     for (let round = 0; round < warmUpSteps + repeats; round += 1) {
-      if (round === warmUpSteps) timed = new Map();
+      if (round === warmUpSteps) timed.clear();
       await step(round);
     }
     close();
@@ -72,12 +104,16 @@ export async function calls({ rows, recipe, repeats }: Options): Promise<Report>
   };
 }
 
-/** Plans a run as the coordinator would. `step` computes all shards of each phase. */
-export async function openStep(flags: readonly string[], backend: Backend) {
+/** Plans a run as the coordinator would. `step` computes all shards of each phase, or the first few. */
+export async function openStep(
+  flags: readonly string[],
+  backend: Backend,
+  devices: DeviceKind = 'cpu',
+) {
   const options = resolveOptions(await parseCommandLine([...flags]), undefined);
   const source = await resolveInitFrom(options, undefined, silentLogger);
   const { recipe, plan, close } = await planRun(options, {
-    devices: 'cpu',
+    devices,
     source,
     log: silentLogger,
   });
@@ -96,15 +132,28 @@ export async function openStep(flags: readonly string[], backend: Backend) {
     return samples;
   });
   return {
-    async step(index: number): Promise<void> {
+    run,
+    compute,
+    async step(index: number, count = shards.length): Promise<void> {
       for (const [phase, samples] of batches.entries())
-        await compute.gradient({ phase, round: index * batches.length + phase, shards, samples });
+        await compute.gradient({
+          phase,
+          round: index * batches.length + phase,
+          shards: shards.slice(0, count),
+          sampled: shards,
+          samples,
+        });
     },
     close: compute.dispose,
   };
 }
 
-function tabulate(about: string, timed: readonly Timed[], steps: number): Table {
+function tabulate(
+  about: string,
+  timed: readonly Timed[],
+  steps: number,
+  shown = shownCalls,
+): Table {
   if (timed.length === 0) throw new LockstepError('usage', `No phase of ${about} is compiled.`);
   const all = timed
     .map(({ summary, samplesMs }) => {
@@ -120,7 +169,7 @@ function tabulate(about: string, timed: readonly Timed[], steps: number): Table 
     caption: `${about}: ${totalMs.toFixed(1)} ms and ${gigaflops.toFixed(2)} GFLOP a step`,
     columns: ['call', 'belongs to', 'tile', 'calls', 'ms', 'share', 'GFLOP/s', 'GB/s'],
     rows: all
-      .slice(0, shownCalls)
+      .slice(0, shown)
       .map(({ name, origin, tile, count, ms, eachMs, flops, bytes }) => [
         name,
         origin,

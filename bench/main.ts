@@ -13,6 +13,7 @@ import { hasBlock, replaceBlock } from './document.ts';
 import { firstStep } from './first-step.ts';
 import { fit } from './fit.ts';
 import { gpu, gpuLlama } from './gpu.ts';
+import { gpuTraffic } from './gpu-traffic.ts';
 import { kernels } from './kernels.ts';
 import { large } from './large.ts';
 import { layers } from './layers.ts';
@@ -48,6 +49,10 @@ const benchmarks: Readonly<Record<string, { readonly about: string; readonly run
   calls: {
     about: 'each call of generated code in a step of --recipe or --rows: time, GFLOP/s and GB/s',
     run: calls,
+  },
+  'gpu-traffic': {
+    about: 'the kernels, GFLOP and bytes of a shard of --recipe on a GPU, counted without one',
+    run: gpuTraffic,
   },
   layers: {
     about: 'a step of each layer and element-wise operation, on jit and on tensorflow',

@@ -154,6 +154,7 @@ const programs = {
     'lockstep-native': 'installer/main',
     'train-one-step': 'installer/train-one-step',
     trial: 'jit/runtime/trial',
+    'compile-thread': 'cuda/compile-thread',
   },
   outputs: {
     index: 'index',

@@ -128,7 +128,7 @@ export async function checkQuantizedBase(t: TestContext, { tf, compile }: Backen
           tf,
           { base: { sha256: '', files } },
           { base: { bits: () => bits } },
-          largestWhole,
+          { largestWhole },
         )
       )['base']!;
       const values = await readValues((await tensorsOfBase([path]))[0]!, bits);

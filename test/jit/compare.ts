@@ -3,17 +3,18 @@ import { compareSweeps } from '../../packages/shared/src/numbers/kernels/testing
 import { findProcessors } from '../../packages/tensorflow/src/jit/runtime/processor.ts';
 import { sweepCompilerFor } from '../../packages/tensorflow/src/jit/runtime/sweeps.ts';
 import { comparePrimitives } from './primitives.ts';
-import { compareRandomGraphs, findMissedIndices } from './random-graphs.ts';
+import { compareRandomGraphs, findMissedIndices, runnersOf } from './random-graphs.ts';
 
 const [seed, count] = process.argv.slice(2).map(Number);
 const processors = findProcessors();
+const runners = runnersOf(processors);
 console.log(
   JSON.stringify({
     instructionSets: processors.map((each) => each.instructionSet),
     problems: [
-      ...comparePrimitives(processors),
-      ...compareRandomGraphs(processors, seed!, count!),
-      ...findMissedIndices(processors),
+      ...comparePrimitives(runners),
+      ...compareRandomGraphs(runners, seed!, count!),
+      ...findMissedIndices(runners),
       ...compareSweeps(sweepCompilerFor(processors[0]!, true), seed!),
     ],
   }),

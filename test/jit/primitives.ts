@@ -3,8 +3,7 @@ import * as c from '@lockstep/compiler';
 import { defineFormula, type Scalar } from '../../packages/compiler/src/graph/formula.ts';
 import { map } from '../../packages/compiler/src/graph/node.ts';
 import { type Primitive, primitives } from '../../packages/compiler/src/graph/primitives.ts';
-import type { Processor } from '../../packages/tensorflow/src/jit/runtime/processor.ts';
-import { findDifference, interpreted, oddNumbers, runCompiled } from './random-graphs.ts';
+import { findDifference, interpreted, oddNumbers, type Runner } from './random-graphs.ts';
 
 const { length } = oddNumbers;
 
@@ -20,8 +19,8 @@ function operandsOf(name: Primitive): Int32Array[] {
   });
 }
 
-/** Returns a line for each primitive that some processor computes differently from the interpreter. */
-export function comparePrimitives(processors: readonly Processor[]): string[] {
+/** Returns a line for each primitive that some runner computes differently from the interpreter. */
+export function comparePrimitives(runners: readonly Runner[]): string[] {
   return (Object.keys(primitives) as Primitive[]).flatMap((name) => {
     const inputs = operandsOf(name);
     const define = (...given: Scalar[]) => ({ primitive: name, operands: given });
@@ -34,14 +33,12 @@ export function comparePrimitives(processors: readonly Processor[]): string[] {
     const isInteger = /^(toInt|and|xor|\w+Ints|\w+Exponent)$/.test(name);
     const given = { graph: c.createGraph([map(formula, operands)]), inputs };
     const wanted = interpreted(given);
-    return processors.flatMap((processor) => {
-      const found = runCompiled(given, processor, { target: processor.target });
+    return runners.flatMap((runner) => {
+      const found = runner.run(given);
       const difference =
         findDifference(found, wanted) ??
         (isInteger && found.join() !== wanted.join() ? 'the integers differ' : undefined);
-      return difference === undefined
-        ? []
-        : `${name} in ${processor.instructionSet}: ${difference}`;
+      return difference === undefined ? [] : `${name} in ${runner.name}: ${difference}`;
     });
   });
 }

@@ -3,7 +3,7 @@ import * as c from '@lockstep/compiler';
 import { elementCount, sequence } from '@lockstep/shared';
 import { directConvolutions } from '../../packages/compiler/src/operators/convolution/direct.ts';
 import { formulas } from '../../packages/compiler/src/operators/elementwise.ts';
-import { loadPlan } from '../../packages/tensorflow/src/jit/runtime/executable.ts';
+import { type Bindings, loadPlan } from '../../packages/tensorflow/src/jit/runtime/executable.ts';
 import type { Processor } from '../../packages/tensorflow/src/jit/runtime/processor.ts';
 
 /** Zeros, denormals, and the ends of float32 and of the ranges that functions treat apart. */
@@ -32,7 +32,7 @@ export interface Case {
   readonly inputs: readonly Int32Array[];
 }
 
-function createRandom(seed: number, index: number) {
+export function createRandom(seed: number, index: number) {
   const next = sequence(seed, 0, index, 0);
   const below = (count: number) => next() % count;
   const pick = <T>(list: readonly T[]) => list[below(list.length)]!;
@@ -45,7 +45,7 @@ function createRandom(seed: number, index: number) {
 }
 
 const winograd = c.chooseConvolutions(() => 'winograd');
-const direct = directConvolutions((product) => product);
+const direct = directConvolutions();
 
 /** The most elements that a node may work on, since the interpreter is slow. */
 const mostWork = 60_000;
@@ -269,6 +269,18 @@ export function randomCase(seed: number, index: number): Case {
 const interleaved = ([even, odd]: readonly Int32Array[]) =>
   even!.map((word, at) => (at % 2 === 0 ? word : odd!.at(-at)!));
 
+export const externalsOf =
+  (calls: Processor['calls']): NonNullable<Bindings['callExternal']> =>
+  (size, operands, result) => {
+    const read = operands.map((operand) => {
+      const words = new Int32Array(new ArrayBuffer(4 * size));
+      return (calls.copy(calls.addressOf(words), operand(), words.byteLength), words);
+    });
+    const [words] = read as [Int32Array<ArrayBuffer>];
+    words.set(interleaved(read));
+    calls.copy(result(), calls.addressOf(words), words.byteLength);
+  };
+
 /** So many of the plans that were run had an early stage. */
 export const earlyStages = { count: 0 };
 
@@ -306,15 +318,7 @@ export function runCompiled(
   const executable = loadPlan(calls, plan);
   const run = executable.begin({
     ...bound,
-    callExternal(size, operands, result) {
-      const read = operands.map((operand) => {
-        const words = guarded(size);
-        return (calls.copy(calls.addressOf(words), operand(), words.byteLength), words);
-      });
-      const [words] = read as [Int32Array];
-      words.set(interleaved(read));
-      calls.copy(result(), calls.addressOf(words), words.byteLength);
-    },
+    callExternal: externalsOf(calls),
   });
   try {
     run.computeEarly();
@@ -382,32 +386,53 @@ export function variantsOf({ target }: Processor): c.CompileOptions[] {
   ];
 }
 
-/** Returns a line for each graph that some processor or variant computes differently from the interpreter. */
+/** One way to compile and run a case. */
+export interface Runner {
+  readonly name: string;
+  readonly run: (given: Case) => Int32Array[];
+}
+
+/** Each processor, with each of its variants. */
+export const runnersOf = (processors: readonly Processor[]): Runner[] =>
+  processors.flatMap((processor) =>
+    variantsOf(processor).map((options, variant) => ({
+      name: `${processor.instructionSet}, variant ${variant}`,
+      run: (given) => runCompiled(given, processor, options),
+    })),
+  );
+
+/** Returns a line for each runner whose result is not the wanted one. */
+export function compareRunners(
+  runners: readonly Runner[],
+  given: Case,
+  wanted: readonly Int32Array[],
+  what: string,
+): string[] {
+  return runners.flatMap(({ name, run }) => {
+    try {
+      const difference = findDifference(run(given), wanted);
+      return difference === undefined ? [] : `${what}, ${name}: ${difference}`;
+    } catch (error) {
+      return `${what}, ${name}: ${(error as Error).stack}`;
+    }
+  });
+}
+
+/** Returns a line for each graph that some runner computes differently from the interpreter. */
 export function compareRandomGraphs(
-  processors: readonly Processor[],
+  runners: readonly Runner[],
   seed: number,
   count: number,
   first = 0,
 ): string[] {
   return Array.from({ length: count }, (_, index) => first + index).flatMap((index) => {
     const given = randomCase(seed, index);
-    const wanted = interpreted(given);
-    return processors.flatMap((processor) =>
-      variantsOf(processor).flatMap((options, variant) => {
-        const where = `seed ${seed}, graph ${index}, ${processor.instructionSet}, variant ${variant}`;
-        try {
-          const difference = findDifference(runCompiled(given, processor, options), wanted);
-          return difference === undefined ? [] : `${where}: ${difference}`;
-        } catch (error) {
-          return `${where}: ${(error as Error).stack}`;
-        }
-      }),
-    );
+    return compareRunners(runners, given, interpreted(given), `seed ${seed}, graph ${index}`);
   });
 }
 
 /** Returns a line for each lookup of a bad index that does not end as in the interpreter. */
-export function findMissedIndices(processors: readonly Processor[]): string[] {
+export function findMissedIndices(runners: readonly Runner[]): string[] {
   const [rows, indices] = [c.input(0, [1, 3, 20]), c.input(1, [1, 3])];
   const outcomeOf = (compute: () => Int32Array[]) => {
     try {
@@ -424,12 +449,10 @@ export function findMissedIndices(processors: readonly Processor[]): string[] {
     })),
   );
   return cases.flatMap((given) =>
-    processors.flatMap((processor) =>
-      variantsOf(processor).flatMap((options) => {
-        const wanted = outcomeOf(() => interpreted(given));
-        const found = outcomeOf(() => runCompiled(given, processor, options));
-        return found === wanted ? [] : `${processor.instructionSet}: ${found}, not ${wanted}`;
-      }),
-    ),
+    runners.flatMap(({ name, run }) => {
+      const wanted = outcomeOf(() => interpreted(given));
+      const found = outcomeOf(() => run(given));
+      return found === wanted ? [] : `${name}: ${found}, not ${wanted}`;
+    }),
   );
 }

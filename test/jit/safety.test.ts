@@ -5,7 +5,7 @@ import { describe, it } from 'node:test';
 import * as c from '@lockstep/compiler';
 import { loadPlan } from '../../packages/tensorflow/src/jit/runtime/executable.ts';
 import { findProcessors } from '../../packages/tensorflow/src/jit/runtime/processor.ts';
-import { findDifference, findMissedIndices, runCompiled } from './random-graphs.ts';
+import { findDifference, findMissedIndices, runCompiled, runnersOf } from './random-graphs.ts';
 
 const processors = findProcessors();
 const { calls, target } = processors[0]!;
@@ -20,7 +20,7 @@ describe('a plan', () => {
   };
 
   it('reports each index that is out of range, as the interpreter does', () => {
-    assert.deepEqual(findMissedIndices(processors), []);
+    assert.deepEqual(findMissedIndices(runnersOf(processors)), []);
   });
 
   it('refuses memory of another size than was proved, and a run after it was closed', () => {

@@ -133,6 +133,12 @@ KERNEL(scatter) {
   for (unsigned i = threadIdx.x; i < piece.count; i += blockDim.x) piece.tensor[i] = call.flat[1][piece.offset + i];
 }
 
+/** flat: numbers, their bytes, and the number that each of the 256 bytes stands for. */
+KERNEL(lookUp) {
+  ITEM(i);
+  call.flat[0][i] = call.flat[2][((const unsigned char *)call.flat[1])[i]];
+}
+
 /** The double whose high 32 bits are these: fdlibm's limits. */
 #define HIGH(bits) __hiloint2double(bits, 0)
 

@@ -14,7 +14,7 @@ import {
 } from '@lockstep/shared';
 import { openAccelerator } from '../../../packages/tensorflow/src/cuda/accelerator.ts';
 import type { NativeAccelerator } from '../../../packages/tensorflow/src/native/graph/backend.ts';
-import type { GpuDependencies } from '../../../packages/tensorflow/src/cuda/gpu.ts';
+import type { GpuDependencies } from '../../../packages/tensorflow/src/cuda/accelerator.ts';
 import { kernelsPtx } from '../../../packages/tensorflow/src/cuda/kernels.ptx.ts';
 import { tfjsNodeBackend } from '../../../packages/tensorflow/src/native/graph/backend.ts';
 import {
@@ -115,7 +115,7 @@ function runOutOfMemory(place: Place) {
         return { ...session, run: failing(session.run, here) };
       },
       compile(eager) {
-        const compiled = accelerator.compile(eager);
+        const compiled = accelerator.compile!(eager);
         return {
           ...compiled,
           run: failing(compiled.run, () => updateCount > 0 && 'an evaluation'),

@@ -106,7 +106,7 @@ describe('ordered sums on a GPU', () => {
     const counts = models.map((model) => {
       const eager = ({ weights, inputs }: PhaseInputs) =>
         model.forward([...weights['net']!], inputs);
-      const { run } = backend.accelerator!.compile((inputs) => {
+      const { run } = backend.accelerator!.compile!((inputs) => {
         const [sum, loss] = eager(inputs);
         return [tf.neg(sum), loss];
       });

@@ -49,14 +49,14 @@ export interface Gather {
   readonly dispose: () => void;
 }
 
-/** Methods return before their work is done: `wait` before TensorFlow goes on. */
+/** Methods return before their work is done: `wait` before anything else uses their tensors. */
 export interface Gpu {
   /**
    * The memory of a float32 tensor, as long as that lives. Waits until TensorFlow has done all that
    * it was asked.
    */
   flatOf: (tensor: Tensor) => DeviceFlat;
-  /** Memory from TensorFlow's allocator, which may hold all of the GPU's. */
+  /** Memory from the backend's allocator, which may hold all of the GPU's. */
   allocate: (length: number) => AllocatedFlat;
   /**
    * The pinned memory for one purpose. It lasts as long as the process, so the next replica and
@@ -76,6 +76,8 @@ export interface Gpu {
   multiply: (flat: DeviceFlat, factor: number) => void;
   update: (update: DeviceUpdate) => void;
   moveState: (state: DeviceFlat, moments: DeviceFlat, shares: DeviceFlat) => void;
+  /** Turns packed bytes into the numbers that a table of 256 has for them. */
+  lookUp: (into: DeviceFlat, bytes: DeviceFlat, table: DeviceFlat) => void;
   /** As `drawRows`. */
   drawRows: (rows: DeviceFlat, distribution: Distribution, length: number, at: Coordinates) => void;
   /** `squaredNormInBlocks` of each flat. Waits for them. */

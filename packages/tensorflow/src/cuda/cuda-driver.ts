@@ -2,6 +2,7 @@
  * Lockstep's own calls to NVIDIA's driver, past TensorFlow: whether it starts, its version, pinned
  * memory, and the calls of `gpu.ts`.
  */
+import type { Card } from '@lockstep/compiler';
 import { chooseLibcuda, loadKoffi } from '@lockstep/shared';
 import type { GpuMemory, Staging } from '../backend/gpu.ts';
 import { loadLibrary } from '../native/binding/load-library.ts';
@@ -15,8 +16,15 @@ const portable = 1;
  */
 export type Driver = (prototype: string) => (...given: unknown[]) => number;
 
-export const nvidiaDriver: Driver = (prototype) =>
-  openKoffi().load(library).func(`int ${prototype}`);
+export const driverIn =
+  (path: string): Driver =>
+  (prototype) =>
+    openKoffi().load(path).func(`int ${prototype}`);
+
+export const nvidiaDriver: Driver = (prototype) => driverIn(library)(prototype);
+
+/** The file of `nvidiaDriver`, for other threads. */
+export const driverPath = (): string => library;
 
 /**
  * Loads the copy of the driver that works, by its path. TensorFlow and NVIDIA's libraries ask for it
@@ -46,6 +54,19 @@ export function checked(driver: Driver, prototype: string): (...given: unknown[]
   return (...given) => {
     const result = bound(...given);
     if (result !== 0) throw driverError(driver, prototype, result);
+  };
+}
+
+/** The same for a function whose first parameter is its result. */
+export function maker<Result = unknown>(
+  driver: Driver,
+  prototype: string,
+): (...given: unknown[]) => Result {
+  const make = checked(driver, prototype);
+  return (...given) => {
+    const made = [prototype.includes('(_Out_ void **') ? null : 0];
+    make(made, ...given);
+    return made[0] as Result;
   };
 }
 
@@ -87,12 +108,11 @@ export function driverFault(): string | undefined {
  * Whether the driver starts, and supports no CUDA 12. TensorFlow for CUDA 12 would end the process
  * while it loads.
  */
-export function isBeforeCuda12(): boolean {
-  if (driverFault() !== undefined) return false;
-  const version = [0];
-  call('cuDriverGetVersion(_Out_ int *)', version);
-  return version[0]! < 12_000;
-}
+export const isBeforeCuda12 = (): boolean => driverFault() === undefined && cudaVersion() < 12_000;
+
+/** The newest CUDA that the driver supports, such as 12040. */
+export const cudaVersion = (): number =>
+  maker<number>(nvidiaDriver, 'cuDriverGetVersion(_Out_ int *)')();
 
 /** Returns a CUdevice_attribute of the one GPU that this process sees; 0 without a driver. */
 function readAttribute(attribute: number): number {
@@ -104,6 +124,13 @@ function readAttribute(attribute: number): number {
 
 /** The compute capability of that GPU, such as 7.5. */
 export const computeCapability = (): number => readAttribute(75) + readAttribute(76) / 10;
+
+/** What the compiler has to know of it. */
+export const describeCard = (): Card => ({
+  capability: computeCapability(),
+  multiprocessors: readAttribute(16),
+  sharedBytes: readAttribute(97),
+});
 
 /** Whether it can pin memory that this process may only read. */
 export const pinsReadOnlyMemory = (): boolean => readAttribute(113) !== 0;

@@ -1,18 +1,16 @@
 /**
- * Lockstep's own kernels (cuda/kernels.cu) on the memory of TensorFlow's tensors: what a replica
- * needs to stay on its GPU.
+ * Lockstep's handwritten kernels (cuda/kernels.cu) on the memory of a backend's tensors: what a round
+ * and a replica need beside their passes, to stay on the GPU.
  */
 import {
   normBlockLength,
   scaledBlock,
   sumOfLanes,
   type Tensor,
-  type Tf,
   type UpdateKernel,
 } from '@lockstep/shared';
 import {
   type AllocatedFlat,
-  type CopiedBytes,
   type DeviceFlat,
   type Gather,
   type Gpu,
@@ -20,17 +18,7 @@ import {
   sliceOnDevice,
   type Staging,
 } from '../backend/gpu.ts';
-import { bindingOf, tensorHandle } from '../native/binding/binding.ts';
-import { openStreams, type Streams, threadsOfBlock } from './streams.ts';
-import type { Driver } from './cuda-driver.ts';
-import { kernelsPtx } from './kernels.ptx.ts';
-
-/** `staging` makes a source of pinned memory. Tests plant faults in `driver` and `ptx`. */
-export interface GpuDependencies {
-  readonly driver: Driver;
-  readonly staging: () => Staging;
-  readonly ptx?: string;
-}
+import { type Streams, threadsOfBlock } from './streams.ts';
 
 /** The number of each optimizer's kernel in `enum Rule` of kernels.cu. */
 export const updateKernels: Readonly<Record<UpdateKernel, number>> = {
@@ -53,29 +41,13 @@ interface Arguments {
   readonly words?: readonly number[];
 }
 
-/** Throws the driver's error if it does not take the kernels. */
+/** `staging` makes a source of pinned memory. */
 export function openGpu(
-  tf: Tf,
-  { driver, staging, ptx = kernelsPtx }: GpuDependencies,
-  copied: CopiedBytes,
-  warn: (sentence: string) => void,
+  streams: Streams,
+  { flatOf, allocate }: Pick<Gpu, 'flatOf' | 'allocate'>,
+  staging: () => Staging,
 ): Gpu {
-  const { runtime } = bindingOf(tf)!;
-  const streams = openStreams(driver, ptx, copied, warn);
   const launch = createLaunch(streams);
-  const flatOf = (tensor: Tensor): DeviceFlat => ({
-    address: Number(
-      runtime.checked(
-        runtime.c.TFE_TensorHandleDevicePointer(tensorHandle(tf, tensor), runtime.status),
-      ) ?? 0,
-    ),
-    length: tensor.size,
-  });
-  const allocate = (length: number): AllocatedFlat => {
-    // Not `tf.zeros`, which makes its numbers on the host.
-    const tensor = tf.keep(tf.fill(Array.of(Math.max(1, length)), 0));
-    return { ...flatOf(tensor), length, tensor };
-  };
   const stagings = new Map<string, Staging>();
   const stagingFor = (purpose: string): Staging => {
     if (!stagings.has(purpose)) stagings.set(purpose, staging());
@@ -137,7 +109,7 @@ function createLaunch(streams: Streams) {
 /** Creates the operations on flats that are one launch each, and keep nothing between calls. */
 function createArithmetic(
   launch: KernelTools['launch'],
-): Pick<Gpu, 'add' | 'round' | 'multiply' | 'update' | 'moveState' | 'drawRows'> {
+): Pick<Gpu, 'add' | 'round' | 'multiply' | 'update' | 'moveState' | 'lookUp' | 'drawRows'> {
   return {
     add: (sum, left, right) => launch('add', [sum, left, right], sum.length),
     round(into, flat, { format, count }) {
@@ -173,6 +145,7 @@ function createArithmetic(
     },
     moveState: (state, moments, shares) =>
       launch('moveState', [state, moments, shares], state.length),
+    lookUp: (into, bytes, table) => launch('lookUp', [into, bytes, table], into.length),
     drawRows(rows, distribution, length, { key, counter }) {
       const given = {
         kind: Number(distribution === 'normal'),

@@ -655,6 +655,40 @@ setp.lt.u32 %p5, %r17, %r12;
 $L__BB7_6:
 ret;
 }
+.visible .entry lookUp(
+.param .align 8 .b8 lookUp_param_0[104]
+)
+{
+.reg .pred %p<2>;
+.reg .f32 %f<2>;
+.reg .b32 %r<34>;
+.reg .f64 %fd<2>;
+.reg .b64 %rd<15>;
+ld.param.v2.u32 {%r16, %r17}, [lookUp_param_0+48];
+ld.param.u64 %rd3, [lookUp_param_0+16];
+ld.param.u64 %rd2, [lookUp_param_0+8];
+ld.param.u64 %rd1, [lookUp_param_0];
+mov.u32 %r30, %ntid.x;
+mov.u32 %r31, %ctaid.x;
+mov.u32 %r32, %tid.x;
+mad.lo.s32 %r1, %r31, %r30, %r32;
+setp.ge.u32 %p1, %r1, %r16;
+@%p1 bra $L__BB8_2;
+cvta.to.global.u64 %rd6, %rd3;
+cvta.to.global.u64 %rd7, %rd2;
+cvta.to.global.u64 %rd8, %rd1;
+cvt.u64.u32 %rd9, %r1;
+add.s64 %rd10, %rd7, %rd9;
+ld.global.u8 %r33, [%rd10];
+mul.wide.u32 %rd11, %r33, 4;
+add.s64 %rd12, %rd6, %rd11;
+ld.global.f32 %f1, [%rd12];
+mul.wide.u32 %rd13, %r1, 4;
+add.s64 %rd14, %rd8, %rd13;
+st.global.f32 [%rd14], %f1;
+$L__BB8_2:
+ret;
+}
 .visible .entry noise(
 .param .align 8 .b8 noise_param_0[104]
 )
@@ -675,7 +709,7 @@ mov.u32 %r60, %ctaid.x;
 mov.u32 %r61, %tid.x;
 mad.lo.s32 %r1, %r60, %r59, %r61;
 setp.ge.u32 %p5, %r1, %r45;
-@%p5 bra $L__BB8_39;
+@%p5 bra $L__BB9_39;
 add.s32 %r63, %r52, 3;
 shr.u32 %r64, %r63, 2;
 div.u32 %r5, %r1, %r64;
@@ -684,7 +718,7 @@ sub.s32 %r6, %r1, %r65;
 add.s32 %r125, %r5, %r50;
 mov.u32 %r127, 0;
 mov.u32 %r126, %r6;
-$L__BB8_2:
+$L__BB9_2:
 .pragma "nounroll";
 mov.u32 %r66, -845247145;
 mul.hi.u32 %r67, %r66, %r125;
@@ -701,7 +735,7 @@ add.s32 %r128, %r128, -1150833019;
 add.s32 %r127, %r127, 1;
 setp.ne.s32 %p6, %r127, 10;
 mov.u32 %r126, %r18;
-@%p6 bra $L__BB8_2;
+@%p6 bra $L__BB9_2;
 shr.u32 %r72, %r18, 8;
 cvt.rn.f32.u32 %f13, %r72;
 mul.rn.f32 %f24, %f13, 0f33800000;
@@ -715,7 +749,7 @@ shr.u32 %r75, %r123, 8;
 cvt.rn.f32.u32 %f16, %r75;
 mul.rn.f32 %f21, %f16, 0f33800000;
 setp.ne.s32 %p7, %r46, 1;
-@%p7 bra $L__BB8_31;
+@%p7 bra $L__BB9_31;
 add.rn.f32 %f17, %f24, 0f33800000;
 mov.b32 %r76, %f17;
 add.s32 %r77, %r76, 4913952;
@@ -750,26 +784,26 @@ mov.u32 %r83, 0;
 mov.b64 %fd7, {%r83, %r82};
 setp.le.f64 %p9, %fd7, %fd2;
 mov.pred %p30, -1;
-@%p9 bra $L__BB8_6;
+@%p9 bra $L__BB9_6;
 mov.u32 %r84, 1072085074;
 mov.b64 %fd67, {%r83, %r84};
 setp.gt.f64 %p30, %fd67, %fd2;
-$L__BB8_6:
-@%p30 bra $L__BB8_8;
-bra.uni $L__BB8_7;
-$L__BB8_8:
+$L__BB9_6:
+@%p30 bra $L__BB9_8;
+bra.uni $L__BB9_7;
+$L__BB9_8:
 mul.rn.f64 %fd70, %fd3, 0d3FE0000000000000;
 mul.rn.f64 %fd71, %fd3, %fd70;
 add.rn.f64 %fd72, %fd71, %fd5;
 mul.rn.f64 %fd73, %fd4, %fd72;
 add.rn.f64 %fd74, %fd6, %fd73;
 sub.rn.f64 %fd225, %fd71, %fd74;
-bra.uni $L__BB8_9;
-$L__BB8_7:
+bra.uni $L__BB9_9;
+$L__BB9_7:
 sub.rn.f64 %fd68, %fd3, %fd5;
 mul.rn.f64 %fd69, %fd4, %fd68;
 sub.rn.f64 %fd225, %fd69, %fd6;
-$L__BB8_9:
+$L__BB9_9:
 sub.rn.f64 %fd75, %fd225, %fd3;
 mul.rn.f64 %fd76, %fd1, 0d3FE62E42FEE00000;
 sub.rn.f64 %fd11, %fd76, %fd75;
@@ -779,11 +813,11 @@ mov.u32 %r87, 1072243196;
 mov.u32 %r130, 0;
 mov.b64 %fd13, {%r130, %r87};
 setp.ltu.f64 %p10, %fd12, %fd13;
-@%p10 bra $L__BB8_11;
+@%p10 bra $L__BB9_11;
 mul.rn.f64 %fd78, %fd12, 0d3FE45F306DC9C883;
 add.rn.f64 %fd79, %fd78, 0d3FE0000000000000;
 cvt.rzi.s32.f64 %r130, %fd79;
-$L__BB8_11:
+$L__BB9_11:
 cvt.rn.f64.s32 %fd80, %r130;
 mul.rn.f64 %fd81, %fd80, 0dBFF921FB54400000;
 add.rn.f64 %fd82, %fd12, %fd81;
@@ -807,9 +841,9 @@ add.rn.f64 %fd95, %fd94, 0dBF2A01A019C161D5;
 mul.rn.f64 %fd96, %fd16, %fd95;
 add.rn.f64 %fd18, %fd96, 0d3F8111111110F8A6;
 setp.ge.f64 %p11, %fd12, %fd13;
-@%p11 bra $L__BB8_13;
-bra.uni $L__BB8_12;
-$L__BB8_13:
+@%p11 bra $L__BB9_13;
+bra.uni $L__BB9_12;
+$L__BB9_13:
 mul.rn.f64 %fd100, %fd15, 0d3FE0000000000000;
 mul.rn.f64 %fd101, %fd17, %fd18;
 sub.rn.f64 %fd102, %fd100, %fd101;
@@ -818,13 +852,13 @@ sub.rn.f64 %fd104, %fd103, %fd15;
 mul.rn.f64 %fd105, %fd17, 0d3FC5555555555549;
 add.rn.f64 %fd106, %fd105, %fd104;
 sub.rn.f64 %fd226, %fd14, %fd106;
-bra.uni $L__BB8_14;
-$L__BB8_12:
+bra.uni $L__BB9_14;
+$L__BB9_12:
 mul.rn.f64 %fd97, %fd16, %fd18;
 add.rn.f64 %fd98, %fd97, 0dBFC5555555555549;
 mul.rn.f64 %fd99, %fd17, %fd98;
 add.rn.f64 %fd226, %fd14, %fd99;
-$L__BB8_14:
+$L__BB9_14:
 mul.rn.f64 %fd108, %fd16, 0dBDA8FAE9BE8838D4;
 add.rn.f64 %fd109, %fd108, 0d3E21EE9EBDB4B1C4;
 mul.rn.f64 %fd110, %fd16, %fd109;
@@ -841,12 +875,12 @@ mov.b64 %fd23, {%r89, %r88};
 abs.f64 %fd24, %fd14;
 setp.lt.f64 %p12, %fd24, %fd23;
 mov.f64 %fd227, 0d0000000000000000;
-@%p12 bra $L__BB8_17;
+@%p12 bra $L__BB9_17;
 mov.u32 %r90, 1072234497;
 mov.b64 %fd118, {%r89, %r90};
 setp.ge.f64 %p13, %fd24, %fd118;
 mov.f64 %fd227, 0d3FD2000000000000;
-@%p13 bra $L__BB8_17;
+@%p13 bra $L__BB9_17;
 {
 .reg .b32 %temp;
 mov.b64 {%temp, %r92}, %fd24;
@@ -854,7 +888,7 @@ mov.b64 {%temp, %r92}, %fd24;
 add.s32 %r93, %r92, -2097152;
 mov.u32 %r94, 0;
 mov.b64 %fd227, {%r94, %r93};
-$L__BB8_17:
+$L__BB9_17:
 mul.rn.f64 %fd119, %fd11, 0dC000000000000000;
 sqrt.rn.f64 %fd120, %fd119;
 mul.rn.f64 %fd121, %fd16, 0d3FE0000000000000;
@@ -914,27 +948,27 @@ add.rn.f64 %fd32, %fd145, %fd152;
 mul.rn.f64 %fd33, %fd28, 0d3DEA39EF35793C76;
 setp.le.f64 %p18, %fd7, %fd29;
 mov.pred %p31, -1;
-@%p18 bra $L__BB8_19;
+@%p18 bra $L__BB9_19;
 mov.u32 %r105, 1072085074;
 mov.u32 %r106, 0;
 mov.b64 %fd153, {%r106, %r105};
 setp.gt.f64 %p31, %fd153, %fd29;
-$L__BB8_19:
-@%p31 bra $L__BB8_21;
-bra.uni $L__BB8_20;
-$L__BB8_21:
+$L__BB9_19:
+@%p31 bra $L__BB9_21;
+bra.uni $L__BB9_20;
+$L__BB9_21:
 mul.rn.f64 %fd156, %fd30, 0d3FE0000000000000;
 mul.rn.f64 %fd157, %fd30, %fd156;
 add.rn.f64 %fd158, %fd157, %fd32;
 mul.rn.f64 %fd159, %fd31, %fd158;
 add.rn.f64 %fd160, %fd33, %fd159;
 sub.rn.f64 %fd228, %fd157, %fd160;
-bra.uni $L__BB8_22;
-$L__BB8_20:
+bra.uni $L__BB9_22;
+$L__BB9_20:
 sub.rn.f64 %fd154, %fd30, %fd32;
 mul.rn.f64 %fd155, %fd31, %fd154;
 sub.rn.f64 %fd228, %fd155, %fd33;
-$L__BB8_22:
+$L__BB9_22:
 sub.rn.f64 %fd161, %fd228, %fd30;
 mul.rn.f64 %fd162, %fd28, 0d3FE62E42FEE00000;
 sub.rn.f64 %fd37, %fd162, %fd161;
@@ -942,11 +976,11 @@ cvt.f64.f32 %fd163, %f21;
 mul.rn.f64 %fd38, %fd163, 0d401921FB54442D18;
 setp.ltu.f64 %p19, %fd38, %fd13;
 mov.u32 %r131, 0;
-@%p19 bra $L__BB8_24;
+@%p19 bra $L__BB9_24;
 mul.rn.f64 %fd164, %fd38, 0d3FE45F306DC9C883;
 add.rn.f64 %fd165, %fd164, 0d3FE0000000000000;
 cvt.rzi.s32.f64 %r131, %fd165;
-$L__BB8_24:
+$L__BB9_24:
 cvt.rn.f64.s32 %fd166, %r131;
 mul.rn.f64 %fd167, %fd166, 0dBFF921FB54400000;
 add.rn.f64 %fd168, %fd38, %fd167;
@@ -970,9 +1004,9 @@ add.rn.f64 %fd181, %fd180, 0dBF2A01A019C161D5;
 mul.rn.f64 %fd182, %fd41, %fd181;
 add.rn.f64 %fd43, %fd182, 0d3F8111111110F8A6;
 setp.ge.f64 %p20, %fd38, %fd13;
-@%p20 bra $L__BB8_26;
-bra.uni $L__BB8_25;
-$L__BB8_26:
+@%p20 bra $L__BB9_26;
+bra.uni $L__BB9_25;
+$L__BB9_26:
 mul.rn.f64 %fd186, %fd40, 0d3FE0000000000000;
 mul.rn.f64 %fd187, %fd42, %fd43;
 sub.rn.f64 %fd188, %fd186, %fd187;
@@ -981,13 +1015,13 @@ sub.rn.f64 %fd190, %fd189, %fd40;
 mul.rn.f64 %fd191, %fd42, 0d3FC5555555555549;
 add.rn.f64 %fd192, %fd191, %fd190;
 sub.rn.f64 %fd229, %fd39, %fd192;
-bra.uni $L__BB8_27;
-$L__BB8_25:
+bra.uni $L__BB9_27;
+$L__BB9_25:
 mul.rn.f64 %fd183, %fd41, %fd43;
 add.rn.f64 %fd184, %fd183, 0dBFC5555555555549;
 mul.rn.f64 %fd185, %fd42, %fd184;
 add.rn.f64 %fd229, %fd39, %fd185;
-$L__BB8_27:
+$L__BB9_27:
 mul.rn.f64 %fd194, %fd41, 0dBDA8FAE9BE8838D4;
 add.rn.f64 %fd195, %fd194, 0d3E21EE9EBDB4B1C4;
 mul.rn.f64 %fd196, %fd41, %fd195;
@@ -1001,20 +1035,20 @@ add.rn.f64 %fd47, %fd202, 0d3FA555555555554C;
 abs.f64 %fd48, %fd39;
 setp.lt.f64 %p21, %fd48, %fd23;
 mov.f64 %fd230, 0d0000000000000000;
-@%p21 bra $L__BB8_30;
+@%p21 bra $L__BB9_30;
 mov.u32 %r108, 1072234497;
 mov.u32 %r109, 0;
 mov.b64 %fd204, {%r109, %r108};
 setp.ge.f64 %p22, %fd48, %fd204;
 mov.f64 %fd230, 0d3FD2000000000000;
-@%p22 bra $L__BB8_30;
+@%p22 bra $L__BB9_30;
 {
 .reg .b32 %temp;
 mov.b64 {%temp, %r110}, %fd48;
 }
 add.s32 %r111, %r110, -2097152;
 mov.b64 %fd230, {%r109, %r111};
-$L__BB8_30:
+$L__BB9_30:
 mul.rn.f64 %fd205, %fd37, 0dC000000000000000;
 sqrt.rn.f64 %fd206, %fd205;
 mul.rn.f64 %fd207, %fd41, 0d3FE0000000000000;
@@ -1045,39 +1079,39 @@ selp.f64 %fd223, %fd218, %fd222, %p25;
 mul.rn.f64 %fd224, %fd206, %fd223;
 cvt.rn.f32.f64 %f21, %fd224;
 cvt.rn.f32.f64 %f23, %fd27;
-$L__BB8_31:
+$L__BB9_31:
 shl.b32 %r29, %r6, 2;
 mad.lo.s32 %r30, %r5, %r52, %r29;
 setp.ge.u32 %p26, %r29, %r52;
-@%p26 bra $L__BB8_33;
+@%p26 bra $L__BB9_33;
 mul.wide.u32 %rd7, %r30, 4;
 add.s64 %rd8, %rd1, %rd7;
 st.global.f32 [%rd8], %f24;
-$L__BB8_33:
+$L__BB9_33:
 add.s32 %r117, %r29, 1;
 setp.ge.u32 %p27, %r117, %r52;
-@%p27 bra $L__BB8_35;
+@%p27 bra $L__BB9_35;
 add.s32 %r118, %r30, 1;
 mul.wide.u32 %rd9, %r118, 4;
 add.s64 %rd10, %rd1, %rd9;
 st.global.f32 [%rd10], %f23;
-$L__BB8_35:
+$L__BB9_35:
 add.s32 %r119, %r29, 2;
 setp.ge.u32 %p28, %r119, %r52;
-@%p28 bra $L__BB8_37;
+@%p28 bra $L__BB9_37;
 add.s32 %r120, %r30, 2;
 mul.wide.u32 %rd11, %r120, 4;
 add.s64 %rd12, %rd1, %rd11;
 st.global.f32 [%rd12], %f22;
-$L__BB8_37:
+$L__BB9_37:
 add.s32 %r121, %r29, 3;
 setp.ge.u32 %p29, %r121, %r52;
-@%p29 bra $L__BB8_39;
+@%p29 bra $L__BB9_39;
 add.s32 %r122, %r30, 3;
 mul.wide.u32 %rd13, %r122, 4;
 add.s64 %rd14, %rd1, %rd13;
 st.global.f32 [%rd14], %f21;
-$L__BB8_39:
+$L__BB9_39:
 ret;
 }
 `;

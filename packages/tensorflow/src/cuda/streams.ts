@@ -1,11 +1,12 @@
 /**
- * Kernels and copies on streams of our own, beside TensorFlow's. Kernels and uploads run in one, in
+ * Kernels and copies on streams of our own, beside any of TensorFlow's. Kernels and uploads run in one, in
  * order. Downloads run in another, each after the kernels before it, so that the bus carries both
  * directions at once.
  */
 import { isSharedMemory, loadKoffi } from '@lockstep/shared';
 import type { CopiedBytes } from '../backend/gpu.ts';
-import { checked, type Driver, driverError, pinsReadOnlyMemory } from './cuda-driver.ts';
+import { checked, type Driver, driverError, maker, pinsReadOnlyMemory } from './cuda-driver.ts';
+import { kernelsPtx } from './kernels.ptx.ts';
 
 /**
  * Flags of cuStreamCreate, cuEventCreate and cuMemHostRegister; and cuEventQuery's answer for an
@@ -21,12 +22,11 @@ export const threadsOfBlock = 256;
 export type Streams = ReturnType<typeof openStreams>;
 
 /**
- * Loads PTX into TensorFlow's context, of the one GPU that this process sees. Its methods, and it,
- * throw the driver's errors.
+ * Loads the handwritten kernels into the primary context of the one GPU that this process sees. Its
+ * methods, and it, throw the driver's errors.
  */
 export function openStreams(
-  driver: Driver,
-  ptx: string,
+  { driver, ptx = kernelsPtx }: { readonly driver: Driver; readonly ptx?: string },
   copied: CopiedBytes,
   warn: (sentence: string) => void,
 ) {
@@ -63,10 +63,15 @@ export function openStreams(
       );
       hasLaunched = true;
     },
-    /** `from` must stay as it is until `wait`. */
-    upload(to: number, from: ArrayBufferView): void {
+    /** Has `add` put other work behind the kernels and uploads so far. It gets their stream. */
+    enqueue(add: (stream: unknown) => void): void {
+      add(work);
+      hasLaunched = true;
+    },
+    /** If `from` is pinned, it must stay as it is until `wait`. Shared memory is, unless it is used `once`. */
+    upload(to: number, from: ArrayBufferView, once = false): void {
       if (from.byteLength === 0) return;
-      pin(from);
+      if (!once) pin(from);
       toDevice(to, from, from.byteLength, work);
       copied.toDevice += from.byteLength;
       hasLaunched = true;
@@ -110,22 +115,13 @@ export function openStreams(
 
 function callsOf(driver: Driver) {
   const bind = (prototype: string): ((...given: unknown[]) => void) => checked(driver, prototype);
-  /** For a function whose first parameter is its result. */
-  const maker = (prototype: string): ((...given: unknown[]) => unknown) => {
-    const make = bind(prototype);
-    return (...given) => {
-      const made = [null];
-      make(made, ...given);
-      return made[0];
-    };
-  };
   return {
     setContext: bind('cuCtxSetCurrent(void *)'),
-    retainContext: maker('cuDevicePrimaryCtxRetain(_Out_ void **, int)'),
-    loadModule: maker('cuModuleLoadData(_Out_ void **, str)'),
-    functionOf: maker('cuModuleGetFunction(_Out_ void **, void *, str)'),
-    newStream: maker('cuStreamCreate(_Out_ void **, unsigned int)'),
-    newEvent: maker('cuEventCreate(_Out_ void **, unsigned int)'),
+    retainContext: maker(driver, 'cuDevicePrimaryCtxRetain(_Out_ void **, int)'),
+    loadModule: maker(driver, 'cuModuleLoadData(_Out_ void **, str)'),
+    functionOf: maker(driver, 'cuModuleGetFunction(_Out_ void **, void *, str)'),
+    newStream: maker(driver, 'cuStreamCreate(_Out_ void **, unsigned int)'),
+    newEvent: maker(driver, 'cuEventCreate(_Out_ void **, unsigned int)'),
     launch: bind(
       'cuLaunchKernel(void *, int, int, int, int, int, int, int, void *, void *, void *)',
     ),

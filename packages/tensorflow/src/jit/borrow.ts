@@ -2,7 +2,7 @@
  * Tensors whose elements stay where they are, outside the memory of `wasm`. Weights change in every
  * round, and copying them would take a small model longer than its forward pass. Generated code reads
  * them in place, and they are copied only once a kernel of `wasm` asks for them. A tensor that
- * repeats one number gets its memory in the same way.
+ * repeats one number gets its memory in the same way, and so does one that lies on a GPU.
  */
 import { elementCount, type Tensor, type Tf } from '@lockstep/shared';
 import type { TensorInfo } from '@tensorflow/tfjs';
@@ -17,6 +17,8 @@ export interface Borrowing {
   readonly repeat: (value: number, shape: readonly number[]) => TensorInfo;
   /** The number of such a tensor, as long as it has no memory. */
   readonly repeatedOf: (info: TensorInfo) => number | undefined;
+  /** Has a float32 tensor get its elements from `read`, when a kernel of `wasm` next asks for them. */
+  readonly readLater: (info: Pick<TensorInfo, 'dataId'>, read: () => Float32Array) => void;
   /** Gives a tensor its memory now. That may move the heap, which a running kernel would miss. */
   readonly load: (info: TensorInfo) => void;
 }
@@ -26,7 +28,7 @@ const opened = new WeakMap<BackendWasm, Borrowing>();
 export function openBorrowing(tf: Tf, backend: BackendWasm): Borrowing {
   const known = opened.get(backend);
   if (known !== undefined) return known;
-  const deferred = new WeakMap<object, Float32Array | number>();
+  const deferred = new WeakMap<object, Float32Array | number | (() => Float32Array)>();
   const { dataIdMap } = backend;
   const find = dataIdMap.get.bind(dataIdMap);
   let isCounting = false;
@@ -35,10 +37,11 @@ export function openBorrowing(tf: Tf, backend: BackendWasm): Borrowing {
   dataIdMap.get = (dataId) => {
     const source = isCounting ? undefined : deferred.get(dataId);
     if (source === undefined) return find(dataId);
-    deferred.delete(dataId);
     const { shape, refCount } = find(dataId);
+    const read = typeof source === 'function' ? source() : source;
     const values =
-      typeof source === 'number' ? new Float32Array(elementCount(shape)).fill(source) : source;
+      typeof read === 'number' ? new Float32Array(elementCount(shape)).fill(read) : read;
+    deferred.delete(dataId);
     backend.disposeData(dataId, true);
     backend.move(dataId, values, shape, 'float32', refCount);
     return find(dataId);
@@ -69,13 +72,14 @@ export function openBorrowing(tf: Tf, backend: BackendWasm): Borrowing {
     borrow: (values, shape) => tf.engine().makeTensorFromTensorInfo(defer(values, shape)),
     arrayOf({ dataId }) {
       const source = deferred.get(dataId);
-      return typeof source === 'number' ? undefined : source;
+      return typeof source === 'object' ? source : undefined;
     },
     repeat: defer,
     repeatedOf({ dataId }) {
       const source = deferred.get(dataId);
       return typeof source === 'number' ? source : undefined;
     },
+    readLater: ({ dataId }, read) => void deferred.set(dataId, read),
     load: ({ dataId }) => void dataIdMap.get(dataId),
   };
   opened.set(backend, borrowing);

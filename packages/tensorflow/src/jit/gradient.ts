@@ -66,7 +66,7 @@ const smallestSparseTable = 2 ** 15;
 const leastSparseRatio = 16;
 
 /** Whether a part is an embedding's gradient that is better returned as the rows that were looked up. */
-const isSparse = (part: Node): boolean =>
+const isLargeTable = (part: Node): boolean =>
   part.kind === 'scatterAdd' &&
   part.shape[0] === 1 &&
   sizeOf(part) >= Math.max(smallestSparseTable, leastSparseRatio * sizeOf(part.operands[0]!));
@@ -83,13 +83,14 @@ export interface PartGroup extends Bounds {
   readonly parts: number[];
 }
 
-export function groupParts(parts: readonly Node[]): PartGroup[] {
+export function groupParts(parts: readonly Node[], mayBeSparse: boolean): PartGroup[] {
   const groups: PartGroup[] = [];
   parts.forEach((part, index) => {
+    const isSparse = mayBeSparse && isLargeTable(part);
     const last = groups.at(-1);
     const [start, end] = [last?.end ?? 0, (last?.end ?? 0) + sizeOf(part)];
-    if (last === undefined || last.isSparse || isSparse(part))
-      groups.push({ start, end, isSparse: isSparse(part), parts: [index] });
+    if (last === undefined || last.isSparse || isSparse)
+      groups.push({ start, end, isSparse, parts: [index] });
     else groups[groups.length - 1] = { ...last, end, parts: [...last.parts, index] };
   });
   return groups;

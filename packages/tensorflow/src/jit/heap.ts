@@ -74,7 +74,7 @@ export function openHeap(tf: Tf, calls: SystemCalls) {
       const borrowed = arrayOf(info);
       return borrowed
         ? bindArray(borrowed)
-        : { address: () => addressOf(info), size: elementCount(info.shape) };
+        : { address: () => addressOf(info), size: elementCount(info.shape), tensor: info };
     },
     /** As `Backend.tensorOver`. A small array is copied, and so is one whose vectors would lie across cache lines. */
     tensorOver: (values: Float32Array, shape: readonly number[]): Tensor =>

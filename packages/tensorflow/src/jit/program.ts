@@ -3,6 +3,7 @@ import {
   compile,
   type CompileOptions,
   createGraph,
+  type Graph,
   IndexOutOfRange,
   type KernelCache,
   type Node,
@@ -11,7 +12,7 @@ import {
 } from '@lockstep/compiler';
 import { sizeText, type Tensor, type Tf } from '@lockstep/shared';
 import type { TensorInfo } from '@tensorflow/tfjs';
-import { type Bindings, loadPlan, type Run } from './runtime/executable.ts';
+import { type Bindings, type Executable, loadPlan, type Run } from './runtime/executable.ts';
 import type { Debugging } from './debug.ts';
 import { canonical } from './gradient.ts';
 import { beyondLimit, type Heap } from './heap.ts';
@@ -27,6 +28,30 @@ export interface Engine extends Debugging, Pick<Bindings, 'onLaunch'> {
   /** Whether each nest is launched alone, so that `onLaunch` gets its time. */
   readonly isProfiled: boolean;
   readonly cache: KernelCache;
+  /** Present if plans run there, and not on the processor. */
+  readonly gpu?: GpuEngine | undefined;
+}
+
+export interface LoadOptions extends Partial<CompileOptions> {
+  /** Whether the plan will run so often that a GPU should time several tiles for its products. */
+  readonly isTuned?: boolean;
+}
+
+/** A plan that is ready to run, on either device. */
+export interface LoadedPlan extends Pick<Executable, 'begin' | 'close'> {
+  readonly hasEarlyStage: boolean;
+  /** The outputs, in the order in which they are complete. */
+  readonly order: readonly number[];
+}
+
+/** `cuda/jit-on-gpu.ts` implements it. */
+export interface GpuEngine {
+  /** A run returns before the GPU has finished, unless an output lies in the host's memory. */
+  readonly load: (graph: Graph, options: LoadOptions) => LoadedPlan;
+  /** Makes a float32 tensor on the GPU, with undefined content. */
+  readonly allocate: (length: number) => Tensor;
+  /** Present if the card has a CPU's bits: refuses it for a difference, which a clause describes. */
+  readonly refuse?: ((difference: string) => never) | undefined;
 }
 
 /** One run, which has to be closed. */
@@ -49,16 +74,16 @@ export function loadNodes(
   engine: Engine,
   { program, uncovered }: Pick<Translation, 'program' | 'uncovered'>,
   nodes: readonly Node[],
-  options: Partial<CompileOptions> = {},
+  options: LoadOptions = {},
 ) {
-  const { heap, onLaunch, onLoad } = engine;
-  const plan = compileOrRefuse(createGraph(nodes, program), { ...engine, ...options });
-  const { address, begin, close } = loadPlan(heap.calls, plan);
-  onLoad?.(plan, address);
+  const { heap, onLaunch, gpu } = engine;
+  const graph = createGraph(nodes, program);
+  const { begin, ...plan } =
+    gpu?.load(graph, { ...engine, ...options }) ?? loadOnCpu(engine, graph, options);
   const callExternal: Bindings['callExternal'] = (id, operands, result) =>
     computeUncovered(heap, uncovered[id]!, operands, result);
   return {
-    plan,
+    ...plan,
     begin(inputs: Bindings['inputs'], outputs: Bindings['outputs']): Run {
       const run = begin({ inputs, outputs, callExternal, onLaunch });
       return {
@@ -67,8 +92,15 @@ export function loadNodes(
         close: run.close,
       };
     },
-    close,
   };
+}
+
+function loadOnCpu(engine: Engine, graph: Graph, options: LoadOptions): LoadedPlan {
+  const plan = compileOrRefuse(graph, { ...engine, ...options });
+  const { address, begin, close } = loadPlan(engine.heap.calls, plan);
+  engine.onLoad?.(plan, address);
+  const order = plan.launches.flatMap(({ completes }) => completes);
+  return { begin, close, order, hasEarlyStage: plan.earlyLaunches > 0 };
 }
 
 /** `isStaged`: whether a computation pauses after each output. */
@@ -126,9 +158,7 @@ export function openProgram(
   }
 
   return {
-    order: loaded.plan.launches.flatMap(({ completes }) =>
-      completes.map((index) => outputs.indexOf(computed[index]!)),
-    ),
+    order: loaded.order.map((index) => outputs.indexOf(computed[index]!)),
     begin,
     run(inputs) {
       const computation = begin(inputs);
@@ -155,7 +185,7 @@ function compileOrRefuse(...given: Parameters<typeof compile>): ReturnType<typeo
 }
 
 /** Reports an index that is out of range as the kernels of `wasm` do. */
-function inWordsOfWasm(compute: () => void): void {
+export function inWordsOfWasm(compute: () => void): void {
   try {
     compute();
   } catch (error) {

@@ -21,6 +21,27 @@ const mostElementsOfGroups = 2 ** 25;
 /** Thread groups have equal sizes, and must not leave more of the threads idle. */
 const mostIdleShare = 0.2;
 
+/** About 2 GB of activations, in a pass whose kernels then fill any GPU. */
+const mostElementsOnGpu = 2 ** 27;
+
+/**
+ * A GPU stacks small shards, whose kernels would each leave most of it idle. `elements`: the most that
+ * this may take.
+ */
+export function createGpuShardForms(
+  graph: Graph,
+  length: number,
+): ReturnType<typeof createShardForms> {
+  const elements = countActivations(graph) + length;
+  return {
+    formFor: (shardCount) =>
+      shardCount <= mostShards && shardCount * elements <= mostElementsOnGpu
+        ? { threadGroups: 1, isStacked: true }
+        : undefined,
+    isSmall: 2 * elements <= mostElementsOnGpu,
+  };
+}
+
 /**
  * Chooses how one pass computes several shards. `graph` computes one shard, whose gradient has `length`
  * elements. The model sets two limits on the shards of a thread group, each rounded down and kept

@@ -1,10 +1,10 @@
 /** Kernels that the compiler does not cover. `wasm` computes them, on copies of their operands. */
-import type { Launch } from '@lockstep/compiler';
 import { elementCount } from '@lockstep/shared';
 import type { KernelFunc, TensorInfo } from '@tensorflow/tfjs';
 import type { SlowKernels } from '../backend/backend.ts';
 import type { Use } from '../recording/recording.ts';
 import type { Heap } from './heap.ts';
+import type { TimedLaunch } from './runtime/executable.ts';
 
 export type Description = Omit<Use, 'slot'>;
 
@@ -77,7 +77,7 @@ export function timeUncovered(uncovered: readonly Uncovered[]) {
   const times = new Map<string, number>();
   let totalMs = 0;
   return {
-    onLaunch(launch: Launch, ms: number): void {
+    onLaunch(launch: TimedLaunch, ms: number): void {
       totalMs += ms;
       if (!('id' in launch)) return;
       const { name, inputs, result } = uncovered[launch.id]!;

@@ -1,7 +1,7 @@
 /**
  * Zero-copy passes, which the interfaces call "in place": shards are computed without tensors. Kernels
  * read weights and inputs where they lie, as in the coordinator's shared memory, and write the gradient
- * where it is needed next.
+ * where it is needed next. On a GPU, those are tensors in its memory, or else copies.
  *
  * One pass may compute several shards, and add their gradients on the way out. Small shards then cost
  * little more than one batch: each weight is prepared once, and its gradient leaves the plan once.
@@ -11,11 +11,12 @@ import { emptyFlat, foldSums, free } from '@lockstep/shared';
 import type { TensorInfo } from '@tensorflow/tfjs';
 import type { Source } from '../backend/backend.ts';
 import type { BeginPass, ZeroCopySession } from '../recording/session.ts';
+import { checkingOnCpu, type CompiledShards, isQuickOnCpu } from './check-on-cpu.ts';
 import { groupParts, join, lengthOf, type PartGroup, rowsOf, sizeOf } from './gradient.ts';
 import type { Heap } from './heap.ts';
 import { type Engine, loadNodes } from './program.ts';
 import type { Bound } from './runtime/executable.ts';
-import { createShardForms, type ShardForm } from './shard-forms.ts';
+import { createGpuShardForms, createShardForms, type ShardForm } from './shard-forms.ts';
 import type { Translation } from './translate.ts';
 
 export interface PhaseNodes {
@@ -41,10 +42,11 @@ export function openZeroCopy(
   weightCount: number,
 ): ZeroCopySession & { readonly close: () => void } {
   const phase = { ...nodes, translation, weightCount };
-  const programs = new Map<string, ReturnType<typeof compileShards>>();
+  const programs = new Map<string, CompiledShards>();
+  const { gpu } = engine;
   let known: ReturnType<typeof createShardForms> | undefined;
   function forms(): ReturnType<typeof createShardForms> {
-    known ??= createShardForms(
+    known ??= (gpu ? createGpuShardForms : createShardForms)(
       createGraph(nodes.gradient, translation.program),
       lengthOf(nodes.gradient),
       engine.threads,
@@ -60,12 +62,17 @@ export function openZeroCopy(
       const isEarlyOfUse =
         lateWeights.length > 0 &&
         lateWeights.length < weightCount &&
-        engine.threads >= 2 * form.threadGroups &&
+        (gpu !== undefined || engine.threads >= 2 * form.threadGroups) &&
         forms().isSmall;
       const late = isEarlyOfUse ? lateWeights : undefined;
       const key = `${shardCount} ${late?.join()}`;
-      if (!programs.has(key))
-        programs.set(key, compileShards(engine, phase, { ...form, shardCount, late }));
+      if (!programs.has(key)) {
+        const layout = { ...form, shardCount, late, isDense: gpu !== undefined };
+        const compileOn = (each: Engine): CompiledShards => compileShards(each, phase, layout);
+        const isChecked =
+          programs.size === 0 && gpu?.refuse !== undefined && isQuickOnCpu(nodes.gradient);
+        programs.set(key, isChecked ? checkingOnCpu(engine, compileOn) : compileOn(engine));
+      }
       return programs.get(key)!.begin;
     },
     close: () => programs.forEach(({ close }) => close()),
@@ -78,6 +85,8 @@ interface Layout extends ShardForm {
   readonly shardCount: number;
   /** The inputs that the early stage must not read. Undefined for a plan without an early stage. */
   readonly late: readonly number[] | undefined;
+  /** Whether the gradients of large embeddings are whole tables too. */
+  readonly isDense: boolean;
 }
 
 const addInTree = (addends: readonly Node[]): Node =>
@@ -110,7 +119,7 @@ const addInTree = (addends: readonly Node[]): Node =>
  */
 function describeThreadGroup(
   { gradient, scalars, translation, weightCount }: Phase,
-  { shardCount, threadGroups, isStacked }: Layout,
+  { shardCount, threadGroups, isStacked, isDense }: Layout,
 ) {
   const count = shardCount / threadGroups;
   const ownCount = translation.inputCount - weightCount;
@@ -125,7 +134,7 @@ function describeThreadGroup(
     count === 1
       ? { outputs: [ofOne], program: translation.program }
       : forSeveralShards(createGraph(ofOne, translation.program), count, inputsOfShards);
-  const groups = groupParts(outputs[0]!.slice(1));
+  const groups = groupParts(outputs[0]!.slice(1), !isDense);
   const dense = groups.filter(({ isSparse }) => !isSparse);
   const tables = groups.filter(({ isSparse }) => isSparse);
   const sumOf = (part: number): Node => addInTree(outputs.map((nodes) => nodes[1 + part]!));
@@ -146,7 +155,7 @@ function describeThreadGroup(
   };
 }
 
-function compileShards(engine: Engine, phase: Phase, layout: Layout) {
+function compileShards(engine: Engine, phase: Phase, layout: Layout): CompiledShards {
   const { heap } = engine;
   const { translation, weightCount } = phase;
   const { shardCount, threadGroups, late } = layout;
@@ -154,6 +163,7 @@ function compileShards(engine: Engine, phase: Phase, layout: Layout) {
   const threads = Math.floor(engine.threads / threadGroups);
   const loaded = loadNodes(engine, { ...translation, program }, nodes, {
     threads,
+    isTuned: true,
     copies:
       threadGroups > 1 ? { count: threadGroups, sharedInputs: weightCount, ownInputs } : undefined,
     early: late && { lateInputs: late, cycles: waitedCycles * (threads - 1) },
@@ -179,10 +189,25 @@ function compileShards(engine: Engine, phase: Phase, layout: Layout) {
     }
     return {
       computeEarly(weights) {
-        if (loaded.plan.earlyLaunches === 0) return false;
+        if (!loaded.hasEarlyStage) return false;
         bindWeights(weights);
         run.computeEarly();
         return true;
+      },
+      launch(weights) {
+        bindWeights(weights);
+        const results = [
+          engine.gpu!.allocate(scalars.length),
+          engine.gpu!.allocate(length),
+        ] as const;
+        try {
+          outputs.push(...results.map(heap.bind));
+          run.compute();
+          return { scalars: results[0], sum: results[1] };
+        } catch (error) {
+          for (const tensor of results) tensor.dispose();
+          throw error;
+        }
       },
       finish(weights, memoryFor) {
         bindWeights(weights);

@@ -32,12 +32,18 @@ export function staysPacked(tf: Tf, dtype: string, shape: readonly number[]): bo
 
 /**
  * Makes the tensor of a frozen weight. `values` are given away, and must not be used afterwards.
+ * `onGpu` makes a tensor that lies on the GPU of `jit`.
  *
  * @example
  * const gain = frozenTensor(tf, Float32Array.of(1, 2), [2]);
  */
-export function frozenTensor(tf: Tf, values: Float32Array, shape: readonly number[]): Tensor {
-  const tensor = tf.tensor(values, [...shape]);
+export function frozenTensor(
+  tf: Tf,
+  values: Float32Array,
+  shape: readonly number[],
+  onGpu?: (values: Float32Array, shape: readonly number[]) => Tensor,
+): Tensor {
+  const tensor = onGpu?.(values, shape) ?? tf.tensor(values, [...shape]);
   frozen.add(tensor.dataId);
   // tfjs-node would hand all arrays over at their first use, and a base would be in memory twice.
   // TensorFlow may share this one's memory.

@@ -5,7 +5,6 @@ import type {
   InPlacePass,
   InPlacePhase,
   Pixels,
-  InPlaceSum,
   SlowKernels,
   Source,
   StageOptions,
@@ -41,9 +40,7 @@ export interface ZeroCopySession extends Pick<InPlacePhase, 'joins'> {
 }
 
 /** `inputs`: those of one shard after the other, without the weights. */
-export type BeginPass = (
-  inputs: readonly Source[],
-) => InPlacePass<readonly Source[], Omit<InPlaceSum, 'metricNames'>>;
+export type BeginPass = (inputs: readonly Source[]) => InPlacePass<readonly Source[], unknown>;
 
 /** `StageOptions` for a recorded phase, whose inputs and outputs have positions instead of names. */
 export interface StagePlan extends Pick<StageOptions, 'cut' | 'rounded'> {

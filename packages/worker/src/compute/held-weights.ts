@@ -1,6 +1,6 @@
 /**
- * The weights that a worker holds: one version of each network. A backend with zero-copy passes
- * reads their arrays, and gets tensors only for other work than rounds.
+ * The weights that a worker holds: one version of each network. On a CPU, a backend with zero-copy
+ * passes reads their arrays, and gets tensors only for other work than rounds.
  */
 import { elementCount, type Layout, movedLength, type Tensor } from '@lockstep/shared';
 import type { Source, WeightSources } from '@lockstep/tensorflow';
@@ -23,6 +23,7 @@ interface Version {
 
 export function createHeldWeights(networks: Networks, errors: ErrorContext) {
   const { backend } = errors;
+  const readsArrays = backend.computesInPlace === true && backend.accelerator === undefined;
   const names = Object.keys(networks);
   const held = new Map<string, Version>();
   /**
@@ -77,7 +78,7 @@ export function createHeldWeights(networks: Networks, errors: ErrorContext) {
       const moved = manifest.state === undefined ? 0 : movedLength(manifest.state);
       dispose(held.get(network)?.tensors);
       held.set(network, { version, flat, moved: state.subarray(0, moved) });
-      if (backend.computesInPlace !== true) tensorsOf(network);
+      if (!readsArrays) tensorsOf(network);
       // A copy, since the array is freed or overwritten with the next version.
       if (state.length > moved) setFrozen(network, state.slice(moved));
     },
@@ -94,10 +95,10 @@ export function createHeldWeights(networks: Networks, errors: ErrorContext) {
     /** The current weights as tensors. Not to be called inside `tf.tidy`, which would dispose them. */
     tensors: (): WeightsByNetwork => listAll(tensorsOf),
     /**
-     * The current weights for a zero-copy pass: arrays where they have come as such, and else
-     * tensors.
+     * The current weights for a zero-copy pass: arrays where they have come as such and the CPU
+     * computes, and else tensors.
      */
-    sources: (): WeightSources => listAll(arraysOf),
+    sources: (): WeightSources => listAll<Source>(readsArrays ? arraysOf : tensorsOf),
     /** Runs a function of the recipe, and classifies its errors. `what` names the function in them. */
     guard: <T>(what: string, run: () => Promise<T>): Promise<T> =>
       failingAs(errors, networks, what, run),

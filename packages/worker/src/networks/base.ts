@@ -39,10 +39,20 @@ const maximumOnWasm = 2 ** 29;
 
 type StandIn = (shape: readonly number[]) => Tensor;
 
+type OnGpu = Parameters<typeof frozenTensor>[3];
+
+export interface BaseOptions {
+  /** Packed matrices with more numbers are multiplied in slices. */
+  readonly largestWhole?: number | undefined;
+  /** Makes a tensor of a shape. With it, stored values are not read. */
+  readonly standIn?: StandIn | undefined;
+  /** Makes a tensor on the GPU of `jit`, past the memory of `wasm`. */
+  readonly onGpu?: OnGpu;
+}
+
 /**
  * Loads the bases of a run, whose files this machine has at their `path`. Throws `init-invalid` or
- * `backend-unavailable`. `largestWhole`: packed matrices with more numbers are multiplied in
- * slices. With `standIn`, which makes a tensor of a shape, stored values are not read.
+ * `backend-unavailable`.
  *
  * @example
  * const bases = await openBases(tf, run.bases, recipe.bases);
@@ -52,12 +62,11 @@ export async function openBases(
   tf: Tf,
   bases: RunBases = {},
   specs: Readonly<Record<string, BaseSpec>> = {},
-  largestWhole = largestWholeMatrix,
-  standIn?: StandIn,
+  options: BaseOptions = {},
 ): Promise<Record<string, Network>> {
   const opened: Record<string, Network> = {};
   for (const [name, base] of Object.entries(bases))
-    opened[name] = await openBase(tf, name, base, specs[name] ?? {}, largestWhole, standIn);
+    opened[name] = await openBase(tf, name, base, specs[name] ?? {}, options);
   return opened;
 }
 
@@ -66,8 +75,7 @@ async function openBase(
   name: string,
   base: RunBase,
   spec: BaseSpec,
-  largestWhole: number,
-  standIn: StandIn | undefined,
+  { largestWhole = largestWholeMatrix, standIn, onGpu }: BaseOptions,
 ): Promise<Network> {
   const stored = await tensorsOfBase(
     base.files.map(({ path }) => path),
@@ -77,18 +85,18 @@ async function openBase(
   const remedy = system.hasNativeBackends
     ? `Install TensorFlow with '${commandFor('lockstep-native')}', and use --backend tensorflow.`
     : 'Use a smaller model, or --backend tensorflow on a system for which TensorFlow has a library (docs/start/install.md).';
-  if (standIn === undefined && tf.getBackend() === 'wasm' && count > maximumOnWasm)
+  if ((standIn ?? onGpu) === undefined && tf.getBackend() === 'wasm' && count > maximumOnWasm)
     throw new LockstepError(
       'backend-unavailable',
       `The base model '${name}' has ${count} parameters, and the backends jit and wasm hold at most ${maximumOnWasm}. ${remedy}`,
     );
-  const loaded = spec.convert === undefined ? [] : await loadConverted(tf, name, base, spec);
+  const loaded = spec.convert === undefined ? [] : await loadConverted(tf, onGpu, name, base, spec);
   // One at a time, so that no more than one weight is in memory twice.
   if (spec.convert === undefined)
     for (const each of stored)
       loaded.push(
         standIn === undefined
-          ? await load(tf, each, spec.bits?.(each.name))
+          ? await load(tf, each, spec.bits?.(each.name), onGpu)
           : { name: each.name, shape: each.shape, parts: [standIn(each.shape)] },
       );
   const frozen = loaded.flatMap(({ parts }) => parts);
@@ -122,7 +130,12 @@ async function openBase(
   };
 }
 
-async function load(tf: Tf, stored: BaseTensor, bits: 4 | 8 | undefined): Promise<FrozenWeight> {
+async function load(
+  tf: Tf,
+  stored: BaseTensor,
+  bits: 4 | 8 | undefined,
+  onGpu: OnGpu,
+): Promise<FrozenWeight> {
   const { name, dtype, shape } = stored;
   const ofRows = (values: Float32Array): Tensor =>
     frozenTensor(tf, values, [shape[0]!, values.length / shape[0]!]);
@@ -137,7 +150,7 @@ async function load(tf: Tf, stored: BaseTensor, bits: 4 | 8 | undefined): Promis
     return { name, shape, parts, unpack: (rows) => dequantize(tf, layout.bits, rows) };
   }
   if (isQuantized || !staysPacked(tf, dtype, shape))
-    return { name, shape, parts: [frozenTensor(tf, await readValues(stored, bits), shape)] };
+    return { name, shape, parts: [frozenTensor(tf, await readValues(stored, bits), shape, onGpu)] };
   return {
     name,
     shape,
@@ -148,10 +161,11 @@ async function load(tf: Tf, stored: BaseTensor, bits: 4 | 8 | undefined): Promis
 
 async function loadConverted(
   tf: Tf,
+  onGpu: OnGpu,
   ...base: Parameters<typeof readBaseWeights>
 ): Promise<FrozenWeight[]> {
   return Object.entries(await readBaseWeights(...base)).map(([name, { shape, values }]) => {
     // A copy, since a tensor takes its array away and weights may share one.
-    return { name, shape, parts: [frozenTensor(tf, values.slice(), shape)] };
+    return { name, shape, parts: [frozenTensor(tf, values.slice(), shape, onGpu)] };
   });
 }

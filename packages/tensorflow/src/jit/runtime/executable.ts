@@ -9,6 +9,7 @@ import {
   type Region,
 } from '@lockstep/compiler';
 import { free } from '@lockstep/shared';
+import type { TensorInfo } from '@tensorflow/tfjs';
 import { mapCode, type Mapping, reserveScratch } from './memory.ts';
 import { refuseExecutableMemory } from './processor.ts';
 import type { SystemCalls } from './system-calls.ts';
@@ -20,7 +21,12 @@ export interface Bound {
   readonly address: () => number;
   /** In elements of 32 bits. */
   readonly size: number;
+  /** The tensor whose elements these are. A GPU may have them, and then does not ask for their address. */
+  readonly tensor?: TensorInfo;
 }
+
+/** A call of the host, or generated code. */
+export type TimedLaunch = (Pick<ExternalCall, 'id' | 'origin'> | object) & Pick<Launch, 'summary'>;
 
 /** An entry of `inputs` or `outputs` has to be there only once a launch uses it. */
 export interface Bindings {
@@ -33,7 +39,7 @@ export interface Bindings {
     result: () => number,
   ) => void;
   /** Is told how long each launch has taken. */
-  readonly onLaunch?: ((launch: Launch, ms: number) => void) | undefined;
+  readonly onLaunch?: ((launch: TimedLaunch, ms: number) => void) | undefined;
 }
 
 /** One run of a plan, which has to be closed. */
@@ -119,19 +125,29 @@ interface RunMemory {
 /** For each region but `table`, the function that returns its present address. */
 type Locators = ReadonlyMap<Region, (memory: RunMemory) => number>;
 
-function createLocators(plan: Plan, fixed: Readonly<Record<string, number>>): Locators {
-  const locators = new Map<Region, (memory: RunMemory) => number>();
+/** For the region of each input and output, the function that finds its memory among the bindings. */
+export function createBinders(
+  plan: Pick<Plan, 'inputSizes' | 'outputSizes'>,
+): Map<Region, (bindings: Bindings) => Bound> {
+  const binders = new Map<Region, (bindings: Bindings) => Bound>();
   function bind(kind: 'input' | 'output', index: number, size: number): void {
-    locators.set(`${kind} ${index}`, ({ bindings: { inputs, outputs } }) => {
+    binders.set(`${kind} ${index}`, ({ inputs, outputs }) => {
       const given = (kind === 'input' ? inputs : outputs)[index];
       // The plan's proof of safety holds for memory of this size.
       if (given?.size !== size)
         throw new Error(`the ${kind} ${index} of a plan has ${size} elements, not ${given?.size}`);
-      return given.address();
+      return given;
     });
   }
   for (const [index, size] of plan.inputSizes) bind('input', index, size);
   plan.outputSizes.forEach((size, index) => bind('output', index, size));
+  return binders;
+}
+
+function createLocators(plan: Plan, fixed: Readonly<Record<string, number>>): Locators {
+  const locators = new Map<Region, (memory: RunMemory) => number>();
+  for (const [region, find] of createBinders(plan))
+    locators.set(region, ({ bindings }) => find(bindings).address());
   for (const [region, address] of Object.entries(fixed))
     locators.set(region as Region, () => address);
   return locators.set('scratch', ({ scratch }) => scratch());

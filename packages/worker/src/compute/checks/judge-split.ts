@@ -55,7 +55,7 @@ export async function judgeRecipe(backend: Backend, given: Recipe, run: JudgedRu
   useRepairs(tf);
   const networks = {
     ...(await buildNetworks(tf, recipe, { isPrivate: run.privacy !== undefined }, backend)),
-    ...(await openBases(tf, run.bases, recipe.bases, undefined, lazyZeros)),
+    ...(await openBases(tf, run.bases, recipe.bases, { standIn: lazyZeros })),
   };
   const zeros = zerosFor(networks, lazyZeros);
   const judged: Judged = {

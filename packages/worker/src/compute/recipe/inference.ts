@@ -1,5 +1,5 @@
 /**
- * Runs the functions of a recipe that train nothing: evaluations and sampling. On a GPU each is one
+ * Runs the functions of a recipe that train nothing: evaluations and sampling. On `cuda` each is one
  * graph. On wasm, the recordings of its networks are replayed from the second call on, and jit compiles
  * them from the first. It and TensorFlow on a CPU also run whole evaluations as graphs.
  */
@@ -27,7 +27,7 @@ export function createInference(backend: Backend, networks: Networks) {
     Object.fromEntries(all.map(([name, { withWeights }]) => [name, withWeights(weights[name]!)]));
   const graphs = new Map<string, Replayed & { names: string[] }>();
   const inGraph = (
-    compile: Accelerator['compile'],
+    compile: NonNullable<Accelerator['compile']>,
     key: string,
     call: Call,
     given: PhaseInputs,

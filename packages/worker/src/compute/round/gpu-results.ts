@@ -12,8 +12,8 @@ export interface Losses {
   /** The number of elements of each shard. */
   readonly counts: number[];
   metricNames: readonly string[];
-  /** Whether stages have computed all of them, and so each shard has one tensor. */
-  areStaged: boolean;
+  /** Whether all of them are float32 tensors on the GPU, as those of stages and of zero-copy passes are. */
+  areOnGpu: boolean;
 }
 
 type Results = Pick<GradientAnswer, 'flats' | 'outcomes'>;
@@ -26,7 +26,7 @@ type Results = Pick<GradientAnswer, 'flats' | 'outcomes'>;
 export function downloadResults(
   { accelerator, memory: inputMemory }: Device,
   sums: readonly Tensor[],
-  { shards, tensors, counts, metricNames, areStaged }: Losses,
+  { shards, tensors, counts, metricNames, areOnGpu }: Losses,
   memory?: SumMemory,
 ): Results {
   const starts = startsOf(counts);
@@ -43,9 +43,7 @@ export function downloadResults(
     return withOutcomes(arrays.splice(0, sums.length), join(arrays));
   }
   sums.map(gpu.flatOf).forEach((sum, index) => gpu.download(offered[index]!, sum));
-  const values = areStaged
-    ? queueDownloads(gpu, tensors, starts)
-    : join(accelerator.download(tensors));
+  const values = areOnGpu ? queueDownloads(gpu, tensors) : join(accelerator.download(tensors));
   gpu.wait();
   return withOutcomes(offered, values);
 }
@@ -59,14 +57,11 @@ function startsOf(counts: readonly number[]): number[] {
 }
 
 /**
- * Queues downloads of these tensors, each to its place in `starts`, and returns the pinned buffer that
- * will hold them one after the other.
+ * Queues downloads of these tensors, and returns the pinned buffer that will hold them one after the
+ * other.
  */
-function queueDownloads(
-  gpu: Gpu,
-  tensors: readonly Tensor[],
-  starts: readonly number[],
-): Float32Array {
+function queueDownloads(gpu: Gpu, tensors: readonly Tensor[]): Float32Array {
+  const starts = startsOf(tensors.map(({ size }) => size));
   const pinned = gpu.staging('losses')(starts.at(-1)!);
   tensors
     .map(gpu.flatOf)

@@ -18,6 +18,7 @@ import { type GpuShard, prepareOnGpu, type RoundMemory } from './gpu-inputs.ts';
 import { downloadResults, isSpoilt, type Losses } from './gpu-results.ts';
 import type { Buckets, PreparedRound, Round, RoundDevice } from './round-device.ts';
 import type { StageCache } from './stage-cache.ts';
+import type { ShardPass, ZeroCopy } from './zero-copy.ts';
 
 /** Only its first shard has an early stage, since the GPU would have to hold the activations of all. */
 export interface GpuRound extends RoundDevice<Terms>, PreparedRound {
@@ -43,8 +44,18 @@ const smallBytes = 2 ** 25;
 const isSmall = (tensors: readonly Tensor[]): boolean =>
   tensors.reduce((bytes, { size }) => bytes + 4 * size, 0) <= smallBytes;
 
-/** Has the GPU gather and draw the inputs of a round, and waits for them. */
-export function openOnGpu(context: ComputeContext, stages: StageCache, round: Round): GpuRound {
+export interface GpuTools {
+  readonly stages: StageCache;
+  /** Present on `jit`. */
+  readonly zeroCopy: ZeroCopy | undefined;
+}
+
+/** Has the GPU gather and draw the inputs of a round. */
+export function openOnGpu(
+  context: ComputeContext,
+  { stages, zeroCopy }: GpuTools,
+  round: Round,
+): GpuRound {
   const { tf } = context.backend;
   const device = context.device!;
   const gpu = device.memory.gpu();
@@ -54,7 +65,8 @@ export function openOnGpu(context: ComputeContext, stages: StageCache, round: Ro
   const weights = listWeights();
   const { prepared, owned, release } = prepareShards(context, round, weights);
   const { add, settle } = createAdder(device.accelerator, rounded, owned.tensors);
-  const losses: Losses = { shards, tensors: [], counts: [], metricNames: [], areStaged: true };
+  const losses: Losses = { shards, tensors: [], counts: [], metricNames: [], areOnGpu: true };
+  const passes = zeroCopy && openPasses(context, zeroCopy, round, { prepared, owned, losses });
   const isOneCall = gpu !== undefined && isSmall(weights);
   /** The pass that has begun and not ended. */
   let pass: StagedPass | undefined;
@@ -79,15 +91,20 @@ export function openOnGpu(context: ComputeContext, stages: StageCache, round: Ro
   }
   function close(): void {
     endPass();
+    passes?.close();
     release();
   }
 
   return {
     add,
     close,
-    beginEarly: () => void begin(shards[0]!, { cut: 'early', late: round.late }),
+    beginEarly:
+      passes?.beginEarly ?? (() => void begin(shards[0]!, { cut: 'early', late: round.late })),
+    sumAtOnce: (under) => (under.length > 1 ? passes?.launch(under) : undefined),
     isCurrent: () => areEqual(weights, listWeights()),
     gradient(shard) {
+      const launched = passes?.launch([shard]);
+      if (launched !== undefined) return launched;
       if (pass === undefined && isOneCall) begin(shard, { cut: 'none' });
       if (pass !== undefined) {
         const sum = collect(pass.next());
@@ -96,7 +113,7 @@ export function openOnGpu(context: ComputeContext, stages: StageCache, round: Ro
       }
       const { inputs, computeUnrounded } = prepared.get(shard)!;
       const { gradient, loss, metrics } = tf.tidy(() => ({ ...computeUnrounded(inputs) }));
-      Object.assign(losses, { metricNames: Object.keys(metrics), areStaged: false });
+      Object.assign(losses, { metricNames: Object.keys(metrics), areOnGpu: false });
       collect([gradient, loss, ...Object.values(metrics)]);
       return isSmall([gradient]) ? { gradient } : { sum: settle({ gradient }) };
     },
@@ -127,6 +144,46 @@ export function openOnGpu(context: ComputeContext, stages: StageCache, round: Ro
   };
 }
 
+interface RoundParts {
+  readonly prepared: ReadonlyMap<number, GpuShard>;
+  readonly owned: RoundMemory;
+  readonly losses: Losses;
+}
+
+/** The zero-copy passes of a round, whose inputs and results are tensors on the GPU. */
+function openPasses(
+  { backend: { tf } }: ComputeContext,
+  zeroCopy: ZeroCopy,
+  round: Round,
+  { prepared, owned, losses }: RoundParts,
+) {
+  let begun: ShardPass | undefined;
+  let findPass: ReturnType<ZeroCopy['passesOf']> | undefined;
+  function inputsOf(shard: number): Readonly<Record<string, Tensor>> {
+    const { decode, inputs } = prepared.get(shard)!;
+    const decoded = tf.tidy(() => ({ ...decode(inputs).inputs }));
+    for (const [name, tensor] of Object.entries(decoded))
+      if (tensor !== inputs.inputs[name]) owned.tensors.add(tensor);
+    return decoded;
+  }
+  return {
+    beginEarly: (): void => (begun = zeroCopy.prepare(round, inputsOf))?.beginEarly(),
+    /** Undefined if these shards are not one pass. */
+    launch(shards: readonly number[]): Terms | undefined {
+      findPass ??= zeroCopy.passesOf(round, begun, inputsOf);
+      const found = findPass(shards)?.finish((pass, weights) => pass.launch(weights));
+      if (found === undefined) return undefined;
+      const { sum, scalars, metricNames } = found;
+      owned.tensors.add(sum).add(scalars);
+      losses.tensors.push(scalars);
+      losses.counts.push(...shards.map(() => scalars.size / shards.length));
+      losses.metricNames = metricNames;
+      return shards.length === 1 ? { gradient: sum } : { sum };
+    },
+    close: (): void => begun?.close(),
+  };
+}
+
 /** Makes the inputs of all shards, and uploads those of the host in one transfer, with new weights. */
 function prepareShards(context: ComputeContext, round: Round, weights: readonly Tensor[]) {
   const { accelerator, memory } = context.device!;
@@ -140,7 +197,8 @@ function prepareShards(context: ComputeContext, round: Round, weights: readonly 
       round.shards.map((shard, position) => [shard, prepareOnGpu(context, round, position, owned)]),
     );
     accelerator.upload([...weights, ...owned.tensors]);
-    memory.wait();
+    // The kernels of `jit` follow these in their stream.
+    if (context.backend.computesInPlace !== true) memory.wait();
     return { prepared, owned, release };
   } catch (error) {
     release();

@@ -4,8 +4,9 @@
  *
  * Start with `sumShards`. The differences between a CPU and a GPU are behind `RoundDevice`, in
  * `on-host.ts` and `on-gpu.ts`. A star then reads the sums (`gradient`), while a replica on a GPU
- * keeps them there for the all-reduce (`keptGradient`). On `jit`, shards are computed without
- * tensors (`zero-copy.ts`). There and on a GPU, a round may have been begun early (`ahead.ts`).
+ * keeps them there for the all-reduce (`keptGradient`). On `jit`, both devices compute shards
+ * in zero-copy passes (`zero-copy.ts`). There and on any GPU, a round may have been begun early
+ * (`ahead.ts`).
  */
 import { childrenOf, foldTree, type Rounded, shardsUnder, type TreeNode } from '@lockstep/shared';
 import { gpuFailure } from '@lockstep/tensorflow';
@@ -16,11 +17,11 @@ import { createDataRows, createDeclaredInputs } from '../inputs/rows.ts';
 import { createLookahead } from './ahead.ts';
 import { createAnswering } from './answer-job.ts';
 import { createZeroCopy, type ShardPass } from './zero-copy.ts';
-import { type GpuRound, openOnGpu } from './on-gpu.ts';
+import { type GpuRound, type GpuTools, openOnGpu } from './on-gpu.ts';
 import { openOnHost } from './on-host.ts';
 import { createJobReader } from './read-job.ts';
 import type { Buckets, Round, RoundDevice } from './round-device.ts';
-import { createStageCache, type StageCache } from './stage-cache.ts';
+import { createStageCache } from './stage-cache.ts';
 
 /**
  * Computes a worker's shards in ascending order, and returns one sum for each of `nodes`, the largest
@@ -83,21 +84,23 @@ function findLeftSiblings(node: TreeNode, shardCount: number): TreeNode[] {
   return [...children.slice(0, -1), ...findLeftSiblings(children.at(-1)!, shardCount)];
 }
 
-/** On a GPU, only phases that run in stages are begun early. Their calls name the tensors of the weights. */
-function createGpuLookahead(context: ComputeContext, stages: StageCache) {
+/** On a GPU, only phases that run in stages or zero-copy are begun early. Their calls name the tensors of the weights. */
+function createGpuLookahead(context: ComputeContext, tools: GpuTools) {
   const weights = createDeviceWeights(context.device!, context);
-  const ahead = createLookahead((round) =>
-    stages.has(round, round.sizes[round.shards[0]!]!, { cut: 'none' })
-      ? openOnGpu(context, stages, round)
-      : undefined,
-  );
+  const ahead = createLookahead((round) => {
+    const count = round.sizes[round.shards[0]!]!;
+    const isCompiled =
+      tools.stages.has(round, count, { cut: 'none' }) ||
+      (round.isRegular && context.runner.findCompiled(round.phase, count)?.inPlace !== undefined);
+    return isCompiled ? openOnGpu(context, tools, round) : undefined;
+  });
   return {
     ...ahead,
     /** Returns the round that was begun early if it matches, or else a new one. */
     take(round: Round): GpuRound {
       const begun = ahead.take(round);
       if (begun !== undefined) return begun;
-      const gpu = openOnGpu(context, stages, round);
+      const gpu = openOnGpu(context, tools, round);
       weights.locate(Object.keys(context.recipe.networks));
       return gpu;
     },
@@ -117,8 +120,8 @@ export function createRounds(context: ComputeContext, roundedIn: readonly Rounde
   const stages = createStageCache(context);
   const dataRows = createDataRows();
   const zeroCopy = backend.computesInPlace ? createZeroCopy(context, stages) : undefined;
-  const cpuAhead = zeroCopy && createLookahead(zeroCopy.prepare);
-  const gpuAhead = device && createGpuLookahead(context, stages);
+  const gpuAhead = device && createGpuLookahead(context, { stages, zeroCopy });
+  const cpuAhead = zeroCopy && !device ? createLookahead(zeroCopy.prepare) : undefined;
   const ahead = gpuAhead ?? cpuAhead;
   const { answer, countUploads } = createAnswering(
     context,
@@ -169,7 +172,7 @@ export function createRounds(context: ComputeContext, roundedIn: readonly Rounde
     keptGradient: (job: GradientJob): Promise<KeptAnswer> =>
       answer(job, async (round) => {
         ahead!.drop();
-        const gpu = openOnGpu(context, stages, round);
+        const gpu = openOnGpu(context, { stages, zeroCopy }, round);
         try {
           const { sums, pending } = await sumShards(gpu, round, round.inBuckets);
           const kept = gpu.keep(sums);

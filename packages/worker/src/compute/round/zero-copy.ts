@@ -1,33 +1,27 @@
 /**
- * The zero-copy passes of a round on `jit`. No tensor is made: kernels read the weights in shared memory
- * or in their message, and write the gradient into the answer. The interfaces call this "in place".
+ * The zero-copy passes of a round on `jit`, on either device. Kernels read the weights and the inputs where
+ * they lie, and write the gradient where it is needed next. The interfaces call this "in place".
  */
 import type { Rows } from '@lockstep/models/core';
-import { childrenOf, free, type ShardOutcome, shardsUnder, type TreeNode } from '@lockstep/shared';
-import type { InPlacePass, InPlacePhase } from '@lockstep/tensorflow';
+import { childrenOf, free, shardsUnder, type TreeNode } from '@lockstep/shared';
+import type { InPlacePass, InPlacePhase, Source, WeightSources } from '@lockstep/tensorflow';
 import type { ComputeContext } from '../compute-context.ts';
 import { createDataRows, type DataRows } from '../inputs/rows.ts';
-import type { Offer } from '../inputs/tensors.ts';
-import { finishPass } from '../recipe/finish-pass.ts';
-import { type HostSum, isLazy } from '../recipe/lazy-sum.ts';
 import { withNoise } from '../recipe/phase-pass.ts';
 import type { CompiledPhase } from '../recipe/phases.ts';
 import { areEqual } from './ahead.ts';
-import { hasCounted } from './outcomes.ts';
 import type { PreparedRound, Round } from './round-device.ts';
 import type { StageCache } from './stage-cache.ts';
 
 /** One forward and backward pass over all shards of a subtree, whose inputs have been made. */
 export interface ShardPass extends PreparedRound {
   readonly shards: readonly number[];
-  /**
-   * Computes the sum, and closes the pass. Undefined if all samples of a shard may be masked out, a case
-   * that `RecipeRunner.lazyGradient` handles.
-   */
-  readonly finish: (
-    offered: Offer,
-  ) => { readonly sum: HostSum; readonly outcomes: ShardOutcome[] } | undefined;
+  /** Has a device compute all that is left, in the way that suits its memory, and closes the pass. */
+  readonly finish: <Sum>(compute: (pass: InPlacePass, weights: WeightSources) => Sum) => Sum;
 }
+
+/** Returns the inputs of a shard, if a GPU has made them. By default, the host makes them as arrays. */
+export type InputsOf = (shard: number) => Readonly<Record<string, Source>>;
 
 type Program = ReturnType<InPlacePhase['compile']>;
 
@@ -71,11 +65,17 @@ export function createZeroCopy({ recipe, runner, held }: ComputeContext, stages:
   const keyOf = ({ phase, sizes, late }: Round, shards: readonly number[]): string =>
     `${phase} ${sizes[shards[0]!]} ${shards.length} ${late.join()}`;
 
-  function begin(round: Round, shards: readonly number[], program: Program): ShardPass {
+  function begin(
+    round: Round,
+    shards: readonly number[],
+    program: Program,
+    inputsOf: InputsOf | undefined,
+  ): ShardPass {
     const { noise } = compiledFor(round, shards[0]!);
     const drawn: Float32Array[] = [];
     const pass = program(
       shards.map((shard, position) => {
+        if (inputsOf !== undefined) return inputsOf(shard);
         const drawNoise = round.random.noiseOf(round.round, shard);
         const ofLayers = noise.map(({ spec }, index) => drawNoise(spec, index));
         drawn.push(...ofLayers);
@@ -90,14 +90,18 @@ export function createZeroCopy({ recipe, runner, held }: ComputeContext, stages:
    * compiled at its fourth request. Until then, several shards get undefined, and a single shard gets
    * the plan without an early stage.
    */
-  function beginIfCompiled(round: Round, shards: readonly number[]): ShardPass | undefined {
+  function beginIfCompiled(
+    round: Round,
+    shards: readonly number[],
+    inputsOf: InputsOf | undefined,
+  ): ShardPass | undefined {
     const { compile } = compiledFor(round, shards[0]!).inPlace!;
     const key = keyOf(round, shards);
     const isPlain = shards.length === 1 && (round.late.length === 0 || !round.isRegular);
     if (!isPlain && !programs.has(key))
       stages.compileIfRepeated(key, () => programs.set(key, compile(shards.length, round.late)));
     const program = programs.get(key) ?? (shards.length === 1 ? compile(1) : undefined);
-    return program && begin(round, shards, program);
+    return program && begin(round, shards, program, inputsOf);
   }
 
   return {
@@ -122,7 +126,7 @@ export function createZeroCopy({ recipe, runner, held }: ComputeContext, stages:
      *                     2-3: undefined, 2: pass, 3: pass
      *     from round 4    0-3: pass
      */
-    passesOf(round: Round, begun: ShardPass | undefined) {
+    passesOf(round: Round, begun: ShardPass | undefined, inputsOf?: InputsOf) {
       /** The last shard of the subtrees whose plans this round has requested. */
       let lastRequested = -1;
       return (shards: readonly number[]): ShardPass | undefined => {
@@ -136,17 +140,17 @@ export function createZeroCopy({ recipe, runner, held }: ComputeContext, stages:
         // The early pass is for other shards, and the new pass will overwrite its inputs.
         first?.close();
         // Without late networks, a plan has no early stage.
-        return beginIfCompiled(awaitsLargerPlan ? { ...round, late: [] } : round, shards);
+        return beginIfCompiled(awaitsLargerPlan ? { ...round, late: [] } : round, shards, inputsOf);
       };
     },
     /** Makes the inputs of a round's first pass, if its plan has been compiled. */
-    prepare(round: Round): ShardPass | undefined {
+    prepare(round: Round, inputsOf?: InputsOf): ShardPass | undefined {
       let node: TreeNode | undefined = round.nodes[0];
       while (node !== undefined) {
         const shards = shardsUnder(node, round.sizes.length);
         const program = programs.get(keyOf(round, shards));
         if (program !== undefined && areOnePass(round, shards))
-          return begin(round, shards, program);
+          return begin(round, shards, program, inputsOf);
         node = node.level === 0 ? undefined : childrenOf(node, round.sizes.length)[0];
       }
       return undefined;
@@ -180,14 +184,10 @@ function openShardPass(
         failure = { error };
       }
     },
-    finish(offered) {
+    finish(compute) {
       try {
         if (failure !== undefined) throw failure.error;
-        const { sum, ofShards } = finishPass(pass, held.sources(), offered);
-        const outcomes = shards.map((shard, position) => ({ shard, ...ofShards[position]! }));
-        if (outcomes.every(hasCounted)) return { sum, outcomes };
-        if (isLazy(sum)) sum.release();
-        return undefined;
+        return compute(pass, held.sources());
       } finally {
         close();
       }
