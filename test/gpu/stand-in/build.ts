@@ -2,7 +2,7 @@
 import { execFile } from 'node:child_process';
 import { createHash } from 'node:crypto';
 import { existsSync } from 'node:fs';
-import { mkdir, readdir, readFile } from 'node:fs/promises';
+import { mkdir, readdir, readFile, symlink } from 'node:fs/promises';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
@@ -24,8 +24,11 @@ export const tensorflowForCuda = join(
   'cuda/tensorflow/libtensorflow_framework.so.2',
 );
 
+/** Another name of the library, by which one that has the driver's name can link to it. */
+export const ownLibrary = 'libstand-in.so';
+
 const sources = fileURLToPath(new URL('.', import.meta.url));
-const cache = join(sources, '../../../node_modules/.cache');
+const cache = join(sources, '../../../node_modules/.cache/stand-in');
 
 /**
  * The functions that may succeed and do nothing in a stand-in that computes: they release handles,
@@ -38,7 +41,6 @@ const harmless = new RegExp(
     'cuda(Get|PeekAt)LastError',
     'cu(da)?FuncSet\\w+',
     'cuDevicePrimaryCtx(SetFlags|Release)\\w*',
-    'cuModuleUnload',
     'cublas(Lt)?Destroy\\w*',
     'cublasSetWorkspace_v2',
     // Only a fused layer would use it, and those are refused.
@@ -47,13 +49,66 @@ const harmless = new RegExp(
   ].join('|')})$`,
 );
 
-/** Floats are rounded where PTX says so, integers wrap around, and memory has no type. */
-const computingFlags =
-  '-O2 -mavx2 -mfma -mf16c -mbmi -ffp-contract=off -fno-math-errno -fwrapv -fno-strict-aliasing';
+/** Floats are rounded where PTX says so. */
+const computingFlags = '-mavx2 -mfma -mf16c -mbmi -ffp-contract=off -fno-math-errno';
 
-function run(command: string, args: readonly string[], variables: NodeJS.ProcessEnv = {}) {
-  const env = { ...process.env, ...variables };
-  return promisify(execFile)(command, args, { env, timeout: 900_000, maxBuffer: 2 ** 28 });
+/**
+ * Files that are compiled as one, since the standard library's headers and templates take longer
+ * than most files. All kinds of stand-in share the objects.
+ */
+interface Unit {
+  readonly flags: string;
+  readonly files: readonly string[];
+}
+
+const inPtx = (...names: string[]): string[] => names.map((name) => `computing/ptx/${name}`);
+
+const machine: Unit = {
+  flags: '-O1',
+  files: ['machine', 'driver', 'memory', 'modules', 'graphs', 'libraries'],
+};
+const counting: Unit = { flags: '-O1', files: ['counting', 'timing'] };
+const computing: readonly Unit[] = [
+  { flags: `-O2 ${computingFlags}`, files: inPtx('arithmetic') },
+  { flags: `-O2 ${computingFlags}`, files: inPtx('interpreter', 'lanes', 'loads-and-stores') },
+  {
+    flags: `-O1 ${computingFlags}`,
+    files: [
+      ...['copies', 'fat-binaries', 'kernels', 'streams'].map((name) => `computing/${name}`),
+      ...inPtx('builder', 'lower', 'lower-arithmetic', 'module', 'syntax'),
+    ],
+  },
+];
+const computingLibraries: Unit = {
+  flags: `-O2 ${computingFlags}`,
+  files: ['convolutions', 'cublas', 'layers', 'unknown'].map((name) => `computing/${name}`),
+};
+
+const run = (command: string, args: readonly string[]) =>
+  promisify(execFile)(command, args, { cwd: sources, timeout: 900_000, maxBuffer: 2 ** 28 });
+
+async function compile(output: string, args: readonly string[], source: string): Promise<void> {
+  const compiling = run('sh', ['compile.sh', output, ...args]);
+  compiling.child.stdin!.end(source);
+  await compiling;
+}
+
+/** Returns a path in the cache that depends on these texts, and on the contents of these files. */
+async function cachedPath(texts: readonly string[], files: readonly string[]): Promise<string> {
+  const hash = createHash('sha256').update(texts.join());
+  for (const file of files) hash.update(await readFile(join(sources, file)));
+  return join(cache, hash.digest('hex').slice(0, 16));
+}
+
+/** Returns the path of a unit's object. */
+async function compileUnit({ flags, files }: Unit, headers: readonly string[]): Promise<string> {
+  // Integers wrap around, and memory has no type.
+  const args = `-std=c++20 -fPIC -fwrapv -fno-strict-aliasing ${flags} -c -x c++ -`.split(' ');
+  const names = files.map((name) => `${name}.cc`);
+  const object = `${await cachedPath(args, [...names, ...headers])}.o`;
+  const source = names.map((name) => `#include "${name}"`).join('\n');
+  if (!existsSync(object)) await compile(object, args, source);
+  return object;
 }
 
 /** Returns assembly for every function of NVIDIA's that TensorFlow knows. Written ones win. */
@@ -67,34 +122,36 @@ async function fallbacks(computes: boolean): Promise<string> {
         : 'xor %eax, %eax\nret';
     return `.weak ${name}\n.type ${name}, @function\n${name}:\n${body}\n`;
   });
-  return `.section .note.GNU-stack, "", @progbits\n.text\n${functions.join('')}`;
+  return functions.join('');
 }
 
 /**
  * Compiles the stand-in, once for each version of its sources, and returns its folder. One that
- * computes needs AVX2 and liblz4.
+ * computes needs AVX2. The driver alone needs nothing of TensorFlow's, and has only the functions
+ * that are written.
  */
-export async function buildStandIn(computes: boolean): Promise<string> {
-  const files = (await readdir(sources, { recursive: true }))
-    .filter((name) => /\.(cc|h)$/.test(name))
-    .filter((name) => !(computes ? /^(counting|timing)\./ : /^computing\//).test(name))
-    .toSorted()
-    .map((name) => join(sources, name));
-  const hash = createHash('sha256');
-  for (const file of [...files, join(sources, 'build.ts'), join(sources, 'compile.sh')])
-    hash.update(await readFile(file));
-  const built = join(cache, `stand-in-${hash.digest('hex').slice(0, 16)}`);
-  if (existsSync(built)) return built;
+export async function buildStandIn(computes: boolean, driverOnly: boolean): Promise<string> {
+  const ofKind = computes
+    ? [...computing, ...(driverOnly ? [] : [computingLibraries])]
+    : [counting];
+  const all = await readdir(sources, { recursive: true });
+  const headers = all.filter((name) => name.endsWith('.h')).toSorted();
   await mkdir(cache, { recursive: true });
-  const assembly = await fallbacks(computes);
-  // Tests that start together wait for the first one's build.
-  const command = [`${built}.lock`, 'sh', join(sources, 'compile.sh'), built];
-  const compiling = run('flock', [...command, ...files.filter((file) => file.endsWith('.cc'))], {
-    FLAGS: computes ? computingFlags : '-O1',
-    LIBRARIES: computes ? '-l:liblz4.so.1' : '',
-    ALIASES: ['libnvidia-ml.so.1', ...replacedLibraries].join(' '),
-  });
-  compiling.child.stdin!.end(assembly);
-  await compiling;
+  const objects = await Promise.all([machine, ...ofKind].map((unit) => compileUnit(unit, headers)));
+  const exports = driverOnly ? 'driver.exports' : 'libraries.exports';
+  const built = await cachedPath(objects, ['build.ts', exports]);
+  const library = join(built, 'libcuda.so.1');
+  if (existsSync(library)) return built;
+  await mkdir(built, { recursive: true });
+  for (const name of [
+    ownLibrary,
+    ...(driverOnly ? [] : ['libnvidia-ml.so.1', ...replacedLibraries]),
+  ])
+    await symlink('libcuda.so.1', join(built, name)).catch((error: NodeJS.ErrnoException) => {
+      if (error.code !== 'EEXIST') throw error;
+    });
+  const linking = `-Wl,-Bsymbolic,-z,defs,-z,noexecstack,--version-script=${exports}`;
+  const assembly = driverOnly ? '' : await fallbacks(computes);
+  await compile(library, ['-shared', linking, ...objects, '-x', 'assembler', '-'], assembly);
   return built;
 }

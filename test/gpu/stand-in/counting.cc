@@ -12,7 +12,7 @@
 #include <mutex>
 #include <string>
 
-#include "machine.h"
+#include "modules.h"
 #include "timing.h"
 
 namespace {
@@ -71,10 +71,14 @@ int copyToHost(void *host, const void *device, size_t bytes) {
   return download(host, device, bytes);
 }
 
-int loadModule(Handle *module) { return canLoadModules() ? newHandle(module) : newerPtx; }
+/** The graph that this thread captures: XLA checks that a capture ends with the one it began with. */
+thread_local Handle capturedGraph;
 
-/** The handle of all CUDA graphs: XLA checks that a capture ends with the graph it began with. */
-char oneGraph;
+/** timing.h keeps a time at the beginning of an event. */
+struct Event {
+  int64_t doneAt;
+  Timestamp timestamp;
+};
 
 int launchOn(Handle stream, size_t threads = 0) {
   return timing::queueKernel(stream, threads), launch();
@@ -129,6 +133,10 @@ int waitFor(Handle work) { return timing::waitFor(work), synchronize(); }
 
 }  // namespace
 
+std::string extractPtx(const char *) { return {}; }
+int prepareLaunch(const Launch &given, Work &) { return checkLaunch(given); }
+int queueLaunch(Handle stream, size_t threadCount, Work) { return launchOn(stream, threadCount); }
+
 extern "C" {
 
 int cuMemAlloc_v2(void **address, size_t bytes) { return allocateOnDevice(address, bytes); }
@@ -149,20 +157,39 @@ int cudaMemcpyAsync(void *to, void *from, size_t bytes, int direction, Handle st
   if (direction == toDevice) return cuMemcpyHtoDAsync_v2(to, from, bytes, stream);
   return direction == toHost ? cuMemcpyDtoHAsync_v2(to, from, bytes, stream) : launchOn(stream);
 }
-int cuMemcpyDtoDAsync_v2(void *, void *, size_t, Handle stream) { return launchOn(stream); }
+int cuMemcpyDtoDAsync_v2(void *to, void *from, size_t bytes, Handle stream) {
+  return checkOnDevice(to, bytes) || checkOnDevice(from, bytes) ? invalidValue : launchOn(stream);
+}
 int cuMemcpyAsync(void *, void *, size_t, Handle stream) { return launchOn(stream); }
-int cuMemsetD8Async(void *, int, size_t, Handle stream) { return launchOn(stream); }
-int cuMemsetD32Async(void *, int, size_t, Handle stream) { return launchOn(stream); }
+int cuMemsetD8Async(void *to, int, size_t count, Handle stream) {
+  return checkOnDevice(to, count) ? invalidValue : launchOn(stream);
+}
+int cuMemsetD32Async(void *to, int, size_t count, Handle stream) {
+  return checkOnDevice(to, 4 * count, 4) ? invalidValue : launchOn(stream);
+}
 int cudaMemsetAsync(void *, int, size_t, Handle stream) { return launchOn(stream); }
 
 int cuStreamCreate(Handle *stream) { return newHandle(stream); }
 int cuStreamCreateWithPriority(Handle *stream) { return newHandle(stream); }
+int cuStreamDestroy_v2() { return success; }
+int cuStreamQuery(Handle stream) { return timing::isDone(stream) ? health() : notReady; }
 int cuLaunchHostFunc(Handle, void (*function)(void *), void *argument) {
   function(argument);
   return success;
 }
-int cuEventCreate(Handle *event) { return newHandle(event); }
-int cuEventRecord(Handle event, Handle stream) { return timing::record(event, stream), success; }
+int cuEventCreate(Event **event, unsigned flags) {
+  if (currentContext == nullptr) return invalidContext;
+  return *event = new Event{0, Timestamp(flags)}, success;
+}
+int cuEventDestroy_v2(Event *event) { return delete event, success; }
+int cuEventRecord(Event *event, Handle stream) {
+  event->timestamp.record();
+  return timing::record(event, stream), success;
+}
+int cuEventElapsedTime(float *milliseconds, Event *start, Event *end) {
+  const bool areDone = timing::isDone(start) && timing::isDone(end);
+  return end->timestamp.since(start->timestamp, areDone, milliseconds);
+}
 int cuStreamWaitEvent(Handle stream, Handle event) {
   return timing::queueWait(stream, event), success;
 }
@@ -172,12 +199,6 @@ int cuStreamSynchronize(Handle stream) { return waitFor(stream); }
 int cudaStreamSynchronize(Handle stream) { return waitFor(stream); }
 int cuCtxSynchronize() { return timing::waitForAll(), synchronize(); }
 
-int cuModuleLoadData(Handle *module) { return loadModule(module); }
-int cuModuleLoadDataEx(Handle *module) { return loadModule(module); }
-int cuModuleLoadFatBinary(Handle *module) { return loadModule(module); }
-int cuModuleGetFunction(Handle *function, Handle module) {
-  return module == nullptr ? newerPtx : newHandle(function);
-}
 /**
  * A constant of XLA's, which has to be at least as large as it expects. All share one memory, which
  * is never touched.
@@ -189,35 +210,30 @@ int cuModuleGetGlobal_v2(void **address, size_t *bytes) {
   *bytes = largestBytes;
   return success;
 }
-int cuLaunchKernel(Handle function, unsigned blocks, int, int, unsigned threads, int, int, int,
-                   Handle stream) {
-  return function == nullptr ? newerPtx : launchOn(stream, size_t(blocks) * threads);
-}
-/** The beginning of a CUlaunchConfig. */
-struct LaunchConfiguration {
-  Size grid, block;
-  unsigned sharedBytes;
-  Handle stream;
-};
-int cuLaunchKernelEx(LaunchConfiguration *given) { return launchOn(given->stream); }
 
 Handle __cudaRegisterFatBinary() { return calloc(1, 64); }
 int cudaFuncGetAttributes(KernelAttributes *attributes) {
   *attributes = {0, 0, 0, 1024, 32, computeCapability(), computeCapability()};
   return success;
 }
-int cudaGetFuncBySymbol(Handle *function, Handle symbol) { return *function = symbol, success; }
+int cudaGetFuncBySymbol(Kernel **kernel) {
+  static Kernel *any = new Kernel{new Module, "", SIZE_MAX};
+  return *kernel = any, success;
+}
 int cudaLaunchKernel(Handle, Size, Size, Handle, size_t, Handle stream) { return launchOn(stream); }
 
-// XLA records its launches in CUDA graphs, node by node or by capturing a stream. Every graph is
-// said to have one node.
-int cuStreamBeginCapture_v2() { return isCapturing = true, success; }
-int cuStreamBeginCaptureToGraph() { return isCapturing = true, success; }
+// XLA records its launches in CUDA graphs, node by node or by capturing a stream. They are not
+// kept, and every graph is said to have one node.
+int cuGraphCreate(Handle *graph, unsigned flags);
+int cuStreamBeginCapture_v2() { return isCapturing = true, cuGraphCreate(&capturedGraph, 0); }
+int cuStreamBeginCaptureToGraph(Handle, Handle graph) {
+  isCapturing = true;
+  return capturedGraph = graph, success;
+}
 int cuStreamEndCapture(Handle, Handle *graph) {
   isCapturing = false;
-  return *graph = &oneGraph, success;
+  return *graph = capturedGraph, success;
 }
-int cuGraphCreate(Handle *graph) { return *graph = &oneGraph, success; }
 int cuGraphGetNodes(Handle, Handle *, size_t *count) { return *count = 1, success; }
 int cuGraphGetRootNodes(Handle, Handle *, size_t *count) { return *count = 1, success; }
 int cuGraphAddNode_v2(Handle *node) { return newHandle(node); }
@@ -226,8 +242,6 @@ int cuGraphAddChildGraphNode(Handle *node) { return newHandle(node); }
 int cuGraphAddMemcpyNode(Handle *node) { return newHandle(node); }
 int cuGraphAddMemsetNode(Handle *node) { return newHandle(node); }
 int cuGraphAddEmptyNode(Handle *node) { return newHandle(node); }
-int cuGraphInstantiateWithFlags(Handle *executable) { return newHandle(executable); }
-int cuGraphLaunch(Handle, Handle stream) { return launchOn(stream); }
 
 int cublasCreate_v2(Handle *handle) { return newHandle(handle); }
 int cublasGetMathMode(Library *library, int *mode) { return *mode = library->mathMode, success; }

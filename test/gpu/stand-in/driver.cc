@@ -24,6 +24,10 @@ const char *nameOf(int result) {
     case invalidContext: return "CUDA_ERROR_INVALID_CONTEXT";
     case uncorrectableMemory: return "CUDA_ERROR_ECC_UNCORRECTABLE";
     case newerPtx: return "CUDA_ERROR_UNSUPPORTED_PTX_VERSION";
+    case otherGpu: return "CUDA_ERROR_NO_BINARY_FOR_GPU";
+    case invalidPtx: return "CUDA_ERROR_INVALID_PTX";
+    case invalidHandle: return "CUDA_ERROR_INVALID_HANDLE";
+    case notReady: return "CUDA_ERROR_NOT_READY";
     case notFound: return "CUDA_ERROR_NOT_FOUND";
     case alreadyRegistered: return "CUDA_ERROR_HOST_MEMORY_ALREADY_REGISTERED";
     case deviceUnavailable: return "CUDA_ERROR_DEVICE_UNAVAILABLE";
@@ -69,6 +73,8 @@ int cuDevicePrimaryCtxGetState(int, unsigned *flags, int *isActive) {
   return answer(isActive, 0);
 }
 int cuDevicePrimaryCtxRetain(Handle *context, int device) { return retainContext(context, device); }
+int cuDevicePrimaryCtxRelease_v2() { return success; }
+int cuDevicePrimaryCtxSetFlags_v2() { return success; }
 int cuCtxGetCurrent(Handle *context) { return answer(context, currentContext); }
 int cuCtxSetCurrent(Handle context) { return answer(&currentContext, context); }
 int cuCtxPushCurrent_v2(Handle context) {
@@ -94,6 +100,7 @@ int cuMemGetInfo_v2(size_t *free, size_t *total) {
   return answer(total, memoryBytes());
 }
 int cuMemHostAlloc(void **address, size_t bytes) { return allocatePinned(address, bytes); }
+int cuMemAllocHost_v2(void **address, size_t bytes) { return allocatePinned(address, bytes); }
 int cuMemHostRegister_v2(void *address, size_t bytes, unsigned flags) {
   return registerPinned(address, bytes, flags);
 }
@@ -105,7 +112,6 @@ int cuPointerGetAttribute(void *value, int which) {
   return which == memoryType ? answer(static_cast<int *>(value), deviceMemory) : success;
 }
 
-int cuEventElapsedTime(float *milliseconds) { return answer(milliseconds, 1); }
 /** Attribute 0: the most threads of a block. */
 int cuFuncGetAttribute(int *value, int which) { return answer(value, which == 0 ? 1024 : 0); }
 int cuOccupancyMaxActiveBlocksPerMultiprocessorWithFlags(int *blocks) { return answer(blocks, 2); }

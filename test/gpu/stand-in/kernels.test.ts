@@ -22,7 +22,7 @@ const launching = (instructions: string): string => `
   const [context, module, kernel] = [[null], [null], [null]];
   call('cuDevicePrimaryCtxRetain(_Out_ void **, int)', context, 0);
   call('cuCtxSetCurrent(void *)', context[0]);
-  call('cuModuleLoadData(_Out_ void **, str)', module, '.entry odd() { .reg .b64 r; ${instructions} }');
+  call('cuModuleLoadData(_Out_ void **, str)', module, '.version 7.0\\n.target sm_60\\n.entry odd() { .reg .b64 r; ${instructions} }');
   call('cuModuleGetFunction(_Out_ void **, void *, str)', kernel, module[0], 'odd');
   call('cuLaunchKernel(void *, int, int, int, int, int, int, int, void *, void *)', kernel[0], 1, 1, 1, 1, 1, 1, 0, null, null);
   call('cuCtxSynchronize()');`;

@@ -51,6 +51,14 @@ std::vector<int> visibleGpus() {
 /** A context is the address of its GPU's element. */
 char contexts[64];
 
+/** The most shared memory of a block that asks for it. */
+int mostSharedBytes() {
+  const int capability = computeCapability();
+  if (capability < 80) return (capability < 70 ? 48 : capability < 75 ? 96 : 64) << 10;
+  if (capability == 80 || capability == 87) return 163 << 10;
+  return (capability < 90 || capability >= 120 ? 99 : 227) << 10;
+}
+
 }  // namespace
 
 std::atomic<int64_t> &counter(Counter which) {
@@ -72,6 +80,21 @@ void stopProcess(const std::string &sentence) {
 
 void unsupported(const std::string &what) { stopProcess("It does not know " + what); }
 
+bool isDriverOnly() {
+  static const bool isSet = numberSetting("STAND_IN_DRIVER_ONLY");
+  return isSet;
+}
+
+/** SplitMix64, whose state threads can share without a lock. */
+uint32_t drawBelow(uint32_t bound) {
+  static std::atomic<uint64_t> state =
+      uint64_t(atol(setting("STAND_IN_SEED"))) << 8 | (gpuCount() > 0 ? visibleGpus()[0] : 0);
+  uint64_t bits = state += 0x9e3779b97f4a7c15;
+  bits = (bits ^ bits >> 30) * 0xbf58476d1ce4e5b9;
+  bits = (bits ^ bits >> 27) * 0x94d049bb133111eb;
+  return (bits ^ bits >> 31) % bound;
+}
+
 int gpuCount() { return visibleGpus().size(); }
 int computeCapability() { return atoi(setting("STAND_IN_CAPABILITY")); }
 int driverVersion() { return atoi(setting("STAND_IN_CUDA")); }
@@ -91,7 +114,7 @@ int deviceAttribute(int which) {
       {10, 32},        // threads of a warp
       {12, 65536},     // registers of a block
       {13, 1410000},   // clock, in kHz
-      {16, 108},       // multiprocessors
+      {16, numberSetting("STAND_IN_MULTIPROCESSORS")},
       {36, 1215000},   // the memory's clock
       {37, 5120},      // bits of its bus
       {38, 41943040},  // L2 cache
@@ -99,9 +122,9 @@ int deviceAttribute(int which) {
       {41, 1},         // unified addressing
       {75, computeCapability() / 10},
       {76, computeCapability() % 10},
-      {81, 167936},  // shared memory of a multiprocessor
+      {81, mostSharedBytes() + (computeCapability() < 80 ? 0 : 1024)},  // of a multiprocessor
       {82, 65536},   // its registers
-      {97, 166912},  // shared memory of a block that asks for it
+      {97, mostSharedBytes()},
       {106, 32},     // blocks of a multiprocessor
       {113, numberSetting("STAND_IN_PINS_READ_ONLY")},
   };
@@ -139,7 +162,17 @@ int health(Part part) {
   return part == Part::cublas ? cublasExecutionFailed : cudnnExecutionFailed;
 }
 
-bool canLoadModules() { return computeCapability() < 90 || driverVersion() >= 12050; }
+void Timestamp::record() {
+  static std::atomic<int64_t> clock;
+  if (isEnabled) microseconds = clock += 10 + drawBelow(1000);
+}
+
+int Timestamp::since(const Timestamp &start, bool areDone, float *milliseconds) const {
+  if (microseconds == 0 || start.microseconds == 0) return invalidHandle;
+  if (!areDone) return notReady;
+  *milliseconds = isDriverOnly() ? (microseconds - start.microseconds) / 1e3 : 1;
+  return health();
+}
 
 thread_local bool isCapturing;
 

@@ -4,8 +4,8 @@
  * stand-in.ts describes the machine in environment variables. Each process that initializes the
  * driver maps a file of counters, which tests read, and through which they break its GPU.
  *
- * The files of this folder answer questions and manage memory. The work of a GPU is either counted
- * (counting.cc) or computed (computing/).
+ * The files of this folder answer questions, and manage memory, modules and graphs. The work of a
+ * GPU is either counted (counting.cc) or computed (computing/).
  */
 #pragma once
 
@@ -25,8 +25,11 @@ enum Result {
   deviceUnavailable = 46,
   noDevice = 100,
   invalidContext = 201,
+  otherGpu = 209,
   uncorrectableMemory = 214,
+  invalidPtx = 218,
   newerPtx = 222,
+  invalidHandle = 400,
   notFound = 500,
   notReady = 600,
   alreadyRegistered = 712,
@@ -71,6 +74,7 @@ enum Counter {
   busyNanoseconds,
   resultAtNanoseconds,
   fallbackConvolutions,
+  graphKernels,
   // Tests write these two.
   brokenPart,
   takenMebibytes,
@@ -87,6 +91,11 @@ int numberSetting(const char *name);
 /** Ends the process for something that the stand-in cannot do: going on would give wrong numbers. */
 [[noreturn]] void unsupported(const std::string &what);
 
+/** Without TensorFlow, whose kernels and tuners are not ours to mend, more is varied and checked. */
+bool isDriverOnly();
+/** Returns a random number below `bound`, seeded by STAND_IN_SEED and the process's first GPU. */
+uint32_t drawBelow(uint32_t bound);
+
 /** The number of GPUs that CUDA_VISIBLE_DEVICES leaves to this process. */
 int gpuCount();
 /** 86 for compute capability 8.6. */
@@ -96,7 +105,7 @@ int driverVersion();
 size_t memoryBytes();
 size_t freeBytes();
 const char *gpuName();
-/** A value of cuDeviceGetAttribute: an A100's, but for the compute capability. */
+/** A value of cuDeviceGetAttribute: an A100's, but for what stand-in.ts describes. */
 int deviceAttribute(int which);
 
 /** Returns the context of a visible GPU. Fails if other processes have filled its memory. */
@@ -110,8 +119,20 @@ int newHandle(Handle *handle);
 enum class Part { none, gpu, cublas, cudnn };
 /** Fails, with the error that this part would give, if it or the whole GPU is broken. */
 int health(Part part = Part::gpu);
-/** From Hopper on, TensorFlow's element-wise kernels need a driver for CUDA 12.5. */
-bool canLoadModules();
+
+/** The time of an event. It is drawn at random, so that a tuner chooses differently for each seed. */
+class Timestamp {
+ public:
+  /** `flags`: those of cuEventCreate. */
+  explicit Timestamp(unsigned flags = 0) : isEnabled((flags & 2) == 0) {}
+  void record();
+  /** Answers cuEventElapsedTime. `areDone`: whether both events have happened. */
+  int since(const Timestamp &start, bool areDone, float *milliseconds) const;
+
+ private:
+  bool isEnabled;
+  int64_t microseconds = 0;
+};
 
 int allocateOnDevice(void **address, size_t bytes);
 int freeOnDevice(void *address);
@@ -136,6 +157,8 @@ extern thread_local bool isCapturing;
 /** These count a copy, or refuse it if it is not within one allocation on each side. */
 int upload(void *device, const void *host, size_t bytes);
 int download(void *host, const void *device, size_t bytes);
+/** Refuses bytes that are not within one allocation of the GPU, or that are misaligned. */
+int checkOnDevice(const void *address, size_t bytes, size_t alignment = 1);
 int synchronize();
 
 /** Answers cudnnBackendGetAttribute: every convolution has one engine, without a workspace. */

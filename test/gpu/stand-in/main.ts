@@ -1,8 +1,9 @@
 /**
- * `npm run stand-in -- [--computes] [--seed N] [--gpus N] [--compute-capability 8.0]
- * [--memory-mebibytes 40960] [--driver 575.57] [--nvidia-smi '{"lostGpus":[1]}']
- * [--machine '{"broken":"cudnn"}'] -- COMMAND...`: runs a command on GPUs that are not there.
- * `--machine` takes any fields of a `Machine`.
+ * `npm run stand-in -- [--computes] [--driver-only] [--seed N] [--gpus N]
+ * [--compute-capability 8.0] [--memory-mebibytes 40960] [--driver 575.57]
+ * [--nvidia-smi '{"lostGpus":[1]}'] [--machine '{"broken":"cudnn"}'] -- COMMAND...`: runs a command
+ * on GPUs that are not there. `--machine` takes any fields of a `Machine`. Without TensorFlow for
+ * CUDA, `--driver-only` is the default.
  */
 import { spawnSync } from 'node:child_process';
 import { mkdtemp, rm } from 'node:fs/promises';
@@ -11,7 +12,7 @@ import { join } from 'node:path';
 import { parseArgs } from 'node:util';
 import { LockstepError, runProgram } from '@lockstep/shared';
 import type { NvidiaSmi } from './nvidia-smi.ts';
-import { type Machine, oneA100, standIn, withoutCuda } from './stand-in.ts';
+import { type Machine, oneA100, standIn, withoutCuda, withoutDriver } from './stand-in.ts';
 
 async function main(): Promise<number> {
   const { values, positionals } = parseArgs({
@@ -20,6 +21,7 @@ async function main(): Promise<number> {
       'nvidia-smi': { type: 'string', default: '{}' },
       machine: { type: 'string', default: '{}' },
       computes: { type: 'boolean', default: false },
+      'driver-only': { type: 'boolean', default: withoutCuda !== false },
       seed: { type: 'string', default: String(oneA100.seed) },
       gpus: { type: 'string', default: String(oneA100.gpus) },
       'compute-capability': { type: 'string', default: oneA100.computeCapability },
@@ -33,8 +35,8 @@ async function main(): Promise<number> {
       'usage',
       'Name a command: npm run stand-in -- --gpus 4 -- coordinator doctor',
     );
-  if (withoutCuda !== false)
-    throw new LockstepError('backend-unavailable', `There is ${withoutCuda}.`);
+  if (withoutDriver !== false)
+    throw new LockstepError('backend-unavailable', `There is ${withoutDriver}.`);
   const directory = await mkdtemp(join(tmpdir(), 'lockstep-stand-in-'));
   try {
     const machine = {
@@ -44,6 +46,7 @@ async function main(): Promise<number> {
       driver: values.driver,
       memoryMebibytes: Number(values['memory-mebibytes']),
       computes: values.computes,
+      driverOnly: values['driver-only'],
       seed: Number(values.seed),
       ...(JSON.parse(values.machine) as Partial<Machine>),
     };

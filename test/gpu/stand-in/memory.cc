@@ -21,10 +21,13 @@ struct Memory {
   size_t usedBytes = 0;
 } &memory = *new Memory;
 
+/** Unused addresses behind each allocation, so that an overrun does not land in the next one. */
+constexpr size_t gapBytes = 1 << 20;
+
 /** Addresses that cost nothing until they are written. */
 void *reserve(Allocations &allocations, size_t bytes) {
   const int flags = MAP_PRIVATE | MAP_ANONYMOUS | MAP_NORESERVE;
-  void *address = mmap(nullptr, bytes, PROT_READ | PROT_WRITE, flags, -1, 0);
+  void *address = mmap(nullptr, bytes + gapBytes, PROT_READ | PROT_WRITE, flags, -1, 0);
   allocations[uintptr_t(address)] = bytes;
   return address;
 }
@@ -33,6 +36,12 @@ void *reserve(Allocations &allocations, size_t bytes) {
 size_t forget(Allocations &allocations, void *address) {
   const auto allocation = allocations.extract(uintptr_t(address));
   return allocation.empty() ? 0 : allocation.mapped();
+}
+
+/** `bytes`: the result of `forget`. */
+int release(void *address, size_t bytes) {
+  if (bytes > 0) munmap(address, bytes + gapBytes);
+  return bytes > 0 || address == nullptr ? success : invalidValue;
 }
 
 /** The last allocation that has a part of these bytes. */
@@ -88,6 +97,7 @@ size_t freeBytes() {
 }
 
 int allocateOnDevice(void **address, size_t bytes) {
+  if (currentContext == nullptr) return invalidContext;
   if (bytes == 0) return invalidValue;
   std::lock_guard held(memory.lock);
   if (bytes > unusedBytes()) return outOfMemory;
@@ -101,7 +111,7 @@ int freeOnDevice(void *address) {
   std::lock_guard held(memory.lock);
   const size_t bytes = forget(memory.onDevice, address);
   memory.usedBytes -= bytes;
-  return address == nullptr || munmap(address, bytes) == 0 ? success : invalidValue;
+  return release(address, bytes);
 }
 
 void *reserveUncounted(size_t bytes) {
@@ -122,7 +132,7 @@ int freePinned(void *address) {
   std::lock_guard held(memory.lock);
   const size_t bytes = forget(memory.pinned, address);
   counter(pinnedBytes) -= bytes;
-  return address == nullptr || munmap(address, bytes) == 0 ? success : invalidValue;
+  return release(address, bytes);
 }
 
 int registerPinned(void *address, size_t bytes, unsigned flags) {
@@ -157,6 +167,11 @@ Range pinnedRange(const void *address) {
 Range rangeForKernels(uintptr_t address) {
   const Range onDevice = deviceRange(reinterpret_cast<void *>(address));
   return onDevice.bytes > 0 ? onDevice : pinnedRange(reinterpret_cast<void *>(address));
+}
+
+int checkOnDevice(const void *address, size_t bytes, size_t alignment) {
+  const bool isInside = bytes == 0 || isWithin(deviceRange(address), address, bytes);
+  return isInside && uintptr_t(address) % alignment == 0 ? success : invalidValue;
 }
 
 int upload(void *device, const void *host, size_t bytes) {

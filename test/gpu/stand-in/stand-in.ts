@@ -5,7 +5,8 @@
  *
  * By default kernels are counted, not run, and every result is zero: that shows errors, launches
  * and bytes, and what a step costs the host. With `timing` they take the predicted time
- * (timing.h), and with `computes` the CPU runs them (computing/).
+ * (timing.h), and with `computes` the CPU runs them (computing/). With `driverOnly` the machine has
+ * neither TensorFlow nor NVIDIA's libraries.
  */
 import { closeSync, existsSync, openSync, readFileSync, writeSync } from 'node:fs';
 import { readdir } from 'node:fs/promises';
@@ -37,6 +38,7 @@ export interface Machine {
   readonly computeCapability: string;
   readonly driver: string;
   readonly memoryMebibytes: number;
+  readonly multiprocessors: number;
   /** The indices of the GPUs whose memory other processes have filled. */
   readonly busyGpus: readonly number[];
   /** The memory of each GPU that other processes hold. */
@@ -64,9 +66,14 @@ export interface Machine {
   readonly hasTensorCores?: boolean;
   /** Whether kernels give true numbers. */
   readonly computes: boolean;
+  /**
+   * Whether the machine has only the driver. That builds without TensorFlow, and programs do not see
+   * one that is installed.
+   */
+  readonly driverOnly?: boolean;
   /** Absent: its work takes no time. */
   readonly timing?: Timing;
-  /** Decides which work of a GPU that computes runs late, and which early. */
+  /** Decides which work of a GPU that computes runs late, its order, and the times of events. */
   readonly seed: number;
   /** Absent: it is on the PATH, and answers at once for all GPUs. */
   readonly nvidiaSmi?: NvidiaSmi;
@@ -78,6 +85,7 @@ export const oneA100: Machine = {
   computeCapability: '8.0',
   driver: '575.57.08',
   memoryMebibytes: 40_960,
+  multiprocessors: 108,
   busyGpus: [],
   computes: false,
   seed: Number(process.env['LOCKSTEP_FUZZ_SEED'] ?? 1),
@@ -90,7 +98,8 @@ export const oneA100: Machine = {
  * the host's memory that is pinned now. `openedGpus`: a bit for each GPU that it asked for a
  * context. With `timing`, `busyNanoseconds`: the time of its kernels, without the slowdown; and
  * `resultAtNanoseconds`: when the results of the last function began to arrive, by the monotonic
- * clock. `fallbackConvolutions`: those that did not take cuDNN's first engine.
+ * clock. `fallbackConvolutions`: those that did not take cuDNN's first engine. `graphKernels`: the
+ * kernels that ran in graphs, each of which is one of the `launches`.
  */
 const counterNames = [
   'launches',
@@ -109,6 +118,7 @@ const counterNames = [
   'busyNanoseconds',
   'resultAtNanoseconds',
   'fallbackConvolutions',
+  'graphKernels',
 ] as const;
 export type Counts = Readonly<Record<(typeof counterNames)[number], number>>;
 
@@ -138,14 +148,32 @@ const computingVariables = (): Record<string, string> => ({
   TF_DISABLE_RZ_CHECK: '1',
 });
 
+const isRequired = process.env['LOCKSTEP_REQUIRE_CUDA'] === '1';
+
 /**
  * Why tests on the stand-in are skipped, for their `skip` option; false where they run, or must
  * (CI).
  */
 export const withoutCuda =
-  existsSync(tensorflowForCuda) || process.env['LOCKSTEP_REQUIRE_CUDA'] === '1'
+  existsSync(tensorflowForCuda) || isRequired
     ? false
     : 'no TensorFlow for CUDA: npm run native -- --cuda';
+
+function canBuildDriver(): boolean {
+  const folders = (process.env['PATH'] ?? '').split(delimiter);
+  return (
+    process.platform === 'linux' &&
+    process.arch === 'x64' &&
+    /\bavx2\b/.test(readFileSync('/proc/cpuinfo', 'utf8')) &&
+    folders.some((folder) => existsSync(join(folder, 'c++')))
+  );
+}
+
+/** The same for tests on a machine that is `driverOnly`. */
+export const withoutDriver =
+  isRequired || canBuildDriver()
+    ? false
+    : "no stand-in for NVIDIA's driver: it needs Linux on x64 with AVX2, and g++ 12 or later";
 
 /**
  * Returns the environment variables under which programs find this machine. `directory` gets its
@@ -157,9 +185,10 @@ export async function standIn(
 ): Promise<Record<string, string>> {
   const machine = { ...oneA100, ...(differences.isWsl === true && wslMachine), ...differences };
   const { gpus, name, computeCapability, driver, memoryMebibytes, computes } = machine;
+  const { driverOnly = false } = machine;
   const uuids = Array.from({ length: gpus }, (_, index) => gpuUuid(index));
   await writeNvidiaSmi(directory, machine);
-  const built = await buildStandIn(computes);
+  const built = await buildStandIn(computes, driverOnly);
   const ofWsl = machine.isWsl === true ? await layOutWsl(directory, built) : [];
   const libraries = [...ofWsl, built, driverFolder(directory)].join(delimiter);
   const before = (first: string, variable: string): string =>
@@ -167,7 +196,9 @@ export async function standIn(
   return {
     PATH: before(directory, 'PATH'),
     LD_LIBRARY_PATH: before(libraries, 'LD_LIBRARY_PATH'),
-    LD_PRELOAD: replacedLibraries.join(' '),
+    ...(driverOnly
+      ? { STAND_IN_DRIVER_ONLY: '1', LOCKSTEP_NATIVE_DIR: join(directory, 'no-tensorflow') }
+      : { LD_PRELOAD: replacedLibraries.join(' '), ...(computes && computingVariables()) }),
     // The test runner hides all GPUs.
     ...(process.env['CUDA_VISIBLE_DEVICES'] === '-1' && {
       CUDA_VISIBLE_DEVICES: [...uuids.keys()].join() || '0',
@@ -178,6 +209,7 @@ export async function standIn(
     STAND_IN_CAPABILITY: computeCapability.replace('.', ''),
     STAND_IN_CUDA: String(cudaOfDrivers.find(([first]) => !isOlder(driver, first))![1]),
     STAND_IN_MEBIBYTES: String(memoryMebibytes),
+    STAND_IN_MULTIPROCESSORS: String(machine.multiprocessors),
     STAND_IN_BUSY_GPUS: machine.busyGpus.join(),
     STAND_IN_TAKEN_MEBIBYTES: String(machine.takenMebibytes ?? 0),
     STAND_IN_WORKSPACE_MEBIBYTES: String(machine.workspaceMebibytes ?? 0),
@@ -195,7 +227,6 @@ export async function standIn(
     ...(machine.isWsl === true && { WSL_DISTRO_NAME: 'Ubuntu' }),
     STAND_IN_TENSOR_CORES: machine.hasTensorCores === true ? '1' : '0',
     STAND_IN_SEED: String(machine.seed),
-    ...(computes ? computingVariables() : {}),
     ...(machine.timing && { STAND_IN_TIMING: inNanoseconds(machine.timing).join(' ') }),
   };
 }

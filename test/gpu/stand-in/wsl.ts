@@ -7,6 +7,7 @@
 import { execFileSync } from 'node:child_process';
 import { mkdir, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
+import { ownLibrary } from './build.ts';
 import { driverFolder } from './nvidia-smi.ts';
 
 /** Reports name limits of 500 MB to 1 GB for pinned memory. The desktop holds some of the GPU's. */
@@ -44,6 +45,6 @@ export async function layOutWsl(directory: string, built: string): Promise<strin
   await writeFile(join(directory, 'nvidia-smi'), failingNvidiaSmi, { mode: 0o755 });
   await compileDriver(forLinux, failingDriver);
   // An empty library with the driver's name, through which the stand-in's functions are found.
-  await compileDriver(forWindows, '', '-Wl,--no-as-needed', `-L${built}`, '-l:libcudart.so.12');
+  await compileDriver(forWindows, '', '-Wl,--no-as-needed', `-L${built}`, `-l:${ownLibrary}`);
   return [forLinux, forWindows];
 }

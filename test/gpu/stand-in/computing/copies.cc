@@ -7,13 +7,11 @@
 
 namespace {
 
-bool isOnDevice(const void *address, size_t bytes) {
-  return bytes == 0 || deviceRange(address).contains(uintptr_t(address) + bytes - 1);
-}
+bool isOnDevice(const void *address) { return deviceRange(address).bytes > 0; }
 
 template <class T>
 int fill(T *to, T value, size_t count, Stream *stream) {
-  if (uintptr_t(to) % sizeof(T) != 0 || !isOnDevice(to, count * sizeof(T))) return invalidValue;
+  if (const int refusal = checkOnDevice(to, count * sizeof(T), sizeof(T))) return refusal;
   enqueue(stream, [=] { std::fill_n(to, count, value); });
   return launch();
 }
@@ -22,11 +20,14 @@ int fill(T *to, T value, size_t count, Stream *stream) {
 
 extern "C" {
 
-/** A GPU's new memory holds anything. Here its beginning holds NaN; all of it would be slow. */
+/**
+ * A GPU's new memory holds anything. Here its beginning holds NaN: all of it would be slow,
+ * above all for TensorFlow, which takes much more than it uses.
+ */
 int cuMemAlloc_v2(void **address, size_t bytes) {
-  if (currentContext == nullptr) return invalidContext;
+  const size_t mostBytes = (isDriverOnly() ? 256 : 16) << 20;
   const int result = allocateOnDevice(address, bytes);
-  if (result == success) memset(*address, 0xff, std::min<size_t>(bytes, 16 << 20));
+  if (result == success) memset(*address, 0xff, std::min(bytes, mostBytes));
   return result;
 }
 
@@ -54,15 +55,15 @@ int cuMemcpyDtoHAsync_v2(void *to, const void *from, size_t bytes, Stream *strea
 }
 
 int cuMemcpyDtoDAsync_v2(void *to, const void *from, size_t bytes, Stream *stream) {
-  if (!isOnDevice(to, bytes) || !isOnDevice(from, bytes)) return invalidValue;
+  if (checkOnDevice(to, bytes) || checkOnDevice(from, bytes)) return invalidValue;
   enqueue(stream, [=] { memmove(to, from, bytes); });
   return launch();
 }
 
 /** The addresses tell the direction. */
 int cuMemcpyAsync(void *to, const char *from, size_t bytes, Stream *stream) {
-  if (!isOnDevice(from, 1)) return cuMemcpyHtoDAsync_v2(to, from, bytes, stream);
-  if (!isOnDevice(to, 1)) return cuMemcpyDtoHAsync_v2(to, from, bytes, stream);
+  if (!isOnDevice(from)) return cuMemcpyHtoDAsync_v2(to, from, bytes, stream);
+  if (!isOnDevice(to)) return cuMemcpyDtoHAsync_v2(to, from, bytes, stream);
   return cuMemcpyDtoDAsync_v2(to, from, bytes, stream);
 }
 

@@ -6,7 +6,7 @@
 
 namespace {
 
-struct Library {
+struct Blas {
   Stream *stream;
   int mathMode;
 };
@@ -54,7 +54,7 @@ struct Product {
 };
 
 /** Queues the products of a batch, or refuses leading dimensions that are too short. */
-int enqueueProducts(Library *library, Product how, Operand a, Operand b, Operand c, int count = 1) {
+int enqueueProducts(Blas *library, Product how, Operand a, Operand b, Operand c, int count = 1) {
   enum { invalidStatus = 7, tf32Math = 3 };
   how.arithmetic = Arithmetic::choose(library->mathMode == tf32Math, how.n);
   if (a.leadingDimension < std::max(1, how.transposesA ? how.k : how.m) ||
@@ -69,7 +69,7 @@ int enqueueProducts(Library *library, Product how, Operand a, Operand b, Operand
   return success;
 }
 
-int multiply(Library *library, Product how, Operand a, Operand b, Operand c, int count = 1) {
+int multiply(Blas *library, Product how, Operand a, Operand b, Operand c, int count = 1) {
   const int refusal = enqueueProducts(library, how, a, b, c, count);
   return refusal != success ? refusal : product(a.type);
 }
@@ -84,21 +84,21 @@ void requireFloat32(int computeType) {
 }  // namespace
 
 /** The first parameters of every product, and the arguments of `multiply` that they make. */
-#define SHAPE Library *library, int transposesA, int transposesB, int m, int n, int k, float *alpha
+#define SHAPE Blas *library, int transposesA, int transposesB, int m, int n, int k, float *alpha
 #define HOW library, {transposesA != 0, transposesB != 0, m, n, k, *alpha, *beta}
 
 extern "C" {
 
-int cublasCreate_v2(Library **library) { return *library = new Library{}, success; }
-int cublasSetStream_v2(Library *library, Stream *stream) {
+int cublasCreate_v2(Blas **library) { return *library = new Blas{}, success; }
+int cublasSetStream_v2(Blas *library, Stream *stream) {
   return library->stream = stream, success;
 }
-int cublasGetStream_v2(Library *library, Stream **stream) {
+int cublasGetStream_v2(Blas *library, Stream **stream) {
   return *stream = library->stream, success;
 }
-int cublasSetMathMode(Library *library, int mode) { return library->mathMode = mode, success; }
-int cublasGetMathMode(Library *library, int *mode) { return *mode = library->mathMode, success; }
-int cublasSetPointerMode_v2(Library *, int isOnDevice) {
+int cublasSetMathMode(Blas *library, int mode) { return library->mathMode = mode, success; }
+int cublasGetMathMode(Blas *library, int *mode) { return *mode = library->mathMode, success; }
+int cublasSetPointerMode_v2(Blas *, int isOnDevice) {
   if (isOnDevice) unsupported("alpha and beta in the GPU's memory");
   return success;
 }
@@ -145,7 +145,7 @@ int cublasGemmStridedBatchedEx(SHAPE, void *a, int aType, int lda, int64_t aStri
 }
 
 /** A vector is a matrix of one row, whose leading dimension is its increment: `y' = x' * a'`. */
-int cublasSgemv_v2(Library *library, int transposes, int m, int n, float *alpha, void *a, int lda,
+int cublasSgemv_v2(Blas *library, int transposes, int m, int n, float *alpha, void *a, int lda,
                    void *x, int xIncrement, float *beta, void *y, int yIncrement) {
   const Product how{false, !transposes, 1, transposes ? n : m, transposes ? m : n, *alpha, *beta};
   const int refusal =

@@ -1,80 +1,49 @@
 /**
- * Loads modules and launches their kernels. PTX comes from three places: the fat binaries in
- * TensorFlow's libraries, Lockstep's own text, and what TensorFlow and XLA compile while they run.
+ * Runs kernels. PTX comes from three places: the fat binaries in TensorFlow's libraries, Lockstep's
+ * own text, and what TensorFlow and XLA compile while they run.
  */
 #include <errno.h>
 
 #include <cstring>
 #include <fstream>
-#include <memory>
 #include <mutex>
 
+#include "../modules.h"
 #include "ptx/instruction.h"
 #include "ptx/interpreter.h"
 #include "streams.h"
 
 namespace {
 
-/** TensorFlow registers hundreds of modules, so each is unpacked only when it is needed. */
-struct LazyModule {
-  const char *image;
-  std::unique_ptr<ptx::Module> parsed;
-  ptx::Module &get() { return *(parsed ? parsed : parsed = std::make_unique<ptx::Module>(image)); }
-};
-
-struct Kernel {
-  LazyModule *module;
-  std::string name;
-  std::optional<ptx::Program> program;
-};
-
-/** Guards modules and kernels. */
+/** Guards what is made of modules and kernels. */
 std::mutex lock;
 
-/** The kernels of CUDA's runtime, by the addresses of their stubs on the host. */
-std::map<Handle, Kernel> &registeredKernels() {
-  static auto &kernels = *new std::map<Handle, Kernel>;
-  return kernels;
+/** What TensorFlow registers with CUDA's runtime, by the time that its libraries are loaded. */
+struct Registered {
+  /** There are hundreds, so each is unpacked only when it is needed. */
+  std::map<Module *, const char *> fatBinaries;
+  /** By the addresses of their stubs on the host. */
+  std::map<Handle, Kernel> kernels;
+};
+
+Registered &registered() {
+  static Registered &all = *new Registered;
+  return all;
 }
 
-const ptx::Program &programOf(Kernel &kernel) {
+/** The caller holds the lock. */
+ptx::Module &parse(Module &module) {
+  if (module.parsed != nullptr) return *module.parsed;
+  module.parsed = std::make_shared<ptx::Module>(
+      module.text.empty() ? extractPtx(registered().fatBinaries.at(&module)) : module.text);
+  return *module.parsed;
+}
+
+std::shared_ptr<const ptx::Program> programOf(Kernel &kernel) {
   std::lock_guard held(lock);
-  if (!kernel.program) kernel.program = ptx::lowerKernel(kernel.module->get(), kernel.name);
-  return *kernel.program;
-}
-
-bool isWithinLimits(Size grid, Size block, size_t sharedBytes) {
-  enum { threadsOfBlock = 1, blockX, blockY, blockZ, gridX, gridY, gridZ, sharedOfBlock = 97 };
-  const auto fits = [](uint64_t size, int limit) {
-    return size > 0 && size <= uint64_t(deviceAttribute(limit));
-  };
-  return fits(uint64_t(block.x) * block.y * block.z, threadsOfBlock) && fits(block.z, blockZ) &&
-         fits(grid.x, gridX) && fits(grid.y, gridY) && fits(grid.z, gridZ) &&
-         sharedBytes <= size_t(deviceAttribute(sharedOfBlock));
-}
-
-int launchKernel(Kernel &kernel, Size grid, Size block, size_t sharedBytes, Stream *stream,
-                 char **arguments) {
-  const ptx::Program &program = programOf(kernel);
-  if (!isWithinLimits(grid, block, program.sharedBytes + sharedBytes)) return invalidValue;
-  if (arguments == nullptr && !program.parameters.empty()) unsupported("packed kernel arguments");
-  std::vector<char> parameters(program.parameterBytes);
-  for (const auto &[offset, bytes] : program.parameters)
-    memcpy(&parameters[offset], *arguments++, bytes);
-  // A GPU adds atomically in any order. Other kernels keep theirs, since a block of a scan waits
-  // for the one before it.
-  enqueue(stream, [=, &program] {
-    ptx::interpret(program, grid, block, parameters, program.hasFloatAtomics && drawBelow(2));
-  });
-  return launch();
-}
-
-/** The image need not outlive the call. */
-int loadModule(LazyModule **module, const char *image) {
-  if (currentContext == nullptr) return invalidContext;
-  if (!canLoadModules()) return newerPtx;
-  (*module = new LazyModule{image})->get();
-  return success;
+  if (kernel.program != nullptr) return kernel.program;
+  ptx::Program program = ptx::lowerKernel(parse(*kernel.module), kernel.name);
+  return kernel.program = std::make_shared<ptx::Program>(std::move(program));
 }
 
 /**
@@ -84,76 +53,70 @@ int loadModule(LazyModule **module, const char *image) {
 __attribute__((constructor)) void replaceAssembler(int count, char **words) {
   if (strcmp(program_invocation_short_name, "ptxas") != 0) return;
   if (count < 4 || strcmp(words[2], "-o") != 0) return;
-  std::ofstream(words[3]) << std::ifstream(words[1]).rdbuf() << '\0';
+  std::string text;
+  std::getline(std::ifstream(words[1]), text, '\0');
+  std::ofstream(words[3]) << assemble(text);
   _Exit(0);
 }
 
 }  // namespace
 
-extern "C" {
-
-int cuModuleLoadData(LazyModule **module, const char *image) { return loadModule(module, image); }
-int cuModuleLoadDataEx(LazyModule **module, const char *image) { return loadModule(module, image); }
-int cuModuleLoadFatBinary(LazyModule **module, const char *image) {
-  return loadModule(module, image);
-}
-
-int cuModuleGetFunction(Kernel **kernel, LazyModule *module, const char *name) {
-  if (module == nullptr) return newerPtx;
-  if (!module->get().source.hasFunction(name)) return notFound;
-  return *kernel = new Kernel{module, name}, success;
-}
-
-int cuModuleGetGlobal_v2(uintptr_t *address, size_t *bytes, LazyModule *module, const char *name) {
-  std::lock_guard held(lock);
-  const auto &variables = module->get().source.variables;
-  if (!variables.contains(name)) return notFound;
-  const Range memory = module->get().memoryOf(variables.at(name));
-  *address = memory.start;
-  *bytes = memory.bytes;
+int prepareLaunch(const Launch &given, Work &work) {
+  const std::shared_ptr<const ptx::Program> program = programOf(*given.kernel);
+  if (const int refusal = checkLaunch(given, program->sharedBytes)) return refusal;
+  if (given.arguments == nullptr && !program->parameters.empty())
+    unsupported("packed kernel arguments");
+  std::vector<char> parameters(program->parameterBytes);
+  for (char **argument = given.arguments; const auto &[offset, bytes] : program->parameters)
+    memcpy(&parameters[offset], *argument++, bytes);
+  // A GPU runs blocks in any order. Most kernels of TensorFlow keep theirs, since a block of a scan
+  // waits for the one before it.
+  const bool mayReverse = isDriverOnly() || program->hasFloatAtomics;
+  work = [=] {
+    ptx::interpret(*program, given.grid, given.block, parameters, mayReverse && drawBelow(2));
+  };
   return success;
 }
 
-int cuLaunchKernel(Kernel *kernel, unsigned gridX, unsigned gridY, unsigned gridZ, unsigned blockX,
-                   unsigned blockY, unsigned blockZ, unsigned sharedBytes, Stream *stream,
-                   char **arguments) {
-  if (currentContext == nullptr) return invalidContext;
-  if (kernel == nullptr) return newerPtx;
-  const Size grid{gridX, gridY, gridZ}, block{blockX, blockY, blockZ};
-  return launchKernel(*kernel, grid, block, sharedBytes, stream, arguments);
+int queueLaunch(Handle stream, size_t, Work work) {
+  return enqueue(static_cast<Stream *>(stream), std::move(work)), launch();
 }
 
-/** The beginning of a CUlaunchConfig. */
-struct LaunchConfiguration {
-  Size grid, block;
-  unsigned sharedBytes;
-  Stream *stream;
-};
+extern "C" {
 
-int cuLaunchKernelEx(const LaunchConfiguration *how, Kernel *kernel, char **arguments) {
-  return launchKernel(*kernel, how->grid, how->block, how->sharedBytes, how->stream, arguments);
+int cuModuleGetGlobal_v2(uintptr_t *address, size_t *bytes, Module *module, const char *name) {
+  if (!module->isLoaded) return invalidHandle;
+  std::lock_guard held(lock);
+  const auto &variables = parse(*module).source.variables;
+  if (!variables.contains(name)) return notFound;
+  const Range memory = parse(*module).memoryOf(variables.at(name));
+  if (address != nullptr) *address = memory.start;
+  if (bytes != nullptr) *bytes = memory.bytes;
+  return success;
 }
 
 /** nvcc's wrapper has the address of the fat binary behind two integers. */
-LazyModule *__cudaRegisterFatBinary(const char *const *wrapper) {
-  return new LazyModule{wrapper[1]};
+Module *__cudaRegisterFatBinary(const char *const *wrapper) {
+  std::lock_guard held(lock);
+  return registered().fatBinaries.emplace(new Module, wrapper[1]).first->first;
 }
 
-void __cudaRegisterFunction(LazyModule *module, Handle stub, char *, const char *name) {
+/** The runtime's function for attributes does nothing here, so all shared memory is allowed. */
+void __cudaRegisterFunction(Module *module, Handle stub, char *, const char *name) {
   std::lock_guard held(lock);
-  registeredKernels().try_emplace(stub, module, name);
+  registered().kernels.try_emplace(stub, Kernel{module, name, SIZE_MAX});
 }
 
 int cudaGetFuncBySymbol(Kernel **kernel, Handle stub) {
   std::lock_guard held(lock);
-  return *kernel = &registeredKernels().at(stub), success;
+  return *kernel = &registered().kernels.at(stub), success;
 }
 
 int cudaLaunchKernel(Handle stub, Size grid, Size block, char **arguments, size_t sharedBytes,
-                     Stream *stream) {
+                     Handle stream) {
   Kernel *kernel;
   cudaGetFuncBySymbol(&kernel, stub);
-  return launchKernel(*kernel, grid, block, sharedBytes, stream, arguments);
+  return launchKernel({kernel, grid, block, unsigned(sharedBytes), arguments}, stream);
 }
 
 /**

@@ -5,7 +5,6 @@
 #include <chrono>
 #include <deque>
 #include <mutex>
-#include <random>
 #include <thread>
 #include <utility>
 #include <vector>
@@ -24,6 +23,9 @@ struct Event {
   uint64_t position = 0;
   /** How often a query will still be told that the work is not done. */
   uint32_t delays = 0;
+  Timestamp timestamp{};
+
+  bool isDone() const { return stream == nullptr || stream->doneCount >= position; }
 };
 
 /** Never destroyed: TensorFlow's threads outlive the destructors of a process. */
@@ -34,9 +36,7 @@ struct Gpu {
   std::deque<Stream> streams{1};
   /** The places of host functions that have been queued since `callHostFunctions` looked. */
   std::vector<Event> hostFunctions;
-  std::mt19937 random{getenv("STAND_IN_SEED") ? uint32_t(atol(getenv("STAND_IN_SEED"))) : 0};
 };
-
 
 Gpu &gpu() {
   static Gpu &one = *new Gpu;
@@ -55,7 +55,7 @@ void runWithDenormals(const std::function<void()> &work) {
 }
 
 void runUpTo(Event event) {
-  while (event.stream != nullptr && event.stream->doneCount < event.position) {
+  while (!event.isDone()) {
     const std::function<void()> work = std::move(event.stream->queue.front());
     event.stream->queue.pop_front();
     event.stream->doneCount += 1;
@@ -72,8 +72,6 @@ void runUpTo(Event event) {
 }
 
 }  // namespace
-
-uint32_t drawBelow(uint32_t bound) { return gpu().random() % bound; }
 
 void enqueue(Stream *stream, std::function<void()> work) {
   std::lock_guard held(gpu().lock);
@@ -121,13 +119,16 @@ int cuLaunchHostFunc(Stream *stream, void (*function)(void *), void *argument) {
   return health();
 }
 
-int cuEventCreate(Event **event) { return *event = new Event, success; }
+int cuEventCreate(Event **event, unsigned flags) {
+  if (currentContext == nullptr) return invalidContext;
+  return *event = new Event{.timestamp = Timestamp(flags)}, success;
+}
 int cuEventDestroy_v2(Event *event) { return delete event, success; }
 
 int cuEventRecord(Event *event, Stream *stream) {
   std::lock_guard held(gpu().lock);
-  *event = endOf(stream);
-  event->delays = drawBelow(3);
+  *event = {&orDefault(stream), orDefault(stream).end(), drawBelow(3), event->timestamp};
+  event->timestamp.record();
   return health();
 }
 
@@ -140,14 +141,18 @@ int cuStreamWaitEvent(Stream *stream, Event *event) {
 
 int cuEventQuery(Event *event) {
   std::lock_guard held(gpu().lock);
-  const bool isDone = event->stream == nullptr || event->stream->doneCount >= event->position;
-  if (!isDone && event->delays > 0) return event->delays -= 1, notReady;
+  if (!event->isDone() && event->delays > 0) return event->delays -= 1, notReady;
   return runUpTo(*event), health();
 }
 
 int cuEventSynchronize(Event *event) {
   std::lock_guard held(gpu().lock);
   return runUpTo(*event), synchronize();
+}
+
+int cuEventElapsedTime(float *milliseconds, Event *start, Event *end) {
+  std::lock_guard held(gpu().lock);
+  return end->timestamp.since(start->timestamp, start->isDone() && end->isDone(), milliseconds);
 }
 
 }  // extern "C"

@@ -7,7 +7,6 @@
  */
 #pragma once
 
-#include <cstdint>
 #include <functional>
 
 #include "../machine.h"
@@ -18,5 +17,3 @@ struct Stream;
 void enqueue(Stream *stream, std::function<void()> work);
 void finishStream(Stream *stream);
 void finishAllStreams();
-/** Returns a seeded random number below `bound`. It needs the lock, which queued work has. */
-uint32_t drawBelow(uint32_t bound);

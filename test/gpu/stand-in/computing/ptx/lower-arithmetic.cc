@@ -21,9 +21,9 @@ void setRounding(const Warp &, const Step &) {
   std::fesetround(mode);
 }
 
-class Lowering {
+class Computation {
  public:
-  Lowering(Builder &builder, Instruction &instruction)
+  Computation(Builder &builder, Instruction &instruction)
       : builder(builder),
         operandCount(instruction.operands.size() - 1),
         rounding(instruction.takeAny({"rn", "rz", "rm", "rp"})),
@@ -143,12 +143,12 @@ void lowerArithmetic(Builder &builder, Instruction &instruction) {
   for (size_t index = 1; index < instruction.operands.size(); index++)
     rows.at(index - 1) = builder.read(instruction.operands[index], from);
   const std::vector<Operand> targets = membersOf(instruction.operands.at(0));
-  Lowering lowering(builder, instruction);
+  Computation computation(builder, instruction);
   if (!to.ends_with("x2") && !from.ends_with("x2")) {
     if (targets.size() > 1) throw std::invalid_argument("a second result");
-    return assign(builder, targets[0], lowering.compute(to, from, rows));
+    return assign(builder, targets[0], computation.compute(to, from, rows));
   }
-  const auto [lower, upper] = lowering.computeHalves(to, from, rows);
+  const auto [lower, upper] = computation.computeHalves(to, from, rows);
   if (targets.size() == 2) {
     assign(builder, targets[1], upper);
     assign(builder, targets[0], lower);

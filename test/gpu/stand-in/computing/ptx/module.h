@@ -8,8 +8,7 @@ namespace ptx {
 
 class Module {
  public:
-  /** `image` is PTX, or a fat binary that has PTX beside its machine code. */
-  explicit Module(const char *image);
+  explicit Module(std::string text) : source(std::move(text)) {}
 
   /** The memory of a variable in the spaces global or const, which the module's kernels share. */
   Range memoryOf(const Variable &variable);
