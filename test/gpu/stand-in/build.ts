@@ -70,7 +70,10 @@ const machine: Unit = {
 const counting: Unit = { flags: '-O1', files: ['counting', 'timing'] };
 const computing: readonly Unit[] = [
   { flags: `-O2 ${computingFlags}`, files: inPtx('arithmetic') },
-  { flags: `-O2 ${computingFlags}`, files: inPtx('interpreter', 'lanes', 'loads-and-stores') },
+  {
+    flags: `-O2 ${computingFlags}`,
+    files: inPtx('flushing', 'interpreter', 'lanes', 'loads-and-stores'),
+  },
   {
     flags: `-O1 ${computingFlags}`,
     files: [

@@ -84,3 +84,16 @@ export function attemptLaunch(kernel: bigint, shape: Shape, given = argumentsOf(
   const { blocks = 1, threads = 1, sharedBytes = 0 } = shape;
   return attempt('cuLaunchKernel', kernel, blocks, 1, 1, threads, 1, 1, sharedBytes, 0, given, 0);
 }
+
+/** Runs `probe` with these instructions on these words, and returns the words of its output. */
+export function runProbe(
+  body: string,
+  input: readonly number[],
+  outputCount: number,
+  shape: Shape = {},
+): number[] {
+  const output = make('cuMemAlloc_v2', 4 * outputCount);
+  const given = argumentsOf(output, upload(Uint32Array.from(input)));
+  assert.equal(attemptLaunch(kernelOf(moduleWith(body)), shape, given), 0);
+  return [...download(output, outputCount)];
+}

@@ -69,7 +69,8 @@ int checkPtx(const std::string &text, const ErrorLog &log) {
     return log.refuse(invalidPtx, "PTX", "must begin with .version and .target");
   const int version = 10 * major + minor;
   if (version > newestPtx()) return log.refuse(newerPtx, ".version", "is newer than the driver");
-  if (target > computeCapability()) return log.refuse(invalidPtx, ".target", "is newer than the GPU");
+  if (target > computeCapability())
+    return log.refuse(invalidPtx, ".target", "is newer than the GPU");
   for (const auto &each : additions) {
     if ((version >= each.version && target >= each.target) || text.find(each.word) == text.npos)
       continue;

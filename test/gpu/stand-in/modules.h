@@ -41,7 +41,9 @@ struct Launch {
   unsigned sharedBytes;
   char **arguments;
 
-  size_t threadCount() const { return size_t(grid.x) * grid.y * grid.z * block.x * block.y * block.z; }
+  size_t threadCount() const {
+    return size_t(grid.x) * grid.y * grid.z * block.x * block.y * block.z;
+  }
 };
 
 using Work = std::function<void()>;

@@ -32,6 +32,13 @@ export interface Timing {
 const parts = [undefined, 'gpu', 'cublas', 'cudnn'] as const;
 type Part = NonNullable<(typeof parts)[number]>;
 
+/**
+ * When `.ftz` arithmetic tests whether a result is below 2^-126, and so becomes zero: after rounding
+ * to 24 digits, as x64 and the compiler's primitives do; after IEEE's rounding to a denormal's fewer
+ * digits; or before rounding.
+ */
+const underflows = ['after-rounding', 'after-denormal-rounding', 'before-rounding'] as const;
+
 export interface Machine {
   readonly gpus: number;
   readonly name: string;
@@ -64,6 +71,9 @@ export interface Machine {
    * in an order that depends on their shapes.
    */
   readonly hasTensorCores?: boolean;
+  readonly underflow: (typeof underflows)[number];
+  /** Whether `fma.rn.ftz.f32` rounds its product before it adds, which no sound card does. */
+  readonly hasUnfusedFma?: boolean;
   /** Whether kernels give true numbers. */
   readonly computes: boolean;
   /**
@@ -87,6 +97,7 @@ export const oneA100: Machine = {
   memoryMebibytes: 40_960,
   multiprocessors: 108,
   busyGpus: [],
+  underflow: 'after-rounding',
   computes: false,
   seed: Number(process.env['LOCKSTEP_FUZZ_SEED'] ?? 1),
 };
@@ -226,6 +237,8 @@ export async function standIn(
     }),
     ...(machine.isWsl === true && { WSL_DISTRO_NAME: 'Ubuntu' }),
     STAND_IN_TENSOR_CORES: machine.hasTensorCores === true ? '1' : '0',
+    STAND_IN_UNDERFLOW: String(underflows.indexOf(machine.underflow)),
+    STAND_IN_UNFUSED: machine.hasUnfusedFma === true ? '1' : '0',
     STAND_IN_SEED: String(machine.seed),
     ...(machine.timing && { STAND_IN_TIMING: inNanoseconds(machine.timing).join(' ') }),
   };

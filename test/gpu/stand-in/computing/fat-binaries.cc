@@ -33,8 +33,8 @@ T readAt(const char *address) {
 int decompress(const char *from, char *to, int bytes, int capacity) {
   static void *library = dlopen("liblz4.so.1", RTLD_NOW);
   if (library == nullptr) stopProcess("TensorFlow's kernels need liblz4.so.1: install it");
-  const auto function = reinterpret_cast<decltype(&decompress)>(dlsym(library, "LZ4_decompress_safe"));
-  return function(from, to, bytes, capacity);
+  void *function = dlsym(library, "LZ4_decompress_safe");
+  return reinterpret_cast<decltype(&decompress)>(function)(from, to, bytes, capacity);
 }
 
 }  // namespace

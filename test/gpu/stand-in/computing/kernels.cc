@@ -64,6 +64,7 @@ __attribute__((constructor)) void replaceAssembler(int count, char **words) {
 int prepareLaunch(const Launch &given, Work &work) {
   const std::shared_ptr<const ptx::Program> program = programOf(*given.kernel);
   if (const int refusal = checkLaunch(given, program->sharedBytes)) return refusal;
+  if (given.block.x * given.block.y * given.block.z > program->mostThreads) return invalidValue;
   if (given.arguments == nullptr && !program->parameters.empty())
     unsupported("packed kernel arguments");
   std::vector<char> parameters(program->parameterBytes);
@@ -73,7 +74,8 @@ int prepareLaunch(const Launch &given, Work &work) {
   // waits for the one before it.
   const bool mayReverse = isDriverOnly() || program->hasFloatAtomics;
   work = [=] {
-    ptx::interpret(*program, given.grid, given.block, parameters, mayReverse && drawBelow(2));
+    const bool isReversed = mayReverse && drawBelow(2);
+    ptx::interpret(*program, given.grid, given.block, given.sharedBytes, parameters, isReversed);
   };
   return success;
 }

@@ -60,7 +60,7 @@ T minimum(T a, T b) {
   return a != a ? b : a == b ? fromBits<T>(toBits(a) | toBits(b)) : b < a ? b : a;
 }
 
-/** Works on the bits, which the compiler can vectorize: nearly every instruction has this step. */
+/** Works on the bits, which the compiler can vectorize. */
 template <class T>
 T flushDenormal(T value) {
   const uint64_t bits = toBits(value), exponent = toBits(std::numeric_limits<T>::infinity());
@@ -175,6 +175,11 @@ uint32_t reverseBits(uint32_t value) {
   return result;
 }
 
+/** To the nearest, and away from zero in a tie. Infinities and NaNs only lose their last 13 bits. */
+uint32_t roundToTf32(uint32_t bits) {
+  return (bits + ((bits & 0x7f800000) == 0x7f800000 ? 0 : 0x1000)) & ~0x1fffu;
+}
+
 /** Operations whose low bits do not depend on the type. */
 Operation ofBits(std::string_view name, std::string_view type) {
   using T = uint64_t;
@@ -185,6 +190,7 @@ Operation ofBits(std::string_view name, std::string_view type) {
   OPERATION("xor", (T a, T b), a ^ b);
   OPERATION("not", (T a), ~a);
   OPERATION("bfi", (T a, T b, T c, T d), insertField(a, b, c & 255, d & 255));
+  OPERATION("cvt.rna.tf32", (T a), roundToTf32(a));
   if (type != "b32") return nullptr;
   OPERATION("brev", (T a), reverseBits(a));
   OPERATION("prmt", (T a, T b, T c), permuteBytes(joined(a, b), c));

@@ -28,9 +28,12 @@ void Builder::declare(const Variable &variable) {
     // Calls are inlined, and pass their parameters in the thread's local memory.
     symbol = {Symbol::inMemory, localMemory, append(program.localBytes, variable)};
   } else if (variable.space == "shared") {
-    const bool isDynamic = variable.length == 0;
-    symbol.offset = isDynamic ? staticSharedBytes : append(program.sharedBytes, variable);
-    symbol.offset += int64_t(sharedMemory());
+    // Static variables lie downward from the dynamic memory, so that no gap hides an overrun.
+    const size_t alignment = std::max<size_t>(variable.alignment, widthOf(variable.type) / 8);
+    size_t &used = program.sharedBytes;
+    if (variable.length > 0)
+      used = (used + variable.bytes() + alignment - 1) / alignment * alignment;
+    symbol.offset = int64_t(sharedMemory()) + staticSharedBytes - (variable.length > 0 ? used : 0);
   } else {
     symbol.offset = module.memoryOf(variable).start;
   }
@@ -91,13 +94,13 @@ RowIndex Builder::destination(const Operand &operand) {
   return *symbol.row;
 }
 
-Step::Access Builder::access(const Operand &address, bool isGlobal) {
-  if (isNumber(address.name)) return {read(address), address.offset, UINT64_MAX, isGlobal};
+Step::Access Builder::access(const Operand &address, Space space) {
+  if (isNumber(address.name)) return {read(address), address.offset, UINT64_MAX, space};
   const Symbol &symbol = lookUp(address.name);
   if (symbol.kind == Symbol::inMemory)
-    return {symbol.row.value_or(constant(0)), symbol.offset + address.offset, UINT64_MAX, isGlobal};
+    return {symbol.row.value_or(constant(0)), symbol.offset + address.offset, UINT64_MAX, space};
   const uint64_t mask = symbol.offset == 32 ? UINT32_MAX : UINT64_MAX;
-  return {destination(address), address.offset, mask, isGlobal};
+  return {destination(address), address.offset, mask, space};
 }
 
 RowIndex Builder::constant(uint64_t value) {

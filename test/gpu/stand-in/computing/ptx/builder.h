@@ -35,7 +35,7 @@ class Builder {
   RowIndex read(const Operand &operand, std::string_view type = "u64");
   /** The row of a register that is written. */
   RowIndex destination(const Operand &operand);
-  Step::Access access(const Operand &address, bool isGlobal);
+  Step::Access access(const Operand &address, Space space);
   RowIndex constant(uint64_t value);
   /** A row that is valid until `releaseTemporaries`. */
   RowIndex temporary();

@@ -34,6 +34,7 @@ class WarpRunner {
   void restart(Lanes lanes) {
     warp.alive = lanes;
     paths.assign(1, {0, lanes});
+    for (PendingCopies &each : warp.pending) each.copies.clear();
   }
 
   /** Runs until every lane has ended or waits at a barrier of the block. */
@@ -154,9 +155,13 @@ char *sharedMemory() {
 
 void trap(const std::string &what) { stopProcess("The kernel " + running->name + " " + what); }
 
-void interpret(const Program &program, Size grid, Size block, const std::vector<char> &parameters,
-               bool isReversed) {
+void interpret(const Program &program, Size grid, Size block, size_t sharedBytes,
+               const std::vector<char> &parameters, bool isReversed) {
   running = &program;
+  // Memory may have been freed since the last launch.
+  for (const Step &step : program.steps) step.access.allocation = {};
+  char *sharedStart = sharedMemory() + staticSharedBytes - program.sharedBytes;
+  const Range shared{uintptr_t(sharedStart), program.sharedBytes + sharedBytes};
   std::ranges::copy(parameters, parameterMemory());
   const int threadCount = block.x * block.y * block.z;
   const int warpCount = (threadCount + warpSize - 1) / warpSize;
@@ -173,6 +178,7 @@ void interpret(const Program &program, Size grid, Size block, const std::vector<
   storage.resize(std::max(storage.size(), runners.size() * rowsOfRunner));
   for (Row *rows = storage.data(); WarpRunner &runner : runners) {
     runner.warp.rows = rows;
+    runner.warp.shared = isDriverOnly() ? shared : Range{0, UINT32_MAX};
     for (const auto &[index, values] : program.constants) rows[index] = values;
     fillRows(rows + blockSize, {block.x, block.y, block.z});
     fillRows(rows + gridSize, {grid.x, grid.y, grid.z});
@@ -181,21 +187,31 @@ void interpret(const Program &program, Size grid, Size block, const std::vector<
     rows += rowsOfRunner;
   }
 
+  // Between two barriers warps run in a new order, so that one that is missing shows.
+  std::vector<int> order;
+  for (int index = 0; index < warpCount; index++) order.push_back(index);
+  const auto shuffled = [&]() -> const std::vector<int> & {
+    for (int at = 1; at < warpCount; at++) std::swap(order[at], order[drawBelow(at + 1)]);
+    return order;
+  };
+
   const uint64_t blockCount = uint64_t(grid.x) * grid.y * grid.z;
   for (uint64_t done = 0; done < blockCount; done++) {
     const auto place = coordinatesOf(isReversed ? blockCount - 1 - done : done, grid);
     for (WarpRunner &runner : runners) fillRows(runner.warp.rows + blockIndex, place);
-    for (int index = 0; index < warpCount; index++) {
+    memset(sharedStart, 0xff, shared.bytes);
+    for (const int index : shuffled()) {
       WarpRunner &runner = runners[program.hasBlockBarrier ? index : 0];
       std::ranges::copy(threadIndices[index], runner.warp.rows + threadIndex);
       runner.warp.rows[warpIndex].fill(index);
-      runner.restart(~0u >> std::max(0, warpSize * (index + 1) - threadCount));
+      runner.restart(allLanes >> std::max(0, warpSize * (index + 1) - threadCount));
       runner.run();
     }
     while (std::ranges::any_of(runners, [](auto &runner) { return runner.warp.alive != 0; })) {
       int votes = 0;
       for (WarpRunner &runner : runners) votes += runner.votes();
-      for (WarpRunner &runner : runners) runner.releaseAtBlockBarrier(votes), runner.run();
+      for (const int index : shuffled())
+        runners[index].releaseAtBlockBarrier(votes), runners[index].run();
     }
   }
 }

@@ -5,8 +5,11 @@
 
 namespace ptx {
 
-/** `parameters` has the layout of `program.parameters`. */
-void interpret(const Program &program, Size grid, Size block, const std::vector<char> &parameters,
-               bool isReversed);
+/**
+ * `sharedBytes`: the dynamic ones. `parameters` has the layout of `program.parameters`. `isReversed`:
+ * whether the last block runs first.
+ */
+void interpret(const Program &program, Size grid, Size block, size_t sharedBytes,
+               const std::vector<char> &parameters, bool isReversed);
 
 }  // namespace ptx

@@ -1,4 +1,6 @@
 /** The operations that the lanes of a warp compute together. A warp barrier comes before each. */
+#include <immintrin.h>
+
 #include "operations.h"
 
 namespace ptx {
@@ -44,6 +46,50 @@ void activeMask(const Warp &warp, const Step &step) {
 }
 
 }  // namespace
+
+/**
+ * A lane has elements of the rows `lane / 4` and 8 further on in A, C and D, and of that column in B.
+ * The products are added before C, so that the bits differ from a chain of fma, as a real card's do.
+ */
+void multiplyMatrices(const Warp &warp, const Step &step) {
+  enum { d = 0, a = 4, b = 8, c = 10 };
+  if (warp.active != allLanes) trap("multiplies matrices with a part of a warp");
+  /** A register in the four lanes of a row or a column. */
+  const auto group = [&](int at, int index) -> __m256i & {
+    return reinterpret_cast<__m256i *>(&warp.rows[step.fragments[at]])[index];
+  };
+  // The factors without their last 13 bits, by register and lane, each followed by a zero.
+  alignas(32) float factors[c - a][2 * warpSize];
+  for (int at = a; at < c; at++)
+    for (int index = 0; index < 8; index++)
+      reinterpret_cast<__m256i *>(factors[at - a])[index] =
+          group(at, index) & _mm256_set1_epi64x(0xffffe000);
+  __m256 right[8];
+  for (int term = 0; term < 8; term++) {
+    const float *of = &factors[b - a + term / 4][term % 4 * 2];
+    right[term] = _mm256_setr_ps(of[0], of[8], of[16], of[24], of[32], of[40], of[48], of[56]);
+  }
+  for (int index = 0; index < 8; index++) {
+    __m256i results[2];
+#pragma GCC unroll 2
+    for (int half = 0; half < 2; half++) {
+      __m256 sum = _mm256_set1_ps(-0.f);
+#pragma GCC unroll 8
+      for (int term = 0; term < 8; term++) {
+        const float left = factors[half + term / 4 * 2][8 * index + term % 4 * 2];
+        sum = _mm256_fmadd_ps(_mm256_set1_ps(left), right[term], sum);
+      }
+      // Even columns and odd ones have registers of their own.
+      const __m256i odd = _mm256_slli_epi64(group(c + 2 * half + 1, index), 32);
+      const __m256i old = _mm256_blend_epi32(group(c + 2 * half, index), odd, 0xaa);
+      results[half] = _mm256_castps_si256(sum + _mm256_castsi256_ps(old));
+    }
+    for (int half = 0; half < 2; half++) {
+      group(d + 2 * half, index) = results[half] & _mm256_set1_epi64x(UINT32_MAX);
+      group(d + 2 * half + 1, index) = _mm256_srli_epi64(results[half], 32);
+    }
+  }
+}
 
 Operation acrossLanes(std::string_view name) {
   if (name == "shfl.up") return shuffle<up>;

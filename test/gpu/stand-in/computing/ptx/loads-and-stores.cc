@@ -1,5 +1,8 @@
 /** The operations that use memory. They refuse the addresses that a GPU refuses. */
+#include <immintrin.h>
+
 #include <algorithm>
+#include <cstring>
 
 #include "operations.h"
 #include "syntax.h"
@@ -7,26 +10,90 @@
 namespace ptx {
 namespace {
 
-/** Calls `visit` with each active lane and its address, which must be a multiple of `bytes`. */
+bool holds(Range range, uint64_t address, size_t bytes) {
+  return range.contains(address) && range.contains(address + bytes - 1);
+}
+
+void checkAlignment(uint64_t address, size_t bytes) {
+  if ((address & (bytes - 1)) != 0) trap("uses a misaligned address");
+}
+
+void checkShared(const Warp &warp, uint64_t address, size_t bytes) {
+  if (!holds(warp.shared, address, bytes)) trap("uses shared memory that its block does not have");
+}
+
+void checkRange(const Warp &warp, const Step::Access &access, uint64_t address, size_t bytes) {
+  if (access.space == Space::shared) return checkShared(warp, address, bytes);
+  if (access.space == Space::other || holds(access.allocation, address, bytes)) return;
+  access.allocation = rangeForKernels(address);
+  if (!holds(access.allocation, address, bytes))
+    trap("uses memory that is neither the GPU's nor pinned");
+}
+
+uint64_t addressOf(const Warp &warp, const Step::Access &access, int lane) {
+  return (warp.rows[access.row][lane] + access.offset) & access.mask;
+}
+
+/**
+ * Returns the addresses of a step. Those of active lanes must be multiples of `bytes`, in memory that
+ * it may use. Mostly all lie in one range, which is checked for all lanes at once.
+ */
+[[gnu::noinline]] Row checkedAddresses(const Warp &warp, const Step &step, size_t bytes) {
+  const Step::Access &access = step.access;
+  const Range range = access.space == Space::global   ? access.allocation
+                      : access.space == Space::shared ? warp.shared
+                                                      : Range{0, INT64_MAX};
+  const uint64_t first = range.start, last = range.start + range.bytes - bytes;
+  Row addresses;
+  uint64_t bits = 0, distances = 0;
+  for (int lane = 0; lane < warpSize; lane++) {
+    const uint64_t address = addresses[lane] = addressOf(warp, access, lane);
+    bits |= address;
+    distances |= (address - first) | (last - address);
+  }
+  if ((bits & (bytes - 1)) != 0 || int64_t(distances) < 0)
+    warp.forEachLane([&](int lane) {
+      checkAlignment(addresses[lane], bytes);
+      checkRange(warp, access, addresses[lane], bytes);
+    });
+  return addresses;
+}
+
+/** Calls `visit` with each active lane and its address. */
 template <class T>
 void forEachAddress(const Warp &warp, const Step &step, size_t bytes, auto visit) {
-  const Step::Access &access = step.access;
-  const Row &bases = warp.rows[access.row];
-  const uint64_t offset = access.offset, mask = access.mask;
-  Range allowed = access.isGlobal ? access.allocation : Range{0, UINTPTR_MAX};
-  warp.forEachLane([&](int lane) {
-    const uint64_t address = (bases[lane] + offset) & mask;
-    if (address % bytes != 0) trap("uses a misaligned address");
-    if (!allowed.contains(address)) [[unlikely]] {
-      allowed = access.allocation = rangeForKernels(address);
-      if (!allowed.contains(address)) trap("uses memory that is neither the GPU's nor pinned");
-    }
-    visit(lane, reinterpret_cast<T *>(address));
-  });
+  const Row addresses = checkedAddresses(warp, step, bytes);
+  warp.forEachLane([&](int lane) { visit(lane, reinterpret_cast<T *>(addresses[lane])); });
+}
+
+/** Loads one word or four for a whole warp, four lanes at a time. Products spend most time here. */
+template <int count>
+void loadWords(const Warp &warp, const Step &step) {
+  const Row addresses = checkedAddresses(warp, step, 4 * count);
+  __m256i *rows[count];
+  for (int index = 0; index < count; index++)
+    rows[index] = reinterpret_cast<__m256i *>(&warp.rows[step.from[index]]);
+  const __m256i lowHalves = _mm256_set1_epi64x(UINT32_MAX);
+#pragma GCC unroll 8
+  for (int part = 0; part < warpSize / 4; part++) {
+    const auto wordsOf = [&](int lane) {
+      const auto *words = reinterpret_cast<const __m128i *>(addresses[4 * part + lane]);
+      return count == 1 ? _mm_loadu_si32(words) : *words;
+    };
+    const __m256i even = _mm256_set_m128i(wordsOf(2), wordsOf(0));
+    const __m256i odd = _mm256_set_m128i(wordsOf(3), wordsOf(1));
+    const __m256i pairs[] = {_mm256_unpacklo_epi64(even, odd), _mm256_unpackhi_epi64(even, odd)};
+#pragma GCC unroll 4
+    for (int index = 0; index < count; index++)
+      rows[index][part] =
+          index % 2 == 0 ? pairs[index / 2] & lowHalves : _mm256_srli_epi64(pairs[index / 2], 32);
+  }
 }
 
 template <class T, int count>
 void loadVector(const Warp &warp, const Step &step) {
+  if constexpr (std::is_same_v<T, uint32_t> && count != 2)
+    if (warp.active == allLanes) return loadWords<count>(warp, step);
   Row *rows[count];
   for (int index = 0; index < count; index++) rows[index] = &warp.rows[step.from[index]];
   forEachAddress<T>(warp, step, count * sizeof(T), [&](int lane, const T *values) {
@@ -41,6 +108,24 @@ void storeVector(const Warp &warp, const Step &step) {
   forEachAddress<T>(warp, step, count * sizeof(T), [&](int lane, T *values) {
     for (int index = 0; index < count; index++) values[index] = (*rows[index])[lane];
   });
+}
+
+/** Each of the first lanes has the address of a row of 16 bytes, which four lanes receive. */
+template <int count>
+void loadMatrixRows(const Warp &warp, const Step &step) {
+  if (warp.active != allLanes) trap("loads matrices with a part of a warp");
+  // Turing demands valid addresses of the other lanes too.
+  static const int addressCount = computeCapability() < 80 ? warpSize : 8 * count;
+  const uint32_t *starts[warpSize];
+  for (int lane = 0; lane < addressCount; lane++) {
+    const uint64_t address = addressOf(warp, step.access, lane);
+    checkAlignment(address, 16);
+    checkShared(warp, address, 16);
+    starts[lane] = reinterpret_cast<const uint32_t *>(address);
+  }
+  for (int row = 0; row < 8 * count; row++)
+    _mm256_store_si256(reinterpret_cast<__m256i *>(&warp.rows[step.from[row / 8]][row % 8 * 4]),
+                       _mm256_cvtepu32_epi64(*reinterpret_cast<const __m128i *>(starts[row])));
 }
 
 /** Memory holds floats as their bits. */
@@ -83,6 +168,45 @@ Operation loadParameter(std::string_view type) {
       values.fill(toBits(*reinterpret_cast<const T *>(step.access.offset)));
       warp.write(step.from[0], values);
     };
+  });
+}
+
+Operation loadMatrices(int count) {
+  return count == 1 ? loadMatrixRows<1> : count == 2 ? loadMatrixRows<2> : loadMatrixRows<4>;
+}
+
+/** Until the copy lands its destination holds NaN, for whoever reads it too early or too late. */
+void beginCopy(const Warp &warp, const Step &step) {
+  const uint32_t bytes = warp.rows[step.from[1]][0];
+  warp.forEachLane([&](int lane) {
+    const uint64_t to = uint32_t(warp.rows[step.from[0]][lane]);
+    const uint64_t from = addressOf(warp, step.access, lane);
+    const uint32_t readBytes = warp.rows[step.from[2]][lane];
+    if (readBytes > bytes) trap("reads more bytes than it copies");
+    checkAlignment(readBytes > 0 ? to | from : to, bytes);
+    checkShared(warp, to, bytes);
+    if (readBytes > 0) checkRange(warp, step.access, from, readBytes);
+    memset(reinterpret_cast<char *>(to), 0xff, bytes);
+    PendingCopies &pending = warp.pending[lane];
+    pending.copies.push_back({reinterpret_cast<char *>(to), reinterpret_cast<char *>(from),
+                              uint16_t(bytes), uint16_t(readBytes), pending.committedGroups});
+  });
+}
+
+void commitCopies(const Warp &warp, const Step &) {
+  warp.forEachLane([&](int lane) { warp.pending[lane].committedGroups += 1; });
+}
+
+void waitForCopies(const Warp &warp, const Step &step) {
+  const uint32_t mostPending = warp.rows[step.from[0]][0];
+  warp.forEachLane([&](int lane) {
+    auto &[copies, committedGroups] = warp.pending[lane];
+    auto copy = copies.begin();
+    for (; copy != copies.end() && copy->group + mostPending < committedGroups; copy++) {
+      if (copy->readBytes < copy->bytes) memset(copy->to, 0, copy->bytes);
+      if (copy->readBytes > 0) memcpy(copy->to, copy->from, copy->readBytes);
+    }
+    copies.erase(copies.begin(), copy);
   });
 }
 

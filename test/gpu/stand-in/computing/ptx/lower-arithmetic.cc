@@ -44,6 +44,8 @@ class Computation {
     if (saturates && !isFloat(from) && !isFloat(to))
       throw std::invalid_argument("saturation of integers");
     if (isHalf(to) && isDirected()) throw std::invalid_argument("this rounding of 16 bits");
+    if (flushes && to == "f32" && !isDirected() && !saturates)
+      if (const Operation operation = flushing(name)) return builder.emit(operation, rows);
     // The predicate that a comparison is combined with is no number.
     for (size_t index = 0; index < operandCount - !logic.empty(); index++) {
       if (isHalf(from)) rows[index] = builder.emit(conversion("f32", from), {rows[index]});

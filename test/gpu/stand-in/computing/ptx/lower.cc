@@ -15,6 +15,7 @@ class Lowering {
     builder.program.name = name;
     const Function kernel = builder.module.source.parseFunction(name);
     for (const Variable &parameter : kernel.parameters) builder.declareKernelParameter(parameter);
+    builder.program.mostThreads = kernel.mostThreads;
     lowerBlock(kernel.body);
     append({Step::exit});
     return builder.finish();
@@ -74,6 +75,8 @@ class Lowering {
     if (name == "bar" || name == "barrier") return lowerBarrier(instruction);
     if (name == "shfl" || name == "vote" || name == "activemask")
       return lowerAcrossLanes(instruction);
+    if (name == "cp") return lowerCopy(instruction);
+    if (name == "ldmatrix" || name == "mma") return lowerMatrices(instruction);
     if (name == "call") return lowerCall(instruction);
     if (name == "ret" && !returns.empty()) return builder.jump(returns.back());
     if (name == "ret" || name == "exit") return append({Step::exit});
@@ -89,32 +92,86 @@ class Lowering {
   }
 
   /** All state spaces lie in the memory of the process, and caches and orderings do not matter. */
-  std::string takeStateSpace(Instruction &instruction) {
+  Space takeStateSpace(Instruction &instruction) {
     instruction.takeAny({"nc", "ca", "cg", "cs", "lu", "cv", "wb", "wt", "volatile", "relaxed",
                          "acquire", "release", "acq_rel", "cta", "gpu", "sys"});
-    return instruction.takeAny({"global", "shared", "local", "const", "param"});
+    instruction.takeAny({"local", "const", "param"});
+    if (instruction.take("global")) return Space::global;
+    return instruction.take("shared") ? Space::shared : Space::other;
   }
 
   void lowerLoadOrStore(Instruction &instruction) {
-    const std::string space = takeStateSpace(instruction), &type = instruction.types.at(0);
+    const Space space = takeStateSpace(instruction);
+    const std::string &type = instruction.types.at(0);
     instruction.takeAny({"v2", "v4"});
     const bool isLoad = instruction.name == "ld";
     const std::vector<Operand> values = membersOf(instruction.operands.at(isLoad ? 0 : 1));
-    Step step{.access = builder.access(instruction.operands.at(isLoad ? 1 : 0), space == "global")};
+    Step step{.access = builder.access(instruction.operands.at(isLoad ? 1 : 0), space)};
     for (int index = 0; const Operand &value : values)
       step.from.at(index++) = isLoad ? builder.destination(value) : builder.read(value, type);
-    const bool isUniform = step.access.row == builder.constant(0) && values.size() == 1;
+    const bool isUniform =
+        space != Space::shared && step.access.row == builder.constant(0) && values.size() == 1;
     if (!isLoad) step.operation = store(type, values.size());
     else step.operation = isUniform ? loadParameter(type) : load(type, values.size());
     append(step);
   }
 
+  void lowerCopy(Instruction &instruction) {
+    instruction.takeAny({"L2::64B", "L2::128B", "L2::256B"});
+    const std::vector<Operand> &operands = instruction.operands;
+    const std::string name = instruction.takeFullName();
+    if (name == "cp.async.commit_group" || name == "cp.async.wait_all") {
+      builder.emit(commitCopies, {});
+      if (name == "cp.async.wait_all") builder.emit(waitForCopies, {builder.constant(0)});
+      return;
+    }
+    if (name == "cp.async.wait_group")
+      return void(builder.emit(waitForCopies, {builder.constant(std::stoul(operands.at(0).name))}));
+    const int bytes = std::stoi(operands.at(2).name);
+    const bool isKnown = name == "cp.async.ca.shared.global"
+                             ? bytes == 4 || bytes == 8 || bytes == 16
+                             : name == "cp.async.cg.shared.global" && bytes == 16;
+    if (!isKnown) throw std::invalid_argument("this copy with this size");
+    const Operand &readBytes = operands.back();
+    if (!isdigit(readBytes.name.at(0)) && builder.lookUp(readBytes.name).offset != 32)
+      throw std::invalid_argument("a size that has not 32 bits");
+    const Step::Access to = builder.access(operands[0], Space::shared);
+    const RowIndex address =
+        builder.emit(arithmetic("add", "u64"), {to.row, builder.constant(to.offset)});
+    builder.emit(beginCopy, {address, builder.constant(bytes), builder.read(readBytes)});
+    builder.program.steps.back().access = builder.access(operands[1], Space::global);
+  }
+
+  void lowerMatrices(Instruction &instruction) {
+    const std::vector<Operand> &operands = instruction.operands;
+    const std::vector<Operand> results = membersOf(operands.at(0));
+    const std::string name = instruction.takeFullName();
+    Step step;
+    if (name == "ldmatrix.sync.aligned.m8n8.x" + std::to_string(results.size()) + ".shared") {
+      step = {.operation = loadMatrices(results.size()),
+              .access = builder.access(operands.at(1), Space::shared)};
+      for (int index = 0; const Operand &each : results)
+        step.from.at(index++) = builder.destination(each);
+    } else if (name == "mma.sync.aligned.m16n8k8.row.col.tf32.tf32") {
+      step.operation = multiplyMatrices;
+      for (const Operand &list : operands)
+        for (const Operand &each : list.members)
+          step.fragments.push_back(builder.read(each, "f32"));
+      if (step.fragments.size() != 14) throw std::invalid_argument("these fragments");
+    } else {
+      throw std::invalid_argument("this form");
+    }
+    append({.kind = Step::warpBarrier, .from = {builder.constant(allLanes)}});
+    append(step);
+  }
+
   /** `red` is `atom` without a result. */
   void lowerAtomic(Instruction &instruction) {
-    const std::string space = takeStateSpace(instruction), &type = instruction.types.at(0);
+    const Space space = takeStateSpace(instruction);
+    const std::string &type = instruction.types.at(0);
     std::vector<Operand> operands = instruction.operands;
     if (instruction.name == "red") operands.insert(operands.begin(), {"_"});
-    const Step::Access access = builder.access(operands.at(1), space == "global");
+    const Step::Access access = builder.access(operands.at(1), space);
     const std::string name = instruction.takeFullName();
     builder.emit(atomic(name.substr(name.find('.') + 1), type),
                  {builder.read(operands.at(2), type), builder.read(operands.back(), type)},

@@ -16,6 +16,8 @@ namespace ptx {
  * are converted.
  */
 Operation arithmetic(std::string_view name, std::string_view type);
+/** `add`, `sub`, `mul`, `div` and `fma` with `.ftz.f32`, rounded to the nearest. */
+Operation flushing(std::string_view name);
 Operation conversion(std::string_view to, std::string_view from);
 
 /** These load into, and store from, the first `count` rows of `Step::from`. */
@@ -24,6 +26,20 @@ Operation store(std::string_view type, int count);
 /** Loads one value for all lanes into `from[0]`, from the address `access.offset`. */
 Operation loadParameter(std::string_view type);
 Operation atomic(std::string_view name, std::string_view type);
+/** `ldmatrix`, into the first `count` rows of `Step::from`. */
+Operation loadMatrices(int count);
+
+/**
+ * `cp.async` from `Step::access`. `from` has the address in shared memory, the number of bytes, and
+ * the number of those that are read.
+ */
+void beginCopy(const Warp &warp, const Step &step);
+void commitCopies(const Warp &warp, const Step &step);
+/** `from[0]` has the number of groups that may stay pending. */
+void waitForCopies(const Warp &warp, const Step &step);
+
+/** `mma.m16n8k8` of TF32. `Step::fragments` has the registers of D, A, B and C. */
+void multiplyMatrices(const Warp &warp, const Step &step);
 
 /** What lanes compute together, such as `shfl.bfly` or `vote.ballot`. */
 Operation acrossLanes(std::string_view name);

@@ -19,6 +19,7 @@ namespace ptx {
 constexpr int warpSize = 32;
 /** One bit for each lane of a warp. */
 using Lanes = uint32_t;
+constexpr Lanes allLanes = ~0u;
 
 /** The raw bits of a register in each lane. Whoever reads it ignores the bits beyond its type. */
 struct alignas(64) Row : std::array<uint64_t, warpSize> {};
@@ -36,11 +37,27 @@ enum FixedRow : RowIndex {
   fixedRowCount,
 };
 
+/** The copies of `cp.async` that a thread has begun. They land at the wait that covers them. */
+struct PendingCopies {
+  struct Copy {
+    char *to;
+    const char *from;
+    /** Zeros fill what is not read. */
+    uint16_t bytes, readBytes;
+    uint32_t group;
+  };
+  std::vector<Copy> copies;
+  uint32_t committedGroups = 0;
+};
+
 /** What a step sees of its warp. */
 struct Warp {
   Row *rows;
   /** The lanes that run this step, and those that have not ended. */
   Lanes active, alive;
+  /** The shared memory that its block may use. */
+  Range shared;
+  mutable std::array<PendingCopies, warpSize> pending;
 
   void write(RowIndex to, const Row &values) const {
     if (active == alive) rows[to] = values;
@@ -58,6 +75,9 @@ struct Warp {
     return lanes & active;
   }
 };
+
+/** Where an address must lie. Those of other state spaces are not checked. */
+enum class Space : uint8_t { other, global, shared };
 
 struct Step;
 using Operation = void (*)(const Warp &, const Step &);
@@ -80,14 +100,16 @@ struct Step {
   RowIndex to = 0;
   std::array<RowIndex, 4> from{};
   uint32_t target = 0;
+  /** The registers of a product of matrices, which are too many for `from`. */
+  std::vector<RowIndex> fragments;
 
   /** Of a step that uses memory, at `(rows[row] + offset) & mask`. */
   struct Access {
     RowIndex row;
     int64_t offset;
     uint64_t mask;
-    bool isGlobal;
-    /** The allocation that this step has used last, which saves looking for it. */
+    Space space;
+    /** The allocation that this step has used last in this launch, which saves looking for it. */
     mutable Range allocation;
   } access{};
 };
@@ -101,6 +123,8 @@ struct Program {
   /** The offset and the size of each parameter in `parameterMemory`. */
   std::vector<std::pair<size_t, size_t>> parameters;
   size_t parameterBytes = 0, localBytes = 0, sharedBytes = 0;
+  /** From `.maxntid` or `.reqntid`. */
+  size_t mostThreads = SIZE_MAX;
   bool hasBlockBarrier = false;
   /** Whether it adds floats atomically, so that its result depends on the order of its blocks. */
   bool hasFloatAtomics = false;
@@ -109,7 +133,7 @@ struct Program {
 /** One block runs at a time, so these have fixed addresses. They fit in 32 bits, as PTX needs. */
 char *parameterMemory();
 char *sharedMemory();
-/** The most static shared memory of a kernel. Dynamic shared memory begins behind it. */
+/** Static shared memory ends at this offset, and dynamic shared memory begins there. */
 constexpr size_t staticSharedBytes = 48 << 10;
 
 /** Ends the process with the name of the running kernel, which has done what a GPU refuses. */

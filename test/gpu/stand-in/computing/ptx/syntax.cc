@@ -26,8 +26,11 @@ class Parser {
     Function function;
     readHead(function);
     readParameters(function);
-    // Directives such as .maxntid are hints for the assembler.
-    while (next() != "{") continue;
+    // The other directives are hints for the assembler.
+    for (std::string_view word; (word = next()) != "{";) {
+      if (word != ".maxntid" && word != ".reqntid") continue;
+      for (function.mostThreads = readSize(); accept(",");) function.mostThreads *= readSize();
+    }
     function.body = readBlock();
     return function;
   }

@@ -46,6 +46,7 @@ struct Function {
   /** The result, if there is one, and then the parameters. */
   std::vector<Variable> parameters;
   std::vector<Statement> body;
+  size_t mostThreads = SIZE_MAX;
 };
 
 /** A module of TensorFlow has megabytes of kernels, so each is parsed only when it is needed. */
