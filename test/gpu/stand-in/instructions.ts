@@ -29,11 +29,12 @@ describe('asynchronous copies', () => {
             st.global.v4.b32 [%out+${16 * at}], {%r0, %r1, %r2, %r3};`,
         )
         .join('')}`;
-    assert.deepEqual(runProbe(body, [1, 2, 3, 4], 12, { sharedBytes: 16 }), [
-      ...[poison, poison, poison, poison],
-      ...[1, poison, poison, poison],
-      ...[1, 2, poison, poison],
-    ]);
+    const afterWaits = [
+      [poison, poison, poison, poison],
+      [1, poison, poison, poison],
+      [1, 2, poison, poison],
+    ];
+    assert.deepEqual(runProbe(body, [1, 2, 3, 4], 12, { sharedBytes: 16 }), afterWaits.flat());
   });
 
   test('zeros fill what is not read, and a size of 0 reads no address', () => {
