@@ -170,7 +170,6 @@ function computeOf(run: RunSettings): Compute {
       await replay(job, latest!.formerAnswerMs);
       return { ...answer, flats: answer.nodes.map((_, sum) => memory!(sum, length)!) };
     },
-    isNormInBlocks: true,
     checkReplica: async () => ({ hasDeviceReplica: true }),
     createReplica: async () => replicaOf(run),
     generate: unused,

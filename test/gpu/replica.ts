@@ -6,7 +6,7 @@ import type { LentNetwork, Replica } from '../../packages/worker/src/compute/rep
 
 async function onGpu(compute: Compute, networks: readonly LentNetwork[]): Promise<Replica> {
   assert.deepEqual(await compute.checkReplica!(assert.fail), { hasDeviceReplica: true });
-  return (await compute.createReplica!(networks, { isNormInBlocks: true, warn: assert.fail }))!;
+  return (await compute.createReplica!(networks, { warn: assert.fail }))!;
 }
 
 /** Gives a new replica initial weights, and begins its loan. `create` may make one on the host. */

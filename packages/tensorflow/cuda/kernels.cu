@@ -63,7 +63,7 @@ KERNEL(roundToBytes) {
   }
 }
 
-/** flat: float64 sums, and the source, of word[0] elements. A thread has one of the eight sums of a block of `squaredNormInBlocks`. */
+/** flat: float64 sums, and the source, of word[0] elements. A thread has one of the eight sums of a block of `squaredNorm`. */
 KERNEL(squares) {
   ITEM(lane);
   const unsigned start = lane / 8 * 8192, terms = (min(8192, call.word[0] - start) + 7 - lane % 8) / 8;

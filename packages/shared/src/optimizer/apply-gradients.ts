@@ -2,12 +2,7 @@
  * Where a summed gradient becomes new weights, in the coordinator and in replicas: it is checked
  * and clipped, and the optimizers apply it.
  */
-import {
-  squaredDifference,
-  squaredNorm,
-  squaredNormInBlocks,
-  squaredNormInParts,
-} from '../numbers/kernels/sums.ts';
+import { squaredDifference, squaredNorm, squaredNormInParts } from '../numbers/kernels/sums.ts';
 import { inParts, partLength, type Chunked } from '../numbers/chunked.ts';
 import { oneThread, type Threads } from '../numbers/share.ts';
 import { type Manifest, movedLength } from '../numbers/tensor/manifest.ts';
@@ -54,8 +49,6 @@ export interface ApplyOptions {
    * part by part.
    */
   readonly isMeasured?: boolean | undefined;
-  /** Whether norms are summed as a GPU can (`squaredNormInBlocks`). */
-  readonly isNormInBlocks?: boolean | undefined;
 }
 
 interface HostOptions<Network> extends ApplyOptions {
@@ -77,7 +70,6 @@ export function* applySummedGradient<Network extends TrainedNetwork>(
     step,
     factor = 1,
     isMeasured = false,
-    isNormInBlocks = false,
     threads = oneThread,
     ranges,
     beforeChange,
@@ -92,9 +84,7 @@ export function* applySummedGradient<Network extends TrainedNetwork>(
     const used = ranges && rangesWithin(ranges, start - own.length, start);
     if (factor !== 1) yield* multiplyFlat(own, factor, used);
     const squares =
-      used === undefined
-        ? yield* (isNormInBlocks ? squaredNormInBlocks : squaredNormInParts)(own)
-        : squaredNormOfRanges(own, used, isNormInBlocks);
+      used === undefined ? yield* squaredNormInParts(own) : squaredNormOfRanges(own, used);
     updates.push({ network, own, gradientNorm: Math.sqrt(squares) });
   }
   const states = networks.flatMap(({ manifest, state }) => {

@@ -84,7 +84,6 @@ export const loan = z.object({
   segmentBytes: whole,
   /** Whether members of one host may read each other's sums in shared memory. */
   sharesMemory: flag,
-  isNormInBlocks: flag,
   /** Whether a member is to send DELAY. */
   wantsDelays: flag,
   /** Whether the model follows. If not, it is the worker's replica from the last loan. */

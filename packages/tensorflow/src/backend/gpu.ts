@@ -80,7 +80,7 @@ export interface Gpu {
   lookUp: (into: DeviceFlat, bytes: DeviceFlat, table: DeviceFlat) => void;
   /** As `drawRows`. */
   drawRows: (rows: DeviceFlat, distribution: Distribution, length: number, at: Coordinates) => void;
-  /** `squaredNormInBlocks` of each flat. Waits for them. */
+  /** `squaredNorm` of each flat. Waits for them. */
   squaredNorms: (flats: readonly DeviceFlat[]) => number[];
   /** Prepares to overwrite tensors, one after the other, with a flat's elements, in one launch. */
   scatterTo: (tensors: readonly Tensor[]) => Scatter;

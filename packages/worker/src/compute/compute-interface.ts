@@ -71,8 +71,6 @@ export interface Compute {
   gradient(job: GradientJob, memory?: SumMemory): Promise<GradientAnswer>;
   /** Computes a batch eagerly, and reports what happens in it (`replay/replay-batch.ts`). */
   replay(job: ReplayJob): Promise<Replay>;
-  /** Whether this device needs norms of gradients summed block by block. */
-  readonly isNormInBlocks?: boolean;
   /**
    * Finds out whether its GPU updates weights with the coordinator's bits. Absent if replicas stay
    * in the host's memory.

@@ -65,7 +65,7 @@ export interface ReplicaRound extends Pick<GradientAnswer, 'compileSeconds'> {
 export type ReplicaCheck = Pick<Ready, 'hasDeviceReplica' | 'replicaFault'>;
 
 /** The options of a new replica. `warn` logs a warning for the user. */
-export interface ReplicaOptions extends Pick<Loan, 'isNormInBlocks'> {
+export interface ReplicaOptions {
   readonly warn: (sentence: string) => void;
 }
 

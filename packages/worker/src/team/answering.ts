@@ -62,11 +62,8 @@ export function createAnswering(
     let remark: Reason | undefined;
     const fingerprint = await compute.fingerprint((reason) => (remark = reason));
     const carrier = sharing.carrier().name;
-    const device = {
-      isNormInBlocks: compute.isNormInBlocks === true,
-      replicaCheck: (await compute.checkReplica?.(warn)) ?? {},
-    };
-    return { manifests, longestGradient, rounded, fingerprint, remark, carrier, ...device };
+    const replicaCheck = (await compute.checkReplica?.(warn)) ?? {};
+    return { manifests, longestGradient, rounded, fingerprint, remark, carrier, replicaCheck };
   }
 
   return async (question) => {

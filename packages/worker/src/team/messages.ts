@@ -65,7 +65,7 @@ export type TeamRequest =
 /** The requests to the processes of a team during a loan (`team-replica.ts`). */
 export type ReplicaQuestion =
   /** Create a replica. `peer`: the name by which the other processes know this one. */
-  | ({ readonly ask: 'borrow'; readonly peer: string } & Pick<Loan, 'networks' | 'isNormInBlocks'>)
+  | ({ readonly ask: 'borrow'; readonly peer: string } & Pick<Loan, 'networks'>)
   | ({ readonly ask: 'write'; readonly segment: ModelSegment } & Tensors)
   /** Begin a loan. With several `members`, which are processes, they add up among themselves. */
   | { readonly ask: 'resume'; readonly loan: Loan }
@@ -104,7 +104,6 @@ export interface ComputeFacts {
   /** Warning about the recipe, if the fingerprint gave one. */
   readonly remark: Reason | undefined;
   readonly carrier: CarrierName;
-  readonly isNormInBlocks: boolean;
   readonly replicaCheck: ReplicaCheck;
 }
 

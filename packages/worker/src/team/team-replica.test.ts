@@ -14,7 +14,6 @@ async function checksumOfTeam(...checksums: (number | undefined)[]): Promise<num
   const replica = await createTeamReplica(
     { ...team, together: (asked, ask) => Promise.all(asked.map(ask)) },
     [],
-    { warn: assert.fail },
   );
   return replica.checksum!([]);
 }

@@ -21,7 +21,6 @@ import { createScratch, sumsOnHost } from '../compute/replica/host-sums.ts';
 import {
   type LentNetwork,
   type Replica,
-  type ReplicaOptions,
   ReplicasDiffer,
   type Update,
 } from '../compute/replica-interface.ts';
@@ -61,7 +60,6 @@ function keyed(name: string, flats: readonly Float32Array[]): KeyedFlat[] {
 export async function createTeamReplica(
   team: Team,
   lent: readonly LentNetwork[],
-  { isNormInBlocks }: ReplicaOptions,
 ): Promise<Replica> {
   const { together, shardCount } = team;
   // Processes that add up among themselves need a shard each.
@@ -69,7 +67,7 @@ export async function createTeamReplica(
     (await team.holders()).slice(0, shardCount);
   const holders = await atMost();
   const networks = lent.map((network) => ({ ...network, scalars: {} }));
-  const question = { ask: 'borrow', networks, ...(isNormInBlocks && { isNormInBlocks }) } as const;
+  const question = { ask: 'borrow', networks } as const;
   const borrowed = await together(holders, ({ ask, peer }) => ask<'borrow'>({ ...question, peer }));
   const scratch = createScratch();
   const addUp = createAdding(team, holders);

@@ -198,7 +198,7 @@ function createTeamCompute(team: PreparedTeam): Compute {
 function replicasOf(
   { run: { shardCount }, prepared, members, threads, clock }: PreparedTeam,
   weights: Map<string, Weights>,
-): Pick<Compute, 'isNormInBlocks' | 'checkReplica' | 'createReplica' | 'lacks'> {
+): Pick<Compute, 'checkReplica' | 'createReplica' | 'lacks'> {
   const team: Team = {
     holders: async () => (await readyMembers(members)).map((member) => member.holder()),
     together: (holders, ask) => together(holders, clock, ask),
@@ -207,10 +207,9 @@ function replicasOf(
     threads,
   };
   return {
-    isNormInBlocks: prepared.isNormInBlocks,
     checkReplica: async () => prepared.replicaCheck,
-    async createReplica(lent, options) {
-      const replica = await createTeamReplica(team, lent, options);
+    async createReplica(lent) {
+      const replica = await createTeamReplica(team, lent);
       // A loan changes the weights in the processes, and one that is started later gets none from
       // here.
       return { ...replica, resume: (loan) => (weights.clear(), replica.resume(loan)) };

@@ -141,11 +141,7 @@ describe('trace timeline', () => {
           sent: received + 4,
         };
         trace.event({ ...result(step), times } as Event, atMs + 7);
-        trace.effect(
-          { do: 'commit', cursor, isBeingSent: false, isNormInBlocks: false, heldMs: 0 },
-          atMs + 7,
-          atMs + 8,
-        );
+        trace.effect({ do: 'commit', cursor, isBeingSent: false, heldMs: 0 }, atMs + 7, atMs + 8);
         trace.effect(
           { do: 'complete-step', cursor: { ...cursor, step: step + 1 } },
           atMs + 9,

@@ -80,7 +80,7 @@ export interface RoundOptions {
   readonly nowMs: () => number;
 }
 
-interface CommitOptions extends Pick<ApplyOptions, 'isMeasured' | 'isNormInBlocks'> {
+interface CommitOptions extends Pick<ApplyOptions, 'isMeasured'> {
   /** Whether ZeroMQ may still read the weights for a message. */
   readonly isBeingSent: boolean;
 }

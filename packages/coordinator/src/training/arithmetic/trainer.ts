@@ -210,12 +210,12 @@ function createCommit(clock: Clock) {
   const measureDueMs = new Map<number, number>();
   return function* (
     round: Round,
-    { cursor: { phase, round: index }, isBeingSent, isNormInBlocks }: Do<'commit'>,
+    { cursor: { phase, round: index }, isBeingSent }: Do<'commit'>,
   ): Chunked<CommittedRound | NotFinite> {
     const startMs = clock.nowMs();
     // Each model of a pool begins with a round 0.
     const isMeasured = index === 0 || startMs >= (measureDueMs.get(phase) ?? -Infinity);
-    const committed = yield* round.commit({ isMeasured, isBeingSent, isNormInBlocks });
+    const committed = yield* round.commit({ isMeasured, isBeingSent });
     if (isMeasured)
       measureDueMs.set(
         phase,

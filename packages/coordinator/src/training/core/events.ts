@@ -346,7 +346,6 @@ export type Effect =
       readonly isBeingSent: boolean;
       /** How long the update has waited for a checkpoint. */
       readonly heldMs: number;
-      readonly isNormInBlocks: boolean;
     }
   /**
    * Report a training round that is left out, since its loss or gradient is not finite. `stats`:

@@ -514,7 +514,7 @@ test('spawned workers stay in a star when other hosts join, if their replicas wo
 });
 
 test('the default topology uses replicas on GPUs, across hosts and for one fast worker', () => {
-  const onGpu = { isNormInBlocks: true, hasDeviceReplica: true };
+  const onGpu = { hasDeviceReplica: true };
   /** Stands for the READY of workers that each listen at an address of their own. */
   const listening = {};
   const choiceOf = (

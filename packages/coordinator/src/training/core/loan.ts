@@ -74,7 +74,6 @@ export function beginLoan(state: State): void {
     members: members.map(({ peer, contact }) => ({ peer, ...(contact && { contact }) })),
     timeoutMs: memberTimeoutMs(state),
     modelSegmentBytes,
-    isNormInBlocks: state.isNormInBlocks || undefined,
     wantsDelays: !isOneHost || undefined,
     sharesMemory: sharesMemory || undefined,
     segmentBytes: sharesMemory && isOneHost ? leastSharedSegmentBytes : segmentBytes,

@@ -100,7 +100,6 @@ export function greet(state: State, event: Hello): void {
     ...identity,
     variants: new Map(),
     fingerprint: undefined,
-    isNormInBlocks: false,
     contact: undefined,
     reached: new Set(),
     hasFailedProbe: false,
@@ -237,7 +236,6 @@ export function admit(state: State, worker: Worker, event: ReadyEvent): void {
   worker.contact = event.contact;
   worker.hasData = event.dataSha256 !== undefined || event.hasSamples === true;
   worker.hasMailbox = event.hasMailbox === true;
-  worker.isNormInBlocks = event.isNormInBlocks === true;
   worker.hasDeviceReplica = event.hasDeviceReplica === true;
   worker.replicaFault = event.replicaFault;
   if (event.usesOneThread === true) worker.usesOneThread = true;
@@ -305,7 +303,6 @@ function choose(state: State, group: readonly Worker[]): void {
   const { backend, fingerprint } = group[0]!;
   state.fingerprint = fingerprint;
   state.hardware = hardwareOf(group[0]!);
-  state.isNormInBlocks ??= group.some(({ isNormInBlocks }) => isNormInBlocks);
   prefer(state, backend);
   state.effects.push({ do: 'choose-numerics', backend, fingerprint: fingerprint! });
 }
@@ -346,8 +343,6 @@ function keepIfMatching(state: State, worker: Worker): boolean {
 /** Completes the admission of a worker whose arithmetic the run takes. */
 function accept(state: State, worker: Worker): void {
   const { variant, shardCount } = state.plan.run;
-  state.isNormInBlocks ??= worker.isNormInBlocks;
-  worker.hasDeviceReplica &&= state.isNormInBlocks;
   const hasJoined = worker.variants.size > 0;
   const { name, hasDeviceReplica, replicaFault } = worker;
   if (variant !== undefined)

@@ -34,7 +34,6 @@ export function commitOrWait(state: State): void {
       cursor,
       isBeingSent,
       heldMs,
-      isNormInBlocks: state.isNormInBlocks === true,
     });
   } else task.heldSinceMs ??= nowMs;
 }

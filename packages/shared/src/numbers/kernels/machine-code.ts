@@ -55,9 +55,9 @@ function functionFor(sweep: Sweep | 'squares'): ((words: BigUint64Array) => void
  * Returns the element at which it has stopped. Throws if an array does not have these elements.
  */
 export function runMachineCode(
-  sweep: Sweep | 'squares',
+  sweep: Sweep,
   flats: readonly Float32Array[],
-  constants: Float32Array | Float64Array,
+  constants: Float32Array,
   start: number,
   end: number,
 ): number {
@@ -74,4 +74,29 @@ export function runMachineCode(
   words[1 + flats.length] = koffi!.address(constants);
   call(words);
   return start + count;
+}
+
+/**
+ * Returns a function that adds the squares of the whole vectors from element `start` to `end` to the
+ * eight `sums`, and returns the element at which it has stopped. Undefined without machine code. The
+ * function holds addresses, so it must not be kept. A norm calls it for each of its short blocks,
+ * for which `runMachineCode` would take half as long again.
+ */
+export function squaresInMachineCode(
+  flat: Float32Array,
+  sums: Float64Array,
+): ((start: number, end: number) => number) | undefined {
+  const call = flat.length >= lanes ? functionFor('squares') : undefined;
+  if (call === undefined) return undefined;
+  const own = (words ??= new BigUint64Array(2 + maximumArrays));
+  const [first, sumsAt] = [koffi!.address(flat), koffi!.address(sums)];
+  return (start, end) => {
+    const count = end - start - ((end - start) % lanes);
+    if (count === 0) return start;
+    own[0] = BigInt(count);
+    own[1] = first + BigInt(4 * start);
+    own[2] = sumsAt;
+    call(own);
+    return start + count;
+  };
 }

@@ -149,7 +149,7 @@ describe('sum kernels', () => {
     fc.assert(property, { numRuns: scaleRuns(200) });
   });
 
-  test('a squared norm is bit-identical to a plain loop with eight lanes', () => {
+  test('a squared norm is bit-identical to a plain loop over blocks with eight lanes', () => {
     const property = fc.property(
       someValues(anyFloat),
       anyLength,

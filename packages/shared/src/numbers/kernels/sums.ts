@@ -1,7 +1,7 @@
 /** Sums over flats, wherever they lie (`workspace.ts`). */
 import { atOnce, inParts, type Chunked } from '../chunked.ts';
 import type { Rounded } from '../wire-format.ts';
-import { runMachineCode } from './machine-code.ts';
+import { squaresInMachineCode } from './machine-code.ts';
 import { lanes, wholeLanes } from './module.ts';
 import { roundInPlace } from './rounding.ts';
 import { runSweep } from './run-sweep.ts';
@@ -60,10 +60,14 @@ function sumRounded(
   }
 }
 
+/** Elements of a block of `squaredNorm`. */
+export const normBlockLength = 8192;
+
 /**
- * The sum of the squares of an array's elements, in float64. Each square is exact; element i is
- * added to the sum of lane i mod 8, in index order; then ((0 + 1) + (2 + 3)) + ((4 + 5) + (6 + 7)).
- * A function of the elements alone: blocks, addresses and machines do not matter.
+ * The sum of the squares of an array's elements, in float64. Each square is exact. Within a block,
+ * element i is added to the sum of lane i mod 8, in index order; then
+ * ((0 + 1) + (2 + 3)) + ((4 + 5) + (6 + 7)). The blocks' sums are added in their order. A GPU computes
+ * all blocks at once, where eight long sums would take seconds, and so has the same bits.
  *
  * Finite exactly if every element is: an infinity or NaN stays in its lane, and no array has enough
  * elements to overflow (2^128 squared).
@@ -73,41 +77,22 @@ export function squaredNorm(flat: Float32Array): number {
 }
 
 export function* squaredNormInParts(flat: Float32Array): Chunked<number> {
-  const laneSums = new Float64Array(lanes);
-  yield* inParts(flat.length, (start, end) => addSquares(flat.subarray(start, end), laneSums));
-  return sumOfLanes(laneSums);
-}
-
-/** Elements of a block of `squaredNormInBlocks`. */
-export const normBlockLength = 8192;
-
-/**
- * The sum of `squaredNorm` over an array's blocks, in their order. A GPU computes all blocks at
- * once, where eight long sums would take seconds.
- */
-export function* squaredNormInBlocks(flat: Float32Array): Chunked<number> {
-  const laneSums = new Float64Array(lanes);
   let sum = 0;
-  yield* inParts(flat.length, (from, to) => {
-    for (let start = from; start < to; start += normBlockLength) {
-      addSquares(flat.subarray(start, start + normBlockLength), laneSums.fill(0));
-      sum += sumOfLanes(laneSums);
-    }
-  });
+  yield* inParts(flat.length, (start, end) => (sum = addBlocks(sum, flat.subarray(start, end))));
   return sum;
 }
 
 /** The `squaredNorm` of the difference of two arrays, which is rounded to float32. */
 export function squaredDifference(left: Float32Array, right: Float32Array): number {
   const sweep = defineSweep('difference', { arrays: 3 }, ([, a, b]) => [subtract(a!, b!)]);
-  const laneSums = new Float64Array(lanes);
-  for (let start = 0; start < left.length; start += blockLength) {
-    const operands = [left, right].map((flat) => flat.subarray(start, start + blockLength));
+  let sum = 0;
+  for (let start = 0; start < left.length; start += normBlockLength) {
+    const operands = [left, right].map((flat) => flat.subarray(start, start + normBlockLength));
     const difference = scratch().target.subarray(0, operands[0]!.length);
     runSweep(sweep, [difference, ...operands], noConstants, 0, difference.length);
-    addSquares(difference, laneSums);
+    sum = addBlocks(sum, difference);
   }
-  return sumOfLanes(laneSums);
+  return sum;
 }
 
 /** Adds the eight sums of `squaredNorm`, which begin at index `at`. */
@@ -120,28 +105,31 @@ export function sumOfLanes(sums: Float64Array, at = 0): number {
   );
 }
 
-/**
- * Adds the squares of an array's elements to the eight sums of `squaredNorm`. The first element
- * belongs to lane 0.
- */
-function addSquares(flat: Float32Array, laneSums: Float64Array): void {
-  const done = runMachineCode('squares', [flat], laneSums, 0, flat.length);
-  if (done === flat.length) return;
+const laneSums = new Float64Array(lanes);
+
+/** Adds the sum of the squares of each block of an array to `sum`. */
+function addBlocks(sum: number, flat: Float32Array): number {
+  const addByMachineCode = squaresInMachineCode(flat, laneSums);
+  for (let start = 0; start < flat.length; start += normBlockLength) {
+    const end = Math.min(flat.length, start + normBlockLength);
+    for (let lane = 0; lane < lanes; lane += 1) laneSums[lane] = 0;
+    const done = addByMachineCode?.(start, end) ?? start;
+    if (done < end) addSquares(flat.subarray(done, end));
+    sum += sumOfLanes(laneSums);
+  }
+  return sum;
+}
+
+/** Adds the squares of at most one block to `laneSums`, in WebAssembly, beginning with lane 0. */
+function addSquares(flat: Float32Array): void {
   const workspace = workspaceOf(flat);
   const { kernels, sums, source } = workspace;
+  const count = wholeLanes(flat.length);
+  const isZeroCopy = reaches(workspace, flat) && count === flat.length;
+  if (!isZeroCopy) source.set(flat);
+  // Adding 0 to a sum of squares changes no bit.
+  if (!isZeroCopy) source.fill(0, flat.length, count);
   sums.set(laneSums);
-  for (let start = done; start < flat.length; start += blockLength) {
-    const end = Math.min(flat.length, start + blockLength);
-    const count = wholeLanes(end - start);
-    const isZeroCopy = reaches(workspace, flat) && count === end - start;
-    if (!isZeroCopy) source.set(flat.subarray(start, end));
-    // Adding 0 to a sum of squares changes no bit.
-    if (!isZeroCopy) source.fill(0, end - start, count);
-    kernels.addSquares(
-      sums.byteOffset,
-      isZeroCopy ? flat.byteOffset + start * 4 : source.byteOffset,
-      count,
-    );
-  }
+  kernels.addSquares(sums.byteOffset, (isZeroCopy ? flat : source).byteOffset, count);
   laneSums.set(sums);
 }

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import fc from 'fast-check';
 import { atOnce } from '../chunked.ts';
-import { normBlockLength, squaredNorm, squaredNormInBlocks } from '../kernels/sums.ts';
+import { normBlockLength, squaredNorm } from '../kernels/sums.ts';
 import { createMakeDense } from './dense-gradient.ts';
 import { createFlatPool } from './flat-pool.ts';
 import { createGradientSum } from './gradient-sum.ts';
@@ -89,7 +89,7 @@ describe('sparse gradients', () => {
     fc.assert(property, seeded);
   });
 
-  test('every part has the norm of its dense form, also in blocks', () => {
+  test('every part has the norm of its dense form', () => {
     const length = 3 * normBlockLength + 5;
     const property = fc.property(
       sparseOf(length),
@@ -99,8 +99,7 @@ describe('sparse gradients', () => {
         const [start, end] = [Math.min(a, b), Math.max(a, b)];
         const part = denseOf(sparse).subarray(start, end);
         const ranges = rangesWithin(sparse.ranges, start, end);
-        assert.equal(squaredNormOfRanges(part, ranges, false), squaredNorm(part));
-        assert.equal(squaredNormOfRanges(part, ranges, true), atOnce(squaredNormInBlocks(part)));
+        assert.equal(squaredNormOfRanges(part, ranges), squaredNorm(part));
       },
     );
     fc.assert(property, seeded);

@@ -3,15 +3,10 @@ import { normBlockLength, sumOfLanes } from '../kernels/sums.ts';
 import type { Ranges } from './sparse-flat.ts';
 
 /**
- * The `squaredNorm` or `squaredNormInBlocks` of an array that is zero outside some ranges. Each
+ * The `squaredNorm` of an array that is zero outside some ranges. Each
  * square goes to the lane and the block that it has there, and adding a zero would change no bit.
  */
-export function squaredNormOfRanges(
-  flat: Float32Array,
-  ranges: Ranges,
-  isInBlocks: boolean,
-): number {
-  const blockLength = isInBlocks ? normBlockLength : flat.length;
+export function squaredNormOfRanges(flat: Float32Array, ranges: Ranges): number {
   const laneSums = new Float64Array(lanes);
   let sum = 0;
   let blockEnd = 0;
@@ -20,7 +15,7 @@ export function squaredNormOfRanges(
       if (start >= blockEnd) {
         sum += sumOfLanes(laneSums);
         laneSums.fill(0);
-        blockEnd = start - (start % blockLength) + blockLength;
+        blockEnd = start - (start % normBlockLength) + normBlockLength;
       }
       addSquares(laneSums, flat, start, Math.min(blockEnd, ranges[at + 1]!));
     }

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { describe, test, type TestContext } from 'node:test';
 import { atOnce } from '../../numbers/chunked.ts';
-import { squaredNorm, squaredNormInBlocks } from '../../numbers/kernels/sums.ts';
+import { squaredNorm } from '../../numbers/kernels/sums.ts';
 import { sumInto } from '../../numbers/tensor/sum.ts';
 import { createOptimizer } from '../../optimizer/update-rules.ts';
 import { createRegion } from './shared-memory.ts';
@@ -29,7 +29,7 @@ describe(
           ) as [Float32Array, Float32Array, ...Float32Array[]];
           sumInto(gradient, [gradient, ...others]);
           // As for the second network of a phase, whose gradient begins anywhere.
-          const norms = [squaredNorm(gradient.subarray(1)), atOnce(squaredNormInBlocks(gradient))];
+          const norms = [squaredNorm(gradient.subarray(1)), squaredNorm(gradient)];
           const spec = { kind: 'adam', learningRate: 0.1, clipValue: 0.5 } as const;
           for (const each of [spec, { kind: 'adam', learningRate: 0.1 } as const])
             atOnce(createOptimizer(each, weights)).begin(weights, gradient).part(0, length);

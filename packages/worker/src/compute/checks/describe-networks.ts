@@ -25,10 +25,7 @@ export async function describeNetworks(
   const fingerprint = skipsFingerprint
     ? noFingerprint
     : await compute.fingerprint((given) => (remark = given));
-  const device = {
-    ...(compute.isNormInBlocks === true && ({ isNormInBlocks: true } as const)),
-    ...(await compute.checkReplica?.(warn)),
-  };
+  const device = await compute.checkReplica?.(warn);
   return {
     manifests: compute.manifests,
     fingerprint,

@@ -184,7 +184,7 @@ function* updates(
   }
   for (const step of [0, 1]) {
     const total = upload(numbersOf(1 + 2 * step, length + stateLength));
-    const options = { step, factor: step === 0 ? 1 : 1 / 3, isNormInBlocks: true };
+    const options = { step, factor: step === 0 ? 1 : 1 / 3 };
     const [expected] = atOnce(applySummedGradient([host], read(total), options))!;
     const [found] = updateOnDevice(gpu, [device], total, options) ?? [];
     yield ['the norm of a gradient', [found?.gradientNorm ?? NaN], [expected!.gradientNorm]];

@@ -17,16 +17,15 @@ import type { Replica, ReplicaOptions } from '../replica-interface.ts';
 export async function createReplica(
   compute: Compute,
   run: RunSettings,
-  { networks, isNormInBlocks, warn }: Pick<Loan, 'networks'> & ReplicaOptions,
+  { networks, warn }: Pick<Loan, 'networks'> & ReplicaOptions,
   clock: Clock,
   last?: Replica,
 ): Promise<Replica> {
   const lent = networks.map(({ name, optimizer, slots }) => ({ name, optimizer, slots }));
   if (last?.canHold?.(lent) === true) return last;
   last?.dispose();
-  const options = { warn, ...(isNormInBlocks && { isNormInBlocks }) };
   return (
-    (await compute.createReplica?.(lent, options)) ?? createHostReplica(compute, run, lent, clock)
+    (await compute.createReplica?.(lent, { warn })) ?? createHostReplica(compute, run, lent, clock)
   );
 }
 

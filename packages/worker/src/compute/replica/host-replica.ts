@@ -16,7 +16,7 @@ import {
   movedLength,
   roundFlat,
   type RunSettings,
-  squaredNormInBlocks,
+  squaredNormInParts,
   type TrainedNetwork,
   unpackGradient,
 } from '@lockstep/shared';
@@ -136,7 +136,7 @@ function createUpdater(compute: Compute, run: Run, networks: ReadonlyMap<string,
       if (options.isMeasured)
         updated![index] = {
           ...updated![index]!,
-          weightNorm: Math.sqrt(yield* squaredNormInBlocks(network.weights)),
+          weightNorm: Math.sqrt(yield* squaredNormInParts(network.weights)),
         };
     }
     return updated;

@@ -205,8 +205,8 @@ async function trainRound(
       exchange.outcomes,
       shardSizes(run.batchSize, shardCount),
     );
-    const { updates, isNormInBlocks } = order;
-    const update = { networks: updates[phase]!, step, factor, isMeasured, isNormInBlocks };
+    const { updates } = order;
+    const update = { networks: updates[phase]!, step, factor, isMeasured };
     const networks = Number.isFinite(loss) ? await own.update(update) : undefined;
     if (networks === undefined) throw new LoanEnded('not-finite');
     const endMs = clock.nowMs();

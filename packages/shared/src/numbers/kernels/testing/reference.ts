@@ -79,6 +79,13 @@ export function roundedReference(flat: Float32Array, { format, count }: Rounded)
 }
 
 export function squaredNormReference(flat: Float32Array): number {
+  let sum = 0;
+  for (let start = 0; start < flat.length; start += 8192)
+    sum += squaresInLanes(flat.subarray(start, start + 8192));
+  return sum;
+}
+
+function squaresInLanes(flat: Float32Array): number {
   const sums = new Float64Array(8);
   for (let index = 0; index < flat.length; index += 1)
     sums[index % 8]! += flat[index]! * flat[index]!;
