@@ -14,7 +14,8 @@ import {
   type ViewAxis,
 } from '../graph/node.ts';
 import { sizeOf } from '../graph/shape.ts';
-import { pieceLength, reduce, reducers } from './reductions.ts';
+import { transpose } from './movement.ts';
+import { longestChain, pieceLength, reduce, reducers } from './reductions.ts';
 
 const leastDepth = 2048;
 
@@ -81,7 +82,13 @@ export function inBlocks(product: Node, results = sizeOf(product.shape)): Node {
     ],
     1,
   );
-  return reshape(reduce(reducers.sum, totals, [0, 1]), shape);
+  const blocks = outer * totals.shape[1]!;
+  // The order of `reduce` depends on the number of results, and that of one chain does not.
+  const sums =
+    blocks > longestChain
+      ? reduce(reducers.sum, totals, [0, 1])
+      : fold(reducers.sum, [transpose(totals, [2, 0, 1])], 2);
+  return reshape(sums, shape);
 }
 
 const zeros = ({ shape }: Node): number[] => shape.map(() => 0);

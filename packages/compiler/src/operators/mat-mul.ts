@@ -5,7 +5,7 @@ import { reducers } from './reductions.ts';
 
 /** A product with no more columns, such as a discriminator's last layer, is cut as if it had so many results. */
 const fewColumns = 16;
-const assumedResults = 2 ** 14;
+const assumedResults = 2 ** 15;
 
 /**
  * Multiplies matrices, whose leading axes broadcast. Each element is one chain of fused

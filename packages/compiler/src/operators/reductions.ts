@@ -62,7 +62,7 @@ function reduceRows(reducer: Reducer, x: Node): Node {
   return reduceRows(reducer, concat(all, 1));
 }
 
-const longestChain = 256;
+export const longestChain = 256;
 
 /** The first length from `least` to twice that which divides `size`, or else `least`. */
 export const pieceLength = (size: number, least: number): number =>

@@ -66,6 +66,7 @@ describe('every small window, stride, dilation and padding', () => {
   const isDense = (slides: Slide[]) => slides.every(({ dilation }) => dilation === 1);
   const ways: [string, Convolutions, (slides: Slide[], operation: string) => boolean][] = [
     ['a direct convolution', plain, () => true],
+    ['a direct convolution that joins its phases', directConvolutions(), () => true],
     [
       'a convolution that skips the padding',
       directConvolutions((product, image, borders, finish) =>
@@ -119,7 +120,9 @@ describe('every small window, stride, dilation and padding', () => {
           )
             taken.add(operation);
         }
-      const others = way === plain ? [] : operations.filter((each) => applies(same([1], 1), each));
+      const others = name.startsWith('a direct')
+        ? []
+        : operations.filter((each) => applies(same([1], 1), each));
       assert.deepEqual([...taken].toSorted(), others, 'these left the direct way at least once');
     });
 });
