@@ -1,4 +1,4 @@
-"""The networks of Lockstep's `conv-gan` with its default depth and ten classes, for pytorch_ddp.py.
+"""The networks of Lockstep's `conv-gan` with its default depth and ten classes.
 
 As is usual in PyTorch, they take the label as an input. That is a little less work than Lockstep's generator has, which reads it from its noise.
 """

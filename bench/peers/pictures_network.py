@@ -1,10 +1,10 @@
-"""The network of Lockstep's recipe `pictures` in PyTorch: the same layers, sizes and initial values of zero, for square pictures in colour."""
+"""The network and the loss of Lockstep's recipe `pictures` in PyTorch: the same layers, sizes and initial values of zero, for square pictures in colour."""
 
 import math
 
 import torch
 from torch import nn
-from torch.nn.functional import scaled_dot_product_attention, silu
+from torch.nn.functional import avg_pool2d, scaled_dot_product_attention, silu
 
 FREQUENCIES = 8
 CLASSES = 9
@@ -117,3 +117,18 @@ class Network(nn.Module):
             features = block(finer.pop() + up(features), heard)
         features = silu(self.last(features))
         return self.up[0](features), self.gate(features)
+
+
+def loss(network, picture, told):
+    """The error of flow matching. `told` turns the waves of the angles into the network's other inputs."""
+    noise = torch.randn_like(picture)
+    angle = torch.rand(len(picture), 1, device=picture.device) * (math.pi / 2)
+    multiples = angle * torch.arange(1, FREQUENCIES + 1, device=picture.device)
+    cosine, sine = (each[:, :, None, None] for each in (angle.cos(), angle.sin()))
+    length = (cosine.square() + (0.25 * sine).square()).sqrt()
+    change = (cosine * picture - 0.25**2 * sine * noise) / length
+    mixture = cosine * noise + sine * picture
+    found, gate = network(mixture, *told([multiples.cos(), multiples.sin()]))
+    fine = mixture - avg_pool2d(mixture, 3, 1, 1, count_include_pad=False)
+    found = found - gate * (fine * (0.25**2 * sine / (length * cosine.clamp(min=0.03))))
+    return ((found - change) / length).square().mean()

@@ -16,7 +16,6 @@ Prints one line of JSON. Times: from a barrier after `--burn-in` steps to a barr
 
 import argparse
 import json
-import math
 import os
 import tempfile
 import time
@@ -229,18 +228,8 @@ class Pictures(Trainer):
 
     def step(self):
         picture = self.real().mul_(2).contiguous(memory_format=torch.channels_last)
-        noise = torch.randn_like(picture)
-        angle = torch.rand(self.batch, 1, device=self.device) * (math.pi / 2)
-        multiples = angle * torch.arange(1, pictures_network.FREQUENCIES + 1, device=self.device)
-        cosine, sine = (each[:, :, None, None] for each in (angle.cos(), angle.sin()))
-        length = (cosine.square() + (0.25 * sine).square()).sqrt()
-        change = (cosine * picture - 0.25**2 * sine * noise) / length
-        mixture = cosine * noise + sine * picture
-        found, gate = self.replicas[0](mixture, *self.told([multiples.cos(), multiples.sin()]))
-        fine = mixture - nn.functional.avg_pool2d(mixture, 3, 1, 1, count_include_pad=False)
-        found = found - gate * (fine * (0.25**2 * sine / (length * cosine.clamp(min=0.03))))
         self.adams[0].zero_grad(set_to_none=True)
-        loss = ((found - change) / length).square().mean()
+        loss = pictures_network.loss(self.replicas[0], picture, self.told)
         loss.backward()
         nn.utils.clip_grad_norm_(self.plain[0].parameters(), 1)
         self.adams[0].step()

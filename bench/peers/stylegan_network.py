@@ -105,10 +105,23 @@ class Head(nn.Module):
         return self.logits(features)
 
 
+class ReversedGradient(torch.autograd.Function):
+    """Not a hook, which torch.compile cannot trace."""
+
+    @staticmethod
+    def forward(_context, features):
+        return features.view_as(features)
+
+    @staticmethod
+    def backward(_context, gradient):
+        return -0.04 * gradient
+
+
 def augmented(images, dice):
     count = len(images)
     rows, columns = ((torch.arange(SIDE, device=dice.device) + (dice[:, axis, None] * 0.06 * SIDE).round().long()).clamp(0, SIDE - 1) for axis in (0, 1))
-    images = images.permute(0, 2, 3, 1)[torch.arange(count)[:, None, None], rows[:, :, None], columns[:, None, :]].permute(0, 3, 1, 2)
+    pixels = (rows[:, :, None] * SIDE + columns[:, None, :]).view(count, -1, 1).expand(-1, -1, 3)
+    images = images.permute(0, 2, 3, 1).flatten(1, 2).gather(1, pixels).view(count, SIDE, SIDE, 3).permute(0, 3, 1, 2)
     brightness, saturation, contrast = (dice[:, index].view(count, 1, 1, 1) * 0.2 for index in (2, 3, 4))
     images = torch.lerp(images.mean(1, keepdim=True), images, 1 + saturation) + brightness
     return torch.lerp(images.mean((1, 2, 3), keepdim=True), images, 1 + contrast / 2)
@@ -154,7 +167,5 @@ class Networks(nn.Module):
         for head, real, fake in zip(self.heads, self.resnet(augmented(target, dice)), self.resnet(augmented(generated, dice))):
             deviation = (real - real.mean((2, 3), keepdim=True)).square().mean((2, 3)).sqrt()
             errors = errors + ((fake - real).abs().mean((2, 3)) / (deviation + 0.5 * deviation.mean(1, keepdim=True) + 1e-3)).mean(1) / 2
-            reversed_fake = fake.view_as(fake)
-            reversed_fake.register_hook(lambda gradient: -0.04 * gradient)
-            loss = loss + (F.relu(1 - head(real)).mean() + F.relu(1 + head(reversed_fake)).mean()) / 2
+            loss = loss + (F.relu(1 - head(real)).mean() + F.relu(1 + head(ReversedGradient.apply(fake))).mean()) / 2
         return loss + (errors * (1 - is_sampled[:, 0])).mean() / 0.75 + (thumbnails[0] - self.mean).square().mean()
