@@ -47,6 +47,7 @@ export async function temporaryDirectory(): Promise<{ path: string; remove: () =
 }
 
 export interface Summary {
+  readonly images: number;
   readonly imagesPerSecond: number;
   readonly backend: string;
   readonly workers: number;
@@ -79,20 +80,25 @@ export async function train(
     const runDirectory = join(directory.path, 'run');
     const all = [bins.coordinator, ...args, ...quiet, '--run-dir', runDirectory, '--bind', bind];
     await run(process.execPath, all, { timeoutMs, environment });
-    const read = (name: string): Promise<string> => readFile(join(runDirectory, name), 'utf8');
-    const events = (await read('events.jsonl'))
-      .trim()
-      .split('\n')
-      .map((line) => JSON.parse(line) as { event: string; reason: string });
-    const troubles = events
-      .filter(({ event }) => /^(loan|mesh|replica|recipe)-/.test(event))
-      .map(({ reason }) => reason);
-    const last = (await read('evaluations.jsonl').catch(() => '')).trim().split('\n').at(-1)!;
-    const { metrics: scores = {} } = JSON.parse(last || '{}') as { metrics?: Trained['scores'] };
-    return { ...(JSON.parse(await read('summary.json')) as Summary), troubles, scores };
+    return await readTrained(runDirectory);
   } finally {
     await directory.remove();
   }
+}
+
+/** Reads what a finished run has left. */
+export async function readTrained(runDirectory: string): Promise<Trained> {
+  const read = (name: string): Promise<string> => readFile(join(runDirectory, name), 'utf8');
+  const events = (await read('events.jsonl'))
+    .trim()
+    .split('\n')
+    .map((line) => JSON.parse(line) as { event: string; reason: string });
+  const troubles = events
+    .filter(({ event }) => /^(loan|mesh|replica|recipe)-/.test(event))
+    .map(({ reason }) => reason);
+  const last = (await read('evaluations.jsonl').catch(() => '')).trim().split('\n').at(-1)!;
+  const { metrics: scores = {} } = JSON.parse(last || '{}') as { metrics?: Trained['scores'] };
+  return { ...(JSON.parse(await read('summary.json')) as Summary), troubles, scores };
 }
 
 /**

@@ -21,13 +21,46 @@ const builds: readonly NativeKind[] = ['cuda', 'tensorflow'];
  * The project's own files in the archive: Lockstep itself, this test, and what it shares with
  * others.
  */
-const own = ['package.json', 'tsconfig.json', 'packages', 'test/gpu', 'bench', 'test/support'];
+const own = [
+  'package.json',
+  'tsconfig.json',
+  'tsconfig.base.json',
+  // The text that `gpt` learns.
+  'LICENSE',
+  'examples/short-run.json',
+  'packages',
+  'bench',
+  'test/gpu',
+  'test/jit',
+  'test/support',
+];
 /** Packages in the archive that run TypeScript. */
 const tools = ['tsx', 'esbuild', '@esbuild'].map((name) => join('node_modules', name));
+/** What the checks of `jit` never load. It is most of the packages' bytes. */
+const unusedByJit = [
+  // Other backends, and TensorFlow.js but for its bundles for Node.
+  /^node_modules\/(webgpu|core-js|@tensorflow\/tfjs-(node|node-gpu|backend-webgpu))$/,
+  /^node_modules\/@tensorflow\/[^/]+\/(src|dist\/(?![^/]+\.(node\.js|wasm)$))/,
+  // Buckets, recipes in TypeScript, and decoders of media.
+  /^node_modules\/(@aws-sdk|@smithy|@swc|@jsquash|@wasm-audio-decoders|libheif-js|\w+-decoder)(\/|$)/,
+  // The page beside an exported model.
+  /^packages\/outputs\/dist\/export$/,
+  // Binaries for other machines, and what builds them.
+  /^node_modules\/.*\/musl[-_]/,
+  /^node_modules\/cmake-ts\/build\/(?!loader)/,
+  // Types and tests.
+  /^node_modules\/(@types\/|[^/]+\/test$)/,
+  /\.(d\.[cm]?ts|test\.ts|tsbuildinfo)$/,
+];
+/** tar chooses the compression by the ending. */
+const endings = ['.tar.xz', '.tar.gz', '.tar'];
+/** All cores, and a filter for machine code, of which Node mostly consists. */
+const xzOptions = '--threads=0 --x86 --lzma2=preset=6';
+const packingMs = 3_600_000;
 
-const script = `#!/bin/sh
+const scriptFor = (flags: string): string => `#!/bin/sh
 # Whether Lockstep keeps its promises on this machine's GPUs. It takes the options of \`npm run test:gpu\`: --help lists them.
-cd "$(dirname "$0")" && exec ./node --conditions=source --import tsx test/gpu/main.ts "$@"
+cd "$(dirname "$0")" && exec ./node --conditions=source --import tsx test/gpu/main.ts ${flags}"$@"
 `;
 
 /**
@@ -38,6 +71,15 @@ export async function writeArchive(
   file: string,
   backends: readonly string[] | undefined,
 ): Promise<string> {
+  if (!endings.some((ending) => file.endsWith(ending)))
+    throw new LockstepError(
+      'usage',
+      `--archive takes a file that ends in ${endings.join(', ')}, not '${file}'.`,
+    );
+  const isForJit = backends?.join() === 'jit';
+  const filter = (path: string): boolean =>
+    isNeeded(path) &&
+    !(isForJit && unusedByJit.some((pattern) => pattern.test(relative(root, path))));
   const kinds = builds.filter((kind) => backends?.includes(kind) ?? isBuilt(kind));
   const missing = kinds.find((kind) => !isBuilt(kind));
   if (missing !== undefined)
@@ -57,18 +99,23 @@ export async function writeArchive(
   const whole = { recursive: true, verbatimSymlinks: true };
   try {
     for (const path of [...own, ...tools, ...(await installedPackages())])
-      await cp(join(root, path), join(directory, path), { ...whole, filter: isNeeded });
+      await cp(join(root, path), join(directory, path), { ...whole, filter });
     for (const kind of kinds)
       await cp(await buildDirectory(kind), join(directory, '.native', kind), whole);
     await cp(process.execPath, join(directory, 'node'));
-    await writeFile(join(directory, 'test-gpu'), script, { mode: 0o755 });
-    await run('tar', ['-czf', archive, '-C', parts, folder]);
+    await writeFile(join(directory, 'test-gpu'), scriptFor(isForJit ? '--backends jit ' : ''), {
+      mode: 0o755,
+    });
+    await run('tar', ['-caf', archive, '-C', parts, folder], {
+      environment: { XZ_OPT: process.env['XZ_OPT'] ?? xzOptions },
+      timeoutMs: packingMs,
+    });
   } finally {
     await rm(parts, { recursive: true, force: true });
   }
   const megabytes = Math.round((await stat(archive)).size / 1e6);
-  const contents = ['webgpu', ...kinds].join(', ');
-  return `${file} (${megabytes} MB, for ${contents}) runs on machines like this one: tar -xzf ${basename(file)} && ${folder}/test-gpu`;
+  const contents = isForJit ? 'jit' : ['jit', 'webgpu', ...kinds].join(', ');
+  return `${file} (${megabytes} MB, for ${contents}) runs on machines like this one: tar -xf ${basename(file)} && ${folder}/test-gpu`;
 }
 
 function isBuilt(kind: NativeKind): boolean {
@@ -96,7 +143,9 @@ async function buildDirectory(kind: NativeKind): Promise<string> {
 /** Folders of the packages that npm installs for users, without those inside others. */
 async function installedPackages(): Promise<readonly string[]> {
   // --include replaces that of .npmrc, which would win over --omit.
-  const listed = await run('npm', ['ls', '--omit=dev', '--include=prod', '--all', '--parseable']);
+  const listed = await run('npm', ['ls', '--omit=dev', '--include=prod', '--all', '--parseable'], {
+    timeoutMs: packingMs,
+  });
   const paths = listed
     .trim()
     .split('\n')
@@ -107,9 +156,14 @@ async function installedPackages(): Promise<readonly string[]> {
 
 /**
  * Whether a file of a package goes into the archive: neither source maps nor what packages bring
- * for other systems.
+ * for other systems and processors.
  */
 function isNeeded(path: string): boolean {
   const system = /^(darwin|linux|win32)(-\w+)?$/.exec(basename(path))?.[1];
-  return !path.endsWith('.map') && (system === undefined || system === process.platform);
+  const processor = /zeromq[\\/]build[\\/]\w+[\\/](\w+)$/.exec(path)?.[1];
+  return (
+    !path.endsWith('.map') &&
+    (system ?? process.platform) === process.platform &&
+    (processor ?? process.arch) === process.arch
+  );
 }

@@ -5,15 +5,15 @@ import { isDeepStrictEqual } from 'node:util';
 import { gpuEnvironment, visibleGpus } from '@lockstep/shared';
 import { train, type Trained } from '../../bench/coordinator.ts';
 import { flagsOf, kill, lastLines, start } from '../../bench/processes.ts';
-import { type Check, type Found, reasonOf, sharing } from './checks.ts';
+import { attempt, type Check, type Found, sharing } from './checks.ts';
 
 /** What a laptop's card of 4 GB has free before a worker opens it. */
 const laptopMebibytes = 3600;
 /** The largest workspace that is known to fit beside the default GAN there. */
 const workspaceMebibytes = 448;
 
-export const checkCard: Check = async ({ backend, sizes }, timeoutMs) => {
-  if (backend !== 'cuda') return [];
+export const checkCard: Check = async function* ({ backend, sizes }, timeoutMs) {
+  if (backend !== 'cuda') return;
   const nextMs = sharing(timeoutMs);
   const trainOne = (flags: Parameters<typeof flagsOf>[0], environment = {}): Promise<Trained> =>
     train(
@@ -68,13 +68,7 @@ export const checkCard: Check = async ({ backend, sizes }, timeoutMs) => {
       };
     },
   };
-  const results: Found[] = [];
-  for (const [subject, ask] of Object.entries(questions))
-    results.push({
-      subject,
-      ...(await ask().catch((error: unknown) => judge(false, reasonOf(error)))),
-    });
-  return results;
+  for (const [subject, ask] of Object.entries(questions)) yield await attempt(subject, ask);
 };
 
 async function besideAnotherJob<T>(timeoutMs: number, work: () => Promise<T>): Promise<T> {

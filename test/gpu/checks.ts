@@ -9,12 +9,13 @@ import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { isDeepStrictEqual } from 'node:util';
 import { builtInRecipe } from '@lockstep/models';
-import { visibleGpus } from '@lockstep/shared';
-import { bins, temporaryDirectory, train, type Trained } from '../../bench/coordinator.ts';
-import { flagsOf, kill, lastLines, run, start } from '../../bench/processes.ts';
+import { quiet, temporaryDirectory, train, type Trained } from '../../bench/coordinator.ts';
+import { flagsOf, run } from '../../bench/processes.ts';
 import { writeRecipeFiles } from '../support/recipe-files.ts';
 import { relativeDistance } from '../support/numerics.ts';
+import { spawnFlags, withJob } from './job.ts';
 import type { Result } from './report.ts';
+import type { TimedPrecision } from './step-times.ts';
 
 export interface Sizes {
   readonly batchSize: number;
@@ -22,7 +23,13 @@ export interface Sizes {
   readonly steps: number;
   /** Number of steps of a run whose speed is measured. The first ten do not count. */
   readonly measuredSteps: number;
-  /** Flags that make the default GAN smaller. */
+  /** Length of each of the periods in which `jit` is timed. */
+  readonly periodMs: number;
+  /** A quarter of the run that is killed. */
+  readonly stepsBetweenKills: number;
+  /** A little more than the default GAN trains between two evaluations. */
+  readonly stepsPerEvaluation: number;
+  /** Flags that make the default GAN smaller. Absent: all recipes have their sizes for GPUs. */
   readonly gan?: Readonly<Record<string, string | number>>;
 }
 
@@ -31,12 +38,32 @@ export interface Subject {
   /** The backend whose gradients are the reference. */
   readonly reference: string;
   readonly recipes: readonly string[];
+  readonly precisions: readonly TimedPrecision[];
+  /** The interpreter that may have PyTorch. */
+  readonly python: string;
   readonly sizes: Sizes;
 }
 
 export type Found = Omit<Result, 'backend'>;
-/** Checks one backend, within `timeoutMs` for all of it, and returns what it found. */
-export type Check = (subject: Subject, timeoutMs: number) => Promise<Found[]>;
+/** Checks one backend, within `timeoutMs` for all of it, and yields each result when it is known. */
+export type Check = (subject: Subject, timeoutMs: number) => AsyncGenerator<Found, void>;
+
+/** The result of one question. An error is its failure, after which a check goes on. */
+export async function attempt(
+  subject: string,
+  ask: () => Promise<Omit<Found, 'subject'>>,
+): Promise<Found> {
+  try {
+    return { subject, ...(await ask()) };
+  } catch (error) {
+    return failureOf(subject, error);
+  }
+}
+
+export function failureOf(subject: string, error: unknown): Found {
+  const [found, { message }] = [reasonOf(error), error as Error];
+  return { subject, state: 'FAILS', found, ...(found !== message.trim() && { output: message }) };
+}
 
 /**
  * Largest norm of the difference between two gradients, relative to the norm of one. Float32 in
@@ -56,10 +83,10 @@ export function sharing(timeoutMs: number): () => number {
 /**
  * Checks a backend's gradients: their bits repeat, and their values agree with another backend's.
  */
-export const checkGradients: Check = async (
+export const checkGradients: Check = async function* (
   { backend, reference, sizes, ...subject },
   timeoutMs,
-) => {
+) {
   // A recipe on a pretrained base needs files, which `checkRecipes` has.
   const recipes = subject.recipes.filter((name) => builtInRecipe(name).bases === undefined);
   const nextMs = sharing(timeoutMs);
@@ -88,34 +115,27 @@ export const checkGradients: Check = async (
       );
       throw new Error(`${name} computed no gradients: ${sentence}`);
     });
-  const compare = async (recipe: string): Promise<Found> => {
-    const subject = `gradients of ${recipe}`;
-    try {
+  for (const recipe of recipes)
+    yield await attempt(`gradients of ${recipe}`, async () => {
       const first = await read(backend, own.path, recipe);
       const wanted = await read(reference, other.path, recipe);
       const repeats = first.equals(await readFile(join(own.path, `${recipe}.second`)));
       const distance = relativeDistance(floatsOf(first), floatsOf(wanted));
       const bits = repeats ? 'Bits repeat' : 'Bits do NOT repeat';
       const found = `${bits}; ${distance.toExponential(1)} from ${reference} (${tolerance} is allowed).`;
-      return { subject, state: repeats && distance <= tolerance ? 'holds' : 'FAILS', found };
-    } catch (error) {
-      return { subject, state: 'FAILS', found: reasonOf(error) };
-    }
-  };
-  const results = await Promise.all(recipes.map(compare));
+      return { state: repeats && distance <= tolerance ? 'holds' : 'FAILS', found };
+    });
   await Promise.all([own.remove(), other.remove()]);
-  return results;
 };
 
 /**
  * Checks that any number of workers gives the same weights, in a star and as replicas. They have a
  * GPU each, or share those that there are.
  */
-export const checkWorkers: Check = async ({ backend, recipes, sizes }, timeoutMs) => {
+export const checkWorkers: Check = async function* ({ backend, recipes, sizes }, timeoutMs) {
   // A recipe with convolutions, if there is a choice.
   const recipe = recipes.find((name) => name === 'dcgan') ?? recipes[0]!;
   const nextMs = sharing(timeoutMs);
-  const results: Found[] = [];
   let first: unknown;
   for (const [topology, workerCounts] of [
     ['star', [1, 4]],
@@ -131,62 +151,26 @@ export const checkWorkers: Check = async ({ backend, recipes, sizes }, timeoutMs
         'batch-size': 4 * sizes.batchSize,
         steps: sizes.steps,
       });
-      runs.push(await trainSharing(workers, backend, flags, nextMs()));
+      const trained = await withJob(nextMs(), async (job) => {
+        job.startCoordinator([...flags, ...quiet]);
+        for (let index = 0; index < workers; index += 1) await job.startWorker(backend, index);
+        return job.finish();
+      });
+      runs.push(trained);
     }
     first ??= runs[0]!.weightsSha256;
     const areEqual = runs.every(({ weightsSha256 }) => isDeepStrictEqual(weightsSha256, first));
     const troubles = [...new Set(runs.flatMap((each) => each.troubles))];
-    results.push({
+    yield {
       subject: `${workerCounts.join(', ')} ${topology === 'star' ? 'workers in a star' : 'replicas'}`,
       state: areEqual && troubles.length === 0 ? 'holds' : 'FAILS',
       found: [
         `${areEqual ? 'The' : 'NOT the'} weights of one worker in a star, after ${sizes.steps} steps of ${recipe}.`,
         ...troubles,
       ].join(' '),
-    });
+    };
   }
-  return results;
 };
-
-/**
- * Trains with workers that share GPUs. They are started here, since `--spawn` gives no GPU to two
- * workers.
- */
-async function trainSharing(
-  workers: number,
-  backend: string,
-  flags: readonly string[],
-  timeoutMs: number,
-): Promise<Trained> {
-  const directory = await temporaryDirectory();
-  const endpoint = `ipc://${join(directory.path, 'coordinator')}`;
-  const gpus = backend === 'cuda' ? (await visibleGpus(process.env)).length : 0;
-  const programs = Array.from({ length: workers }, (_, index) => {
-    const device = gpus === 0 ? [] : ['--gpu', String(index % gpus)];
-    return start(process.execPath, [
-      bins.worker,
-      '--backend',
-      backend,
-      ...device,
-      '--connect',
-      endpoint,
-    ]);
-  });
-  // A worker that cannot begin is the reason why the coordinator waits in vain.
-  const broken = Promise.race(
-    programs.map(async (program): Promise<never> => {
-      const { code } = await program.ended;
-      if (code === 0) return new Promise(() => {});
-      throw new Error(`${program.command}\nended with ${code}:\n${lastLines(program)}`);
-    }),
-  );
-  try {
-    return await Promise.race([train(flags, timeoutMs, endpoint), broken]);
-  } finally {
-    await Promise.all(programs.map(({ child, ended }) => kill(child, ended)));
-    await directory.remove();
-  }
-}
 
 /**
  * Flags for recipes that sample in many steps. A GPU in software would take minutes for their grid of
@@ -198,44 +182,32 @@ const cheaperGrids: Readonly<Record<string, readonly string[]>> = {
 };
 
 /** Checks that each recipe trains, on a little data of its kind and a tiny base if it needs one. */
-export const checkRecipes: Check = async ({ backend, recipes, sizes }, timeoutMs) => {
+export const checkRecipes: Check = async function* ({ backend, recipes, sizes }, timeoutMs) {
   const nextMs = sharing(timeoutMs);
   const directory = await temporaryDirectory();
   const { argsFor } = await writeRecipeFiles(directory.path);
-  const results: Found[] = [];
   for (const recipe of recipes) {
     const flags = flagsOf({
       recipe,
-      workers: 1,
       'batch-size': sizes.batchSize,
       shards: 2,
       steps: sizes.steps,
     });
-    const subject = `training ${recipe}`;
-    const trained = train(
-      [
-        '--spawn',
-        '--backend',
-        backend,
-        ...flags,
-        ...argsFor(recipe),
-        ...(cheaperGrids[recipe] ?? []),
-      ],
-      nextMs(),
-    );
-    results.push(
-      await trained.then(
-        ({ troubles }): Found => ({
-          subject,
-          state: troubles.length === 0 ? 'holds' : 'FAILS',
-          found: [`Trained ${sizes.steps} steps.`, ...troubles].join(' '),
-        }),
-        (error: unknown): Found => ({ subject, state: 'FAILS', found: reasonOf(error) }),
-      ),
-    );
+    const all = [
+      ...spawnFlags(backend),
+      ...flags,
+      ...argsFor(recipe),
+      ...(cheaperGrids[recipe] ?? []),
+    ];
+    yield await attempt(`training ${recipe}`, async () => {
+      const { troubles } = await train(all, nextMs());
+      return {
+        state: troubles.length === 0 ? 'holds' : 'FAILS',
+        found: [`Trained ${sizes.steps} steps.`, ...troubles].join(' '),
+      };
+    });
   }
   await directory.remove();
-  return results;
 };
 
 function floatsOf(bytes: Buffer): Float32Array {
@@ -243,10 +215,10 @@ function floatsOf(bytes: Buffer): Float32Array {
 }
 
 /**
- * The reason why a program failed, from its last lines; those before them are the program's
- * ordinary ones.
+ * The reason why a program failed, from its last lines but for a stack; those before them are the
+ * program's ordinary ones.
  */
 export function reasonOf(error: unknown): string {
-  const lines = (error as Error).message.trim().split('\n');
+  const lines = (error as Error).message.trim().split('\n').filter((line) => !/^\s+at /.test(line));
   return lines.length <= 4 ? lines.join('\n') : [lines[1], ...lines.slice(-3)].join('\n');
 }

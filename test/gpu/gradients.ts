@@ -60,7 +60,10 @@ async function gradientsOf(recipe: Recipe, backend: Backend, times: number): Pro
 }
 
 // In float32, as the backend that it is compared with.
-const backend = backendFor({ execution: 'graph' }, (await loadBackend(name, undefined)).backend);
+const backend = backendFor(
+  { execution: 'graph' },
+  (await loadBackend(name, name === 'jit' ? '0' : undefined)).backend,
+);
 for (const recipe of recipes) {
   const file = join(directory, recipe);
   try {

@@ -6,6 +6,7 @@
  * held. Not responsible for: the checks.
  */
 import { writeFile } from 'node:fs/promises';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { parseArgs } from 'node:util';
 import { backendNames, LockstepError, runProgram } from '@lockstep/shared';
 import { recipeNames } from '@lockstep/models';
@@ -19,48 +20,103 @@ import { run } from '../../bench/processes.ts';
 import { gpt2s } from '../support/recipe-files.ts';
 import { writeArchive } from './archive.ts';
 import { checkCard } from './card.ts';
-import { type Check, checkGradients, checkRecipes, checkWorkers, reasonOf } from './checks.ts';
+import {
+  type Check,
+  checkGradients,
+  checkRecipes,
+  checkWorkers,
+  failureOf,
+  type Found,
+  reasonOf,
+  type Subject,
+} from './checks.ts';
 import { markdownOf, type Result } from './report.ts';
+import { checkHash, checkKill } from './same-bits.ts';
 import { measurePyTorch, measureSpeed } from './speed.ts';
+import { timedPrecisions, timePyTorch, timeRecipes, timeStar } from './step-times.ts';
 
 const minuteMs = 60_000;
 /** Share of the time limit that checks may use. The rest is for what has to be stopped. */
 const usable = 0.9;
 const doctorShare = 0.3;
 const pyTorchShare = 0.15;
+/** How long a check may go on after its time, while it stops its programs. */
+const graceMs = 20_000;
+
+interface Part {
+  readonly name: string;
+  readonly check: Check;
+  /** Of the time, at most. */
+  readonly share: number;
+  /** Whether it runs only if `--checks` names it. */
+  readonly isOptional?: boolean;
+}
+
+const gradients = { name: 'gradients', check: checkGradients, share: 0.3 };
+const workers = { name: 'workers', check: checkWorkers, share: 0.15 };
+const recipes = { name: 'recipes', check: checkRecipes, share: 0.35 };
+const kill = { name: 'kill', check: checkKill, share: 0.2 };
+const optional = (part: Part): Part => ({ ...part, isOptional: true });
 /**
  * The checks in their order: promises first, since what comes last is what a slow machine has no
- * time for. `share`: of the time, at most.
+ * time for.
  */
-const checks: readonly { readonly name: string; readonly check: Check; readonly share: number }[] =
-  [
-    { name: 'gradients', check: checkGradients, share: 0.3 },
-    { name: 'workers', check: checkWorkers, share: 0.15 },
-    { name: 'card', check: checkCard, share: 0.25 },
-    { name: 'recipes', check: checkRecipes, share: 0.35 },
-    { name: 'speed', check: measureSpeed, share: 0.5 },
-  ];
+const partsOfJit: readonly Part[] = [
+  { name: 'hash', check: checkHash, share: 0.15 },
+  kill,
+  ...[gradients, workers, recipes].map(optional),
+  { name: 'speed', check: timeRecipes, share: 0.4 },
+  { name: 'star', check: timeStar, share: 0.2 },
+  { name: 'pytorch', check: timePyTorch, share: 0.4 },
+];
+const partsOfOthers: readonly Part[] = [
+  gradients,
+  workers,
+  optional(kill),
+  { name: 'card', check: checkCard, share: 0.25 },
+  recipes,
+  { name: 'speed', check: measureSpeed, share: 0.5 },
+];
+const checkNames = [
+  ...new Set(['doctor', ...[...partsOfJit, ...partsOfOthers].map(({ name }) => name)]),
+];
+const describeParts = (parts: readonly Part[]): string =>
+  parts.map(({ name, isOptional }) => (isOptional === true ? `(${name})` : name)).join(', ');
+
 const allSizes = {
-  full: { batchSize: 32, steps: 5, measuredSteps: 110 },
+  full: {
+    batchSize: 32,
+    steps: 5,
+    measuredSteps: 110,
+    periodMs: 500,
+    stepsBetweenKills: 50,
+    stepsPerEvaluation: 760,
+  },
   quick: {
     batchSize: 2,
     steps: 2,
     measuredSteps: 12,
+    periodMs: 50,
+    stepsBetweenKills: 4,
+    stepsPerEvaluation: 4,
     gan: { 'batch-size': 32, shards: 2, set: 'width=2', 'quality-images': 16 },
   },
 };
 
 const help = `npm run test:gpu -- [options]
 
-  --report FILE     where the report goes [gpu-report.md]
-  --backends NAMES  to test, with commas [cuda,webgpu, as far as they work]
-  --recipes NAMES   to test, with commas [all that are built in, but for the GPT-2s]
-  --checks NAMES    ${checks.map(({ name }) => name).join(', ')} [all]
-  --minutes N       for all of it, at most [20]
-  --python PATH     an interpreter with PyTorch, whose speed is measured too [python3]
-  --quick           small batches and few steps, for a software driver
-  --archive FILE    tests nothing: writes all of this into a .tar.gz for machines without internet and npm, with the TensorFlow of --backends
-                    [of all that are installed here]
+  --report FILE       where the report goes [gpu-report.md]
+  --backends NAMES    to test, with commas [cuda, or else jit on an NVIDIA GPU, and webgpu, as far as they work]
+  --recipes NAMES     to test, with commas [all that are built in, but for the GPT-2s]
+  --checks NAMES      with commas [all but those in parentheses]
+                      for jit: doctor, ${describeParts(partsOfJit)}
+                      for others, always after doctor: ${describeParts(partsOfOthers)}
+  --precisions NAMES  in which jit and PyTorch are timed [${timedPrecisions.join()}]
+  --minutes N         for all of it, at most [20]
+  --python PATH       an interpreter with PyTorch, whose speed is measured too [python3]
+  --quick             small batches and few steps, for a software driver
+  --archive FILE      tests nothing: writes all of this into a .tar.xz, .tar.gz or .tar for machines without internet and npm, with what
+                      --backends need [all that are installed here]
 `;
 
 const textOption = (value: string) => ({ type: 'string', default: value }) as const;
@@ -70,7 +126,8 @@ function parse(args: string[]) {
     report: textOption('gpu-report.md'),
     backends: { type: 'string' },
     recipes: textOption(recipeNames.filter((name) => !gpt2s.includes(name)).join()),
-    checks: textOption(checks.map(({ name }) => name).join()),
+    checks: { type: 'string' },
+    precisions: textOption(timedPrecisions.join()),
     minutes: textOption('20'),
     python: textOption('python3'),
     quick: { type: 'boolean', default: false },
@@ -90,11 +147,9 @@ function parse(args: string[]) {
           ? undefined
           : namesIn('--backends', values.backends, backendNames),
       recipes: namesIn('--recipes', values.recipes, recipeNames),
-      checks: namesIn(
-        '--checks',
-        values.checks,
-        checks.map(({ name }) => name),
-      ),
+      checks:
+        values.checks === undefined ? undefined : namesIn('--checks', values.checks, checkNames),
+      precisions: namesIn('--precisions', values.precisions, timedPrecisions),
     };
   } catch (error) {
     throw error instanceof LockstepError
@@ -103,8 +158,8 @@ function parse(args: string[]) {
   }
 }
 
-function namesIn(flag: string, text: string, known: readonly string[]): string[] {
-  const names = text.split(',');
+function namesIn<Name extends string>(flag: string, text: string, known: readonly Name[]): Name[] {
+  const names = text.split(',') as Name[];
   const unknown = names.find((name) => !known.includes(name));
   if (unknown === undefined) return names;
   throw new LockstepError(
@@ -119,21 +174,47 @@ function namesIn(flag: string, text: string, known: readonly string[]): string[]
  */
 async function askDoctor(
   timeoutMs: number,
-): Promise<{ lines: string; working: readonly string[] }> {
+): Promise<{ lines: string; working: readonly string[]; hasNvidiaGpu?: boolean }> {
   try {
     const answer = await run(process.execPath, [bins.coordinator, 'doctor', '--json'], {
       timeoutMs,
     });
-    const { findings, backends } = JSON.parse(answer) as {
+    const { findings, backends, gpus } = JSON.parse(answer) as {
       findings: Finding[];
       backends: string[];
+      gpus: unknown[];
     };
-    return { lines: findings.map(describeFinding).join('\n'), working: backends };
+    return {
+      lines: findings.map(describeFinding).join('\n'),
+      working: backends,
+      hasNvidiaGpu: gpus.length > 0,
+    };
   } catch (error) {
     return {
       lines: `coordinator doctor failed: ${reasonOf(error)}`,
       working: ['cuda', 'webgpu', 'wasm'],
     };
+  }
+}
+
+/** Runs a check to its end, or to its failure. One that hangs is left behind, so that the others run. */
+async function* resultsOf(
+  { name, check }: Part,
+  subject: Subject,
+  timeoutMs: number,
+): AsyncGenerator<Found> {
+  try {
+    if (timeoutMs < 1000) throw new Error('There was no time left for it.');
+    const results = check(subject, timeoutMs);
+    const late = sleep(timeoutMs + graceMs, undefined, { ref: false });
+    for (;;) {
+      const next = await Promise.race([results.next(), late]);
+      if (next === undefined) throw new Error('It did not end in its time.');
+      if (next.done === true) return;
+      yield next.value;
+    }
+  } catch (error) {
+    yield failureOf(name, error);
   }
 }
 
@@ -150,17 +231,25 @@ async function main(): Promise<number> {
   }
   const startMs = performance.now();
   const machine = machineLine(describeMachine());
-  const { lines: doctor, working } = await askDoctor(doctorShare * options.totalMs);
-  process.stdout.write(`${doctor}\n\n`);
+  const skipsDoctor =
+    options.backends?.join() === 'jit' && options.checks?.includes('doctor') === false;
+  const {
+    lines: doctor,
+    working,
+    hasNvidiaGpu,
+  }: Awaited<ReturnType<typeof askDoctor>> = skipsDoctor
+    ? { lines: '', working: [] }
+    : await askDoctor(doctorShare * options.totalMs);
+  if (!skipsDoctor) process.stdout.write(`${doctor}\n\n`);
   const results: Result[] = [];
   const report = async (found: readonly Result[]): Promise<void> => {
     results.push(...found);
+    const seconds = Math.round((performance.now() - startMs) / 1000);
     for (const each of found)
       process.stdout.write(
-        `${each.state.padEnd(9)} ${each.backend}, ${each.subject}: ${each.found}\n`,
+        `${each.state.padEnd(9)} ${each.backend}, ${each.subject}: ${each.found} [${seconds} s]\n`,
       );
-    const seconds = Math.round((performance.now() - startMs) / 1000);
-    // After each check, so that a machine that hangs leaves what was found until then.
+    // After each result, so that a machine that hangs leaves what was found until then.
     await writeFile(
       options.report,
       markdownOf({
@@ -172,7 +261,9 @@ async function main(): Promise<number> {
       }),
     );
   };
-  const backends = options.backends ?? ['cuda', 'webgpu'].filter((name) => working.includes(name));
+  const onNvidia = hasNvidiaGpu === true && !working.includes('cuda') ? 'jit' : 'cuda';
+  const backends =
+    options.backends ?? [onNvidia, 'webgpu'].filter((name) => working.includes(name));
   if (backends.length === 0)
     await report([
       {
@@ -183,31 +274,39 @@ async function main(): Promise<number> {
       },
     ]);
   const sizes = options.quick ? allSizes.quick : allSizes.full;
+  const chosen = backends
+    .flatMap((backend) =>
+      (backend === 'jit' ? partsOfJit : partsOfOthers)
+        .filter(({ name, isOptional }) => options.checks?.includes(name) ?? isOptional !== true)
+        .map((part, place) => ({ backend, part, place })),
+    )
+    // Backends take turns, so that the promises of each come before the speed of any.
+    .toSorted((left, right) => left.place - right.place);
+  if (backends.length > 0 && chosen.length === 0 && options.checks?.includes('doctor') === false)
+    throw new LockstepError(
+      'usage',
+      `--checks names no check of ${backends.join(' or ')}: --help lists them.`,
+    );
+  const comparesWithDdp = chosen.some(({ part }) => part.check === measureSpeed);
+  // A few checks that were chosen have all of the time between them.
+  const allShares = chosen.reduce(
+    (sum, { part }) => sum + part.share,
+    comparesWithDdp ? pyTorchShare : 0,
+  );
   const timeFor = (share: number): number =>
-    Math.min(share * options.totalMs, startMs + usable * options.totalMs - performance.now());
-  for (const { name, check, share } of checks.filter((each) =>
-    options.checks.includes(each.name),
-  )) {
-    for (const backend of backends) {
-      const timeoutMs = timeFor(share);
-      const reference =
-        working.includes('tensorflow') && backend !== 'tensorflow' ? 'tensorflow' : 'wasm';
-      const subject = { backend, reference, recipes: options.recipes, sizes };
-      const found =
-        timeoutMs < 1000
-          ? Promise.reject(new Error('There was no time left for it.'))
-          : check(subject, timeoutMs);
-      await report(
-        await found.then(
-          (all) => all.map((each) => ({ backend, ...each })),
-          (error: unknown): Result[] => [
-            { backend, subject: name, state: 'FAILS', found: reasonOf(error) },
-          ],
-        ),
-      );
-    }
+    Math.min(
+      (share / Math.min(1, allShares)) * options.totalMs,
+      startMs + usable * options.totalMs - performance.now(),
+    );
+  await report([]);
+  for (const { backend, part } of chosen) {
+    const reference =
+      working.includes('tensorflow') && backend !== 'tensorflow' ? 'tensorflow' : 'wasm';
+    const subject = { ...options, backend, reference, sizes };
+    for await (const found of resultsOf(part, subject, timeFor(part.share)))
+      await report([{ backend, ...found }]);
   }
-  if (options.checks.includes('speed'))
+  if (comparesWithDdp)
     await report(
       await measurePyTorch(
         options.python,
@@ -220,4 +319,6 @@ async function main(): Promise<number> {
   return results.some(({ state }) => state === 'FAILS') ? 1 : 0;
 }
 
-process.exitCode = await runProgram('test:gpu', main);
+const code = await runProgram('test:gpu', main);
+// A check that was left behind would keep this process alive.
+process.stdout.write('', () => process.exit(code));

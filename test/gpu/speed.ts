@@ -10,7 +10,7 @@ import { temporaryDirectory, train } from '../../bench/coordinator.ts';
 import { largeRecipe } from '../../bench/large-recipe.ts';
 import { flagsOf } from '../../bench/processes.ts';
 import { type DdpRun, findPyTorch, trainWithDdp } from '../../bench/pytorch.ts';
-import { type Check, type Found, reasonOf, sharing, type Sizes } from './checks.ts';
+import { type Check, reasonOf, sharing, type Sizes } from './checks.ts';
 import type { Result } from './report.ts';
 import { shapes, writeEmptyLlama, writeLongChats } from './stand-in/language-models.ts';
 
@@ -82,7 +82,7 @@ async function languageModels(directory: string, sizes: Sizes): Promise<Training
 }
 
 /** Measures Lockstep's images per second, and the most GPU memory that was in use meanwhile. */
-export const measureSpeed: Check = async ({ backend, recipes, sizes }, timeoutMs) => {
+export const measureSpeed: Check = async function* ({ backend, recipes, sizes }, timeoutMs) {
   const directory = await temporaryDirectory();
   const file = join(directory.path, 'large.mjs');
   await writeFile(file, large.text);
@@ -101,7 +101,6 @@ export const measureSpeed: Check = async ({ backend, recipes, sizes }, timeoutMs
       })),
   );
   const nextMs = sharing(timeoutMs);
-  const results: Found[] = [];
   const inBothWays = networks.flatMap((each) => [
     { ...each, title: `${each.title}, replicas`, flags: { topology: 'mesh' } },
     { ...each, title: `${each.title}, star`, flags: { topology: 'star' } },
@@ -138,14 +137,13 @@ export const measureSpeed: Check = async ({ backend, recipes, sizes }, timeoutMs
     );
     const used = await memory.stop();
     const failed = rate instanceof Error;
-    results.push({
+    yield {
       subject: `speed of ${title}`,
       state: failed ? 'FAILS' : 'measured',
       found: failed ? rate.message : `${rate} ${used}`,
-    });
+    };
   }
   await directory.remove();
-  return results;
 };
 
 /**
