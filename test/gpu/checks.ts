@@ -39,6 +39,8 @@ export interface Subject {
   readonly reference: string;
   readonly recipes: readonly string[];
   readonly precisions: readonly TimedPrecision[];
+  /** Number of random graphs. */
+  readonly graphs: number;
   /** The interpreter that may have PyTorch. */
   readonly python: string;
   readonly sizes: Sizes;
@@ -219,6 +221,9 @@ function floatsOf(bytes: Buffer): Float32Array {
  * program's ordinary ones.
  */
 export function reasonOf(error: unknown): string {
-  const lines = (error as Error).message.trim().split('\n').filter((line) => !/^\s+at /.test(line));
+  const lines = (error as Error).message
+    .trim()
+    .split('\n')
+    .filter((line) => !/^\s+at /.test(line));
   return lines.length <= 4 ? lines.join('\n') : [lines[1], ...lines.slice(-3)].join('\n');
 }

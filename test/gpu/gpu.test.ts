@@ -112,7 +112,7 @@ describe('GPU test report', () => {
     const directory = await temporaryDirectory(t);
     const archive = join(directory, 'gpu.tar.gz');
     await writeArchive(archive, ['webgpu']);
-    await promisify(execFile)('tar', ['-xzf', archive, '-C', directory]);
+    await promisify(execFile)('tar', ['-xf', archive, '-C', directory]);
     const args = [
       '--quick',
       '--minutes',

@@ -30,6 +30,7 @@ import {
   reasonOf,
   type Subject,
 } from './checks.ts';
+import { checkPrimitives, timeKernels } from './kernels.ts';
 import { markdownOf, type Result } from './report.ts';
 import { checkHash, checkKill } from './same-bits.ts';
 import { measurePyTorch, measureSpeed } from './speed.ts';
@@ -38,6 +39,7 @@ import { timedPrecisions, timePyTorch, timeRecipes, timeStar } from './step-time
 const minuteMs = 60_000;
 /** Share of the time limit that checks may use. The rest is for what has to be stopped. */
 const usable = 0.9;
+const defaultGraphs = 30;
 const doctorShare = 0.3;
 const pyTorchShare = 0.15;
 /** How long a check may go on after its time, while it stops its programs. */
@@ -62,11 +64,13 @@ const optional = (part: Part): Part => ({ ...part, isOptional: true });
  * time for.
  */
 const partsOfJit: readonly Part[] = [
+  { name: 'primitives', check: checkPrimitives, share: 0.15 },
   { name: 'hash', check: checkHash, share: 0.15 },
   kill,
   ...[gradients, workers, recipes].map(optional),
   { name: 'speed', check: timeRecipes, share: 0.4 },
   { name: 'star', check: timeStar, share: 0.2 },
+  { name: 'kernels', check: timeKernels, share: 0.3 },
   { name: 'pytorch', check: timePyTorch, share: 0.4 },
 ];
 const partsOfOthers: readonly Part[] = [
@@ -112,6 +116,7 @@ const help = `npm run test:gpu -- [options]
                       for jit: doctor, ${describeParts(partsOfJit)}
                       for others, always after doctor: ${describeParts(partsOfOthers)}
   --precisions NAMES  in which jit and PyTorch are timed [${timedPrecisions.join()}]
+  --graphs N          random graphs of the check primitives [${defaultGraphs}]
   --minutes N         for all of it, at most [20]
   --python PATH       an interpreter with PyTorch, whose speed is measured too [python3]
   --quick             small batches and few steps, for a software driver
@@ -128,6 +133,7 @@ function parse(args: string[]) {
     recipes: textOption(recipeNames.filter((name) => !gpt2s.includes(name)).join()),
     checks: { type: 'string' },
     precisions: textOption(timedPrecisions.join()),
+    graphs: textOption(String(defaultGraphs)),
     minutes: textOption('20'),
     python: textOption('python3'),
     quick: { type: 'boolean', default: false },
@@ -139,8 +145,14 @@ function parse(args: string[]) {
     const totalMs = Number(values.minutes) * minuteMs;
     if (!(totalMs > 0 && totalMs <= 1440 * minuteMs))
       throw new LockstepError('usage', `--minutes takes 1 to 1440, not '${values.minutes}'.`);
+    if (!/^[1-9]\d*$/.test(values.graphs))
+      throw new LockstepError(
+        'usage',
+        `--graphs takes a whole number from 1 on, not '${values.graphs}'.`,
+      );
     return {
       ...values,
+      graphs: Number(values.graphs),
       totalMs,
       backends:
         values.backends === undefined
