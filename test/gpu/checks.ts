@@ -15,7 +15,9 @@ import { writeRecipeFiles } from '../support/recipe-files.ts';
 import { relativeDistance } from '../support/numerics.ts';
 import { spawnFlags, withJob } from './job.ts';
 import type { Result } from './report.ts';
-import type { TimedPrecision } from './step-times.ts';
+
+export const timedPrecisions = ['float32', 'tf32'] as const;
+export type TimedPrecision = (typeof timedPrecisions)[number];
 
 export interface Sizes {
   readonly batchSize: number;

@@ -29,12 +29,13 @@ import {
   type Found,
   reasonOf,
   type Subject,
+  timedPrecisions,
 } from './checks.ts';
 import { checkPrimitives, timeKernels } from './kernels.ts';
 import { markdownOf, type Result } from './report.ts';
 import { checkHash, checkKill } from './same-bits.ts';
 import { measurePyTorch, measureSpeed } from './speed.ts';
-import { timedPrecisions, timePyTorch, timeRecipes, timeStar } from './step-times.ts';
+import { timePyTorch, timeRecipes, timeStar } from './step-times.ts';
 
 const minuteMs = 60_000;
 /** Share of the time limit that checks may use. The rest is for what has to be stopped. */

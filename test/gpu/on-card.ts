@@ -6,7 +6,7 @@
  */
 import { runProgram } from '@lockstep/shared';
 import type { SubjectName } from '../../bench/subjects.ts';
-import type { TimedPrecision } from './step-times.ts';
+import type { TimedPrecision } from './checks.ts';
 
 const [task, first, second] = process.argv.slice(2);
 const code = await runProgram('on-card', async () => {

@@ -7,12 +7,18 @@ import { type Page, parsePage, total } from '../../bench/prometheus.ts';
 import { peer } from '../../bench/pytorch.ts';
 import { median } from '../../bench/statistics.ts';
 import { flagsFor, type SubjectName, subjects } from '../../bench/subjects.ts';
-import { attempt, type Check, type Found, reasonOf, sharing, type Subject } from './checks.ts';
+import {
+  attempt,
+  type Check,
+  type Found,
+  reasonOf,
+  sharing,
+  type Subject,
+  type TimedPrecision,
+} from './checks.ts';
 import { type Job, type Moment, spawnFlags, withJob } from './job.ts';
 
 const timedSubjects = ['conv-gan', 'dcgan', 'gpt', 'pictures-32', 'stylegan'] as const;
-export const timedPrecisions = ['float32', 'tf32'] as const;
-export type TimedPrecision = (typeof timedPrecisions)[number];
 
 /** A run that only trains, until it is stopped. */
 const endless = [...quiet, ...flagsOf({ steps: 1_000_000, 'evaluate-every': 0 })];
