@@ -15,7 +15,7 @@ const execute = promisify(execFile);
 
 test('the archive for jit tests a GPU from an empty folder', { skip: withoutDriver }, async (t) => {
   const [directory, machine] = [await temporaryDirectory(t), await temporaryDirectory(t)];
-  // Compressing takes a minute.
+  // Compressing takes minutes.
   const archive = join(directory, isLong ? 'gpu.tar.xz' : 'gpu.tar');
   await writeArchive(archive, ['jit']);
   // Later releases of Node are larger.

@@ -47,15 +47,18 @@ const unusedByJit = [
   /^packages\/outputs\/dist\/export$/,
   // Binaries for other machines, and what builds them.
   /^node_modules\/.*\/musl[-_]/,
+  /^node_modules\/zeromq\/build\/.*\/\d+$/,
+  /^node_modules\/(google-protobuf|node-addon-api|@mapbox\/[^/]+|koffi\/(doc|vendor))$/,
   /^node_modules\/cmake-ts\/build\/(?!loader)/,
-  // Types and tests.
+  // Documents, types and tests.
+  /\/(readme|changelog|history)\.md$/i,
   /^node_modules\/(@types\/|[^/]+\/test$)/,
   /\.(d\.[cm]?ts|test\.ts|tsbuildinfo)$/,
 ];
 /** tar chooses the compression by the ending. */
 const endings = ['.tar.xz', '.tar.gz', '.tar'];
-/** All cores, and a filter for machine code, of which Node mostly consists. */
-const xzOptions = '--threads=0 --x86 --lzma2=preset=6';
+/** Two large blocks, side by side, and a filter for machine code, of which Node mostly consists. */
+const xzOptions = '--threads=2 --block-size=120MiB --x86 --lzma2=preset=6,dict=32MiB';
 const packingMs = 3_600_000;
 
 const scriptFor = (flags: string): string => `#!/bin/sh
