@@ -7,6 +7,7 @@ import {
   initialFlat,
   listGpus,
   LockstepError,
+  type RunSettings,
   sampleBlocks,
   sampleBytes,
   silentLogger,
@@ -20,6 +21,7 @@ import { loadJitOnGpu } from '../packages/tensorflow/src/cuda/jit-on-gpu.ts';
 import type { TimedLaunch } from '../packages/tensorflow/src/jit/runtime/executable.ts';
 import { loadJit } from '../packages/tensorflow/src/jit/backend.ts';
 import { createCompute } from '../packages/worker/src/compute/compute.ts';
+import type { LocalCompute } from '../packages/worker/src/compute/compute-interface.ts';
 import { unitSamples } from '../packages/worker/src/compute/inputs/fixed-rows.ts';
 import { temporaryDirectory } from './coordinator.ts';
 import type { Options } from './options.ts';
@@ -104,12 +106,20 @@ export async function calls({ rows, recipe, repeats }: Options): Promise<Report>
   };
 }
 
-/** Plans a run as the coordinator would. `step` computes all shards of each phase, or the first few. */
+interface OpenStep {
+  readonly run: RunSettings;
+  readonly compute: LocalCompute;
+  /** Computes all shards of each phase, or the first `count`. */
+  readonly step: (index: number, count?: number) => Promise<void>;
+  readonly close: () => void;
+}
+
+/** Plans a run as the coordinator would. */
 export async function openStep(
   flags: readonly string[],
   backend: Backend,
   devices: DeviceKind = 'cpu',
-) {
+): Promise<OpenStep> {
   const options = resolveOptions(await parseCommandLine([...flags]), undefined);
   const source = await resolveInitFrom(options, undefined, silentLogger);
   const { recipe, plan, close } = await planRun(options, {

@@ -29,6 +29,7 @@ export async function planShard(
     },
     engine: {
       allocate: (length) => tf.zeros([length]),
+      freeBytes: () => 0,
       load(graph) {
         plans.push(compileForGpu(graph, { card }));
         const begin = () => ({ compute: skip, computeEarly: skip, close: skip });

@@ -1,7 +1,7 @@
 /** How the threads of a block copy a factor from the GPU's memory into shared memory, a stage at a time. */
 import { range } from '../graph/shape.ts';
 import type { Loop } from '../ir/nest.ts';
-import { countOf, splitLoop } from './elements.ts';
+import { countOf, inVectors } from './elements.ts';
 import { type Index, type Offsets, plus } from './indices.ts';
 import { isAmpere, type KernelWriter, warpSize } from './kernel.ts';
 import { widestVector } from './memory.ts';
@@ -69,8 +69,6 @@ export function openCopier(kernel: KernelWriter, { depth }: Product, slice: Slic
     width,
   } = slice;
   const [lineWidth, stepWidth] = isDeep ? [1, width] : [width, 1];
-  const inVectors = (loops: readonly Loop[], each: number): readonly Loop[] =>
-    each === 1 ? loops : loops.with(-1, splitLoop(loops.at(-1)!, each)[0]);
   const [sideLoops, depthLoops] = [inVectors(side, lineWidth), inVectors(depth, stepWidth)];
   const [lineCount, stepCount] = [slice.lines / lineWidth, slice.steps / stepWidth];
 

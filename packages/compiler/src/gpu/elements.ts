@@ -17,6 +17,10 @@ export function splitLoop({ count: whole, steps }: Loop, count: number): [Loop, 
   ];
 }
 
+/** These loops, with the last going through vectors of `width` iterations. */
+export const inVectors = (loops: readonly Loop[], width: number): readonly Loop[] =>
+  width === 1 ? loops : [...loops.slice(0, -1), splitLoop(loops.at(-1)!, width)[0]];
+
 /** The offsets of all iterations of these loops, in row-major order. They differ by constants. */
 export const unrolled = (from: Offsets, loops: readonly Loop[]): Offsets[] =>
   loops.reduce(
@@ -62,7 +66,7 @@ const mostUnrolledWork = 512;
  * Returns a register for the assignment `index` at each of `elements`. `known` has the assignments that
  * are computed already, and gets the others.
  */
-export function computeElements(
+function computeElements(
   kernel: KernelWriter,
   index: number,
   elements: readonly Offsets[],

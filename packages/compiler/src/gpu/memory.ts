@@ -46,38 +46,9 @@ export interface Access {
   readonly conditions?: readonly Condition[];
 }
 
-export type Memory = ReturnType<typeof createMemory>;
-
 export function createMemory(writer: Writer, { all, isBelow }: Indices) {
   const predicateOf = ({ conditions = [] }: Access): string | undefined =>
     all(...conditions.map(({ index, count }) => isBelow(index, count)));
-
-  const isAligned = ({ misalignment }: Space, at: Index, width: number): boolean =>
-    isMultipleOf(plus(at, misalignment), width);
-
-  /** Notes an access of `width` elements, and returns its operand. */
-  function addressOf(space: Space, access: Access, width: number, isWritten: boolean): string {
-    const { at } = access;
-    if (!isAligned(space, at, width)) throw new Error('a kernel would access a vector out of line');
-    const { low, high } = intervalUnder(access);
-    const known = space.reach ?? { low, high, isWritten };
-    space.reach = {
-      low: Math.min(low, known.low),
-      high: Math.max(high + width - 1, known.high),
-      isWritten: isWritten || known.isWritten,
-    };
-    if (space.name === 'shared')
-      return `[${at.register ? writer.shared('r', 'mad.lo.s32', at.register, 4, space.base) : space.base}+${4 * at.constant}]`;
-    // The distance in an instruction has 32 bits, in bytes.
-    const near = Math.abs(at.constant) < 2 ** 28 ? at.constant : 0;
-    const rest = intervalUnder({ ...access, at: plus(at, -near) });
-    if (rest.low < -(2 ** 31) || rest.high >= 2 ** 31) throw new Error('an offset would overflow');
-    const offset =
-      near === at.constant
-        ? at.register
-        : writer.shared('r', 'add.s32', at.register ?? 0, at.constant);
-    return `[${offset ? writer.shared('d', 'mad.wide.s32', offset, 4, space.base) : space.base}+${4 * near}]`;
-  }
 
   /** Calls `move` for each vector that these accesses make up, with a position among them for each element. */
   function inVectors(
@@ -117,7 +88,7 @@ export function createMemory(writer: Writer, { all, isBelow }: Indices) {
               ? writer.compute('r', 'mov.b32', 0)
               : writer.register()),
         );
-        const address = addressOf(space, accesses[positions[0]!]!, own.length, false);
+        const address = writeAddress(writer, space, accesses[positions[0]!]!, own.length, false);
         writer.line(`ld.${space.name}${typeOf(own)} ${listOf(own)}, ${address}`, predicate);
       });
       return firsts.map((position) => registers[position]!);
@@ -125,7 +96,7 @@ export function createMemory(writer: Writer, { all, isBelow }: Indices) {
     store(space: Space, accesses: readonly Access[], values: readonly string[]): void {
       inVectors(space, accesses, (positions, predicate) => {
         const own = positions.map((position) => values[position]!);
-        const address = addressOf(space, accesses[positions[0]!]!, own.length, true);
+        const address = writeAddress(writer, space, accesses[positions[0]!]!, own.length, true);
         writer.line(`st.${space.name}${typeOf(own)} ${address}, ${listOf(own)}`, predicate);
       });
     },
@@ -143,8 +114,8 @@ export function createMemory(writer: Writer, { all, isBelow }: Indices) {
     ): void {
       const predicate = predicateOf(source);
       const operands = [
-        addressOf(to, { at: target }, width, true),
-        addressOf(from, source, width, false),
+        writeAddress(writer, to, { at: target }, width, true),
+        writeAddress(writer, from, source, width, false),
         4 * width,
         ...(predicate ? [writer.shared('r', 'selp.b32', 4 * width, 0, predicate)] : []),
       ];
@@ -154,10 +125,43 @@ export function createMemory(writer: Writer, { all, isBelow }: Indices) {
     /** Raises the 64-bit number at the beginning of a space to that of two words, if it is lower. */
     raise(space: Space, high: string, low: string, predicate: string): void {
       const value = writer.compute('d', 'mov.b64', `{${low}, ${high}}`);
-      const address = addressOf(space, { at: fixed(0) }, 2, true);
+      const address = writeAddress(writer, space, { at: fixed(0) }, 2, true);
       writer.line(`atom.global.max.u64 ${writer.register('d')}, ${address}, ${value}`, predicate);
     },
   };
+}
+
+const isAligned = ({ misalignment }: Space, at: Index, width: number): boolean =>
+  isMultipleOf(plus(at, misalignment), width);
+
+/** Notes an access of `width` elements, and returns its operand. */
+function writeAddress(
+  writer: Writer,
+  space: Space,
+  access: Access,
+  width: number,
+  isWritten: boolean,
+): string {
+  const { at } = access;
+  if (!isAligned(space, at, width)) throw new Error('a kernel would access a vector out of line');
+  const { low, high } = intervalUnder(access);
+  const known = space.reach ?? { low, high, isWritten };
+  space.reach = {
+    low: Math.min(low, known.low),
+    high: Math.max(high + width - 1, known.high),
+    isWritten: isWritten || known.isWritten,
+  };
+  if (space.name === 'shared')
+    return `[${at.register ? writer.shared('r', 'mad.lo.s32', at.register, 4, space.base) : space.base}+${4 * at.constant}]`;
+  // The distance in an instruction has 32 bits, in bytes.
+  const near = Math.abs(at.constant) < 2 ** 28 ? at.constant : 0;
+  const rest = intervalUnder({ ...access, at: plus(at, -near) });
+  if (rest.low < -(2 ** 31) || rest.high >= 2 ** 31) throw new Error('an offset would overflow');
+  const offset =
+    near === at.constant
+      ? at.register
+      : writer.shared('r', 'add.s32', at.register ?? 0, at.constant);
+  return `[${offset ? writer.shared('d', 'mad.wide.s32', offset, 4, space.base) : space.base}+${4 * near}]`;
 }
 
 /**

@@ -7,7 +7,7 @@
 import { range } from '../graph/shape.ts';
 import type { NestOp } from '../ir/nest.ts';
 import { chooseVectors, openCopier } from './copy-factor.ts';
-import { computeResults, countOf, splitLoop, unrolled } from './elements.ts';
+import { computeResults, countOf, inVectors, splitLoop, unrolled } from './elements.ts';
 import { fixed, type Index, type Offsets, plus } from './indices.ts';
 import { beginKernel, type Card, type GpuKernel, isAmpere, type KernelWriter } from './kernel.ts';
 import { widestVector } from './memory.ts';
@@ -142,7 +142,7 @@ function finishResults(
 
   const [{ side: rows }, { side }] = product.factors;
   const width = (side.at(-1)?.count ?? 1) % widestVector === 0 ? widestVector : 1;
-  const columns = width === 1 ? side : side.with(-1, splitLoop(side.at(-1)!, width)[0]);
+  const columns = inVectors(side, width);
   const lanes = width === 1 ? [] : [splitLoop(side.at(-1)!, width)[1]];
   const vectors = tile.block[1] / width;
   const near = Math.min(threads, vectors);

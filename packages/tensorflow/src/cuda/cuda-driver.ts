@@ -57,16 +57,13 @@ export function checked(driver: Driver, prototype: string): (...given: unknown[]
   };
 }
 
-/** The same for a function whose first parameter is its result. */
-export function maker<Result = unknown>(
-  driver: Driver,
-  prototype: string,
-): (...given: unknown[]) => Result {
+/** The same for a function whose first parameter is its result: a number, or an address. */
+export function maker(driver: Driver, prototype: string): (...given: unknown[]) => number | bigint {
   const make = checked(driver, prototype);
   return (...given) => {
     const made = [prototype.includes('(_Out_ void **') ? null : 0];
     make(made, ...given);
-    return made[0] as Result;
+    return made[0]!;
   };
 }
 
@@ -112,7 +109,7 @@ export const isBeforeCuda12 = (): boolean => driverFault() === undefined && cuda
 
 /** The newest CUDA that the driver supports, such as 12040. */
 export const cudaVersion = (): number =>
-  maker<number>(nvidiaDriver, 'cuDriverGetVersion(_Out_ int *)')();
+  Number(maker(nvidiaDriver, 'cuDriverGetVersion(_Out_ int *)')());
 
 /** Returns a CUdevice_attribute of the one GPU that this process sees; 0 without a driver. */
 function readAttribute(attribute: number): number {

@@ -4,7 +4,6 @@ import {
   type GpuExternalCall,
   type GpuPlan,
   IndexOutOfRange,
-  type KernelCall,
   type Region,
 } from '@lockstep/compiler';
 import { loadKoffi } from '@lockstep/shared';
@@ -18,9 +17,10 @@ import {
   type Run,
 } from '../jit/runtime/executable.ts';
 import type { Allocator, GpuTensors } from './gpu-memory.ts';
-import type { CudaGraph, KernelNode, Launcher } from './launcher.ts';
+import type { Launcher } from './launcher.ts';
+import { loadKernels } from './plan-kernels.ts';
 import type { Streams } from './streams.ts';
-import type { Candidate, ChooseKernels } from './tuning.ts';
+import type { ChooseKernels } from './tuning.ts';
 
 /** What the plans of a process share. */
 export interface GpuRuntime {
@@ -38,22 +38,14 @@ export interface GpuRuntime {
   readonly checks: Set<() => void>;
 }
 
-/** The launches by which a kernel is timed. */
-const timedLaunches = 4;
-
 export function loadGpuPlan(
   runtime: GpuRuntime,
   plan: GpuPlan,
   options: LoadOptions,
 ): Pick<Executable, 'begin' | 'close'> {
-  const { streams, launcher, scratch } = runtime;
-  const calls = plan.launches.flatMap((launch) => ('calls' in launch ? launch.calls : []));
-  const choices = runtime.chooseKernels(
-    [...new Set(calls.map(({ nest }) => nest))],
-    options.isTuned === true,
-  );
+  const { streams, scratch } = runtime;
+  const kernels = loadKernels(runtime, plan, options);
   const own = createOwnMemory(runtime, plan);
-  const graphs = new Map<object, CudaGraph>();
   const regionsOfLaunches = plan.launches.map((launch) => {
     const addresses =
       'calls' in launch
@@ -63,45 +55,6 @@ export function loadGpuPlan(
   });
   const binders = createBinders(plan);
   let isClosed = false;
-
-  const nodeOf = (
-    { nest, addresses }: KernelCall,
-    kernel = choices.get(nest)!.candidates()[0]!,
-  ): KernelNode => ({
-    kernel,
-    parameter: own.parameterFor(addresses),
-  });
-
-  /** Computes one kernel after the other, so that each is timed on its real operands. */
-  function launchEach(list: readonly KernelCall[], { onLaunch }: Bindings): void {
-    for (const call of list) {
-      const { nest, origin } = call;
-      const choice = choices.get(nest)!;
-      const timeOf = (candidate?: Candidate): number =>
-        launcher.time(nodeOf(call, candidate), timedLaunches);
-      if (choice.candidates().length > 1) choice.decide(timeOf);
-      else if (options.isProfiled !== true) launcher.launch(nodeOf(call));
-      if (options.isProfiled !== true) continue;
-      // A `scatterAdd` would add its rows again.
-      const ms = nest.isRepeatable ? timeOf() : launcher.time(nodeOf(call), 1);
-      onLaunch?.({ summary: { ...nest, origin, tile: choice.candidates()[0]!.name } }, ms);
-    }
-  }
-
-  function launch(list: readonly KernelCall[], bindings: Bindings): void {
-    if (!graphs.has(list)) {
-      if (
-        options.isProfiled === true ||
-        list.some(({ nest }) => choices.get(nest)!.candidates().length > 1)
-      )
-        return launchEach(list, bindings);
-      graphs.set(
-        list,
-        launcher.graphOf(list.map((call) => ({ ...nodeOf(call), after: call.after }))),
-      );
-    }
-    graphs.get(list)!.launch();
-  }
 
   function begin(bindings: Bindings): Run {
     const memory = openRunMemory(runtime, bindings, binders);
@@ -121,7 +74,7 @@ export function loadGpuPlan(
         const each = plan.launches[next]!;
         own.updateTable(regionsOfLaunches[next]!, addressOf);
         const startMs = performance.now();
-        if ('calls' in each) launch(each.calls, bindings);
+        if ('calls' in each) kernels.launch(each.calls, own.parameterFor, bindings);
         own.queueCheck();
         const isFollowedByHost =
           next + 1 < plan.launches.length && !('calls' in plan.launches[next + 1]!);
@@ -144,10 +97,9 @@ export function loadGpuPlan(
     close() {
       if (isClosed) return;
       isClosed = true;
+      // This waits for the GPU, which may still run the kernels.
       own.close();
-      for (const graph of graphs.values()) graph.close();
-      for (const { candidates } of choices.values())
-        for (const { release } of candidates()) release();
+      kernels.close();
       // The next plan may need less, and one that has not fitted would keep others from fitting.
       if (scratch.flat?.length === plan.scratchBytes / 4) dropScratch(runtime);
     },
@@ -259,7 +211,7 @@ function createOwnMemory({ streams, allocator, checks }: GpuRuntime, plan: GpuPl
   return {
     addresses,
     /** See `beginKernel` of the compiler. */
-    parameterFor(list: readonly Address[]): BigUint64Array {
+    parameterFor: (list: readonly Address[]): BigUint64Array => {
       const parameter = new BigUint64Array(new ArrayBuffer(16 * list.length));
       list.forEach(({ region, bytes }, at) =>
         parameter.set([BigInt(tableAddress + 8 * slots.get(region)!), BigInt(bytes)], 2 * at),

@@ -20,7 +20,7 @@ export type Allocator = ReturnType<typeof createAllocator>;
  * is safe without waiting: kernels and uploads run in the order in which they were asked for.
  */
 export function createAllocator(driver: Driver, { totalMebibytes }: GpuMemory) {
-  const allocate = maker<number | bigint>(driver, 'cuMemAlloc_v2(_Out_ uint64_t *, size_t)');
+  const allocate = maker(driver, 'cuMemAlloc_v2(_Out_ uint64_t *, size_t)');
   const giveBack = checked(driver, 'cuMemFree_v2(uint64_t)');
   const mostSpareLength = (totalMebibytes * 2 ** 20) / 4 / 8;
   const spare = new Map<number, number[]>();

@@ -136,6 +136,7 @@ function openCard(tf: Tf, heap: Heap, gpu: Gpu, card: Card, memory: GpuMemory) {
   );
   const engine: GpuEngine = {
     allocate: (length) => tf.keep(tensors.allocate([length])),
+    freeBytes: () => openContext().freeMebibytes * 2 ** 20,
     load(graph, options) {
       try {
         const plan = compileForGpu(graph, {

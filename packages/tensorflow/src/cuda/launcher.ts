@@ -20,7 +20,7 @@ export type Launcher = ReturnType<typeof createLauncher>;
 export function createLauncher(driver: Driver, { enqueue }: Pick<Streams, 'enqueue'>) {
   const { address } = loadKoffi()!;
   const newGraph = maker(driver, 'cuGraphCreate(_Out_ void **, unsigned int)');
-  const addNode = maker<number | bigint>(
+  const addNode = maker(
     driver,
     'cuGraphAddKernelNode(_Out_ uint64_t *, void *, void *, size_t, void *)',
   );
@@ -34,7 +34,7 @@ export function createLauncher(driver: Driver, { enqueue }: Pick<Streams, 'enque
   );
   const record = checked(driver, 'cuEventRecord(void *, void *)');
   const waitFor = checked(driver, 'cuEventSynchronize(void *)');
-  const msBetween = maker<number>(driver, 'cuEventElapsedTime(_Out_ float *, void *, void *)');
+  const msBetween = maker(driver, 'cuEventElapsedTime(_Out_ float *, void *, void *)');
   const [start, end] = [0, 0].map((flags) =>
     maker(driver, 'cuEventCreate(_Out_ void **, unsigned int)')(flags),
   );
@@ -87,7 +87,7 @@ export function createLauncher(driver: Driver, { enqueue }: Pick<Streams, 'enque
       for (let turn = 0; turn < count; turn += 1) launch(node);
       enqueue((stream) => record(end, stream));
       waitFor(end);
-      return msBetween(start, end) / count;
+      return Number(msBetween(start, end)) / count;
     },
   };
 }

@@ -90,10 +90,7 @@ export type LoadKernels = (kernels: readonly GpuKernel[]) => LoadedKernel[];
 
 /** Equal kernels of all plans share a module. */
 export function createKernelLoader(driver: Driver): LoadKernels {
-  const functionOf = maker<number | bigint>(
-    driver,
-    'cuModuleGetFunction(_Out_ uint64_t *, uint64_t, str)',
-  );
+  const functionOf = maker(driver, 'cuModuleGetFunction(_Out_ uint64_t *, uint64_t, str)');
   const setAttribute = checked(driver, 'cuFuncSetAttribute(uint64_t, int, int)');
   const unload = checked(driver, 'cuModuleUnload(uint64_t)');
   const known = new Map<string, { readonly module: bigint; users: number }>();

@@ -50,6 +50,8 @@ export interface GpuEngine {
   readonly load: (graph: Graph, options: LoadOptions) => LoadedPlan;
   /** Makes a float32 tensor on the GPU, with undefined content. */
   readonly allocate: (length: number) => Tensor;
+  /** The memory that no process uses now. */
+  readonly freeBytes: () => number;
   /** Present if the card has a CPU's bits: refuses it for a difference, which a clause describes. */
   readonly refuse?: ((difference: string) => never) | undefined;
 }

@@ -21,24 +21,23 @@ const mostElementsOfGroups = 2 ** 25;
 /** Thread groups have equal sizes, and must not leave more of the threads idle. */
 const mostIdleShare = 0.2;
 
-/** About 2 GB of activations, in a pass whose kernels then fill any GPU. */
-const mostElementsOnGpu = 2 ** 27;
+/** No tensor of a pass with so many activations is too large, and its kernels fill any GPU. */
+const mostElementsOnGpu = 2 ** 29;
+/** A pass may need several times its activations, and other workers may share the card. */
+const shareOfFreeMemory = 1 / 8;
 
-/**
- * A GPU stacks small shards, whose kernels would each leave most of it idle. `elements`: the most that
- * this may take.
- */
+/** A GPU stacks shards if it has the memory, since small kernels would each leave most of it idle. */
 export function createGpuShardForms(
   graph: Graph,
   length: number,
+  freeBytes: number,
 ): ReturnType<typeof createShardForms> {
   const elements = countActivations(graph) + length;
+  const most = Math.min(mostElementsOnGpu, (shareOfFreeMemory * freeBytes) / 4) / elements;
   return {
     formFor: (shardCount) =>
-      shardCount <= mostShards && shardCount * elements <= mostElementsOnGpu
-        ? { threadGroups: 1, isStacked: true }
-        : undefined,
-    isSmall: 2 * elements <= mostElementsOnGpu,
+      shardCount <= Math.min(mostShards, most) ? { threadGroups: 1, isStacked: true } : undefined,
+    isSmall: most >= 1,
   };
 }
 

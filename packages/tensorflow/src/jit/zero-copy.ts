@@ -7,7 +7,7 @@
  * little more than one batch: each weight is prepared once, and its gradient leaves the plan once.
  */
 import { apply, createGraph, input, type Node, repeat, replicate } from '@lockstep/compiler';
-import { emptyFlat, foldSums, free } from '@lockstep/shared';
+import { emptyFlat, foldSums, free, type Tensor } from '@lockstep/shared';
 import type { TensorInfo } from '@tensorflow/tfjs';
 import type { Source } from '../backend/backend.ts';
 import type { BeginPass, ZeroCopySession } from '../recording/session.ts';
@@ -15,7 +15,7 @@ import { checkingOnCpu, type CompiledShards, isQuickOnCpu } from './check-on-cpu
 import { groupParts, join, lengthOf, type PartGroup, rowsOf, sizeOf } from './gradient.ts';
 import type { Heap } from './heap.ts';
 import { type Engine, loadNodes } from './program.ts';
-import type { Bound } from './runtime/executable.ts';
+import type { Bound, Run } from './runtime/executable.ts';
 import { createGpuShardForms, createShardForms, type ShardForm } from './shard-forms.ts';
 import type { Translation } from './translate.ts';
 
@@ -46,11 +46,14 @@ export function openZeroCopy(
   const { gpu } = engine;
   let known: ReturnType<typeof createShardForms> | undefined;
   function forms(): ReturnType<typeof createShardForms> {
-    known ??= (gpu ? createGpuShardForms : createShardForms)(
+    if (known !== undefined) return known;
+    const [graph, length] = [
       createGraph(nodes.gradient, translation.program),
       lengthOf(nodes.gradient),
-      engine.threads,
-    );
+    ];
+    known = gpu
+      ? createGpuShardForms(graph, length, gpu.freeBytes())
+      : createShardForms(graph, length, engine.threads);
     return known;
   }
   return {
@@ -196,18 +199,7 @@ function compileShards(engine: Engine, phase: Phase, layout: Layout): CompiledSh
       },
       launch(weights) {
         bindWeights(weights);
-        const results = [
-          engine.gpu!.allocate(scalars.length),
-          engine.gpu!.allocate(length),
-        ] as const;
-        try {
-          outputs.push(...results.map(heap.bind));
-          run.compute();
-          return { scalars: results[0], sum: results[1] };
-        } catch (error) {
-          for (const tensor of results) tensor.dispose();
-          throw error;
-        }
+        return computeIntoTensors(engine, run, outputs, [scalars.length, length]);
       },
       finish(weights, memoryFor) {
         bindWeights(weights);
@@ -236,6 +228,25 @@ function compileShards(engine: Engine, phase: Phase, layout: Layout): CompiledSh
     };
   };
   return { begin, close: () => [loaded, adder].forEach((each) => each?.close()) };
+}
+
+/** Binds the two outputs of a GPU's pass to new tensors of these lengths, and computes them. */
+function computeIntoTensors(
+  { gpu, heap }: Engine,
+  run: Run,
+  outputs: Bound[],
+  lengths: readonly number[],
+): Record<'scalars' | 'sum', Tensor> {
+  const results: Tensor[] = [];
+  try {
+    for (const length of lengths) results.push(gpu!.allocate(length));
+    outputs.push(...results.map(heap.bind));
+    run.compute();
+    return { scalars: results[0]!, sum: results[1]! };
+  } catch (error) {
+    for (const tensor of results) tensor.dispose();
+    throw error;
+  }
 }
 
 /** Cuts a list into `count` equal shares, and returns the start and the end of share `index`. */

@@ -129,6 +129,25 @@ export function openOnGpu(
       );
       return { sum: { sum: targets[0]! }, order, computeNext, close };
     },
+    ...createEnds(context, round, { owned, losses }, settle),
+  };
+}
+
+interface RoundParts {
+  readonly prepared: ReadonlyMap<number, GpuShard>;
+  readonly owned: RoundMemory;
+  readonly losses: Losses;
+}
+
+/** The two ways in which a round ends. */
+function createEnds(
+  context: ComputeContext,
+  { rounded }: Round,
+  { owned, losses }: Omit<RoundParts, 'prepared'>,
+  settle: (terms: Terms) => Tensor,
+): Pick<GpuRound, 'download' | 'keep'> {
+  const device = context.device!;
+  return {
     download(sums, memory) {
       const results = downloadResults(device, sums.map(settle), losses, memory);
       if (!isSpoilt(results)) return results;
@@ -142,12 +161,6 @@ export function openOnGpu(
       return { tensors, outcomes, rounded };
     },
   };
-}
-
-interface RoundParts {
-  readonly prepared: ReadonlyMap<number, GpuShard>;
-  readonly owned: RoundMemory;
-  readonly losses: Losses;
 }
 
 /** The zero-copy passes of a round, whose inputs and results are tensors on the GPU. */

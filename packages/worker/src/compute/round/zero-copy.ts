@@ -27,18 +27,25 @@ type Program = ReturnType<InPlacePhase['compile']>;
 
 export type ZeroCopy = ReturnType<typeof createZeroCopy>;
 
-export function createZeroCopy({ recipe, runner, held }: ComputeContext, stages: StageCache) {
+/** Returns the function that makes a shard's rows on the host, and adds the arrays to be freed to `drawn`. */
+function createRowReader(recipe: ComputeContext['recipe']) {
   /** A reader of samples for each position in a pass, since each reader reuses its buffers. */
   const dataRows: DataRows[] = [];
-  /** The plans for several shards or with an early stage that have been compiled, by `keyOf`. */
-  const programs = new Map<string, Program>();
-
-  function readRows(round: Round, shard: number, position: number, drawn: Float32Array[]): Rows {
+  return (round: Round, shard: number, position: number, drawn: Float32Array[]): Rows => {
     const declared = round.random.take(round.round, shard, recipe.phases[round.phase]!.inputs);
     drawn.push(...Object.values(declared));
     dataRows[position] ??= createDataRows();
     return { ...declared, ...dataRows[position](round.fieldsOf(shard)) };
-  }
+  };
+}
+
+const keyOf = ({ phase, sizes, late }: Round, shards: readonly number[]): string =>
+  `${phase} ${sizes[shards[0]!]} ${shards.length} ${late.join()}`;
+
+export function createZeroCopy({ recipe, runner, held }: ComputeContext, stages: StageCache) {
+  const readRows = createRowReader(recipe);
+  /** The plans for several shards or with an early stage that have been compiled, by `keyOf`. */
+  const programs = new Map<string, Program>();
 
   function compiledFor(round: Round, shard: number): CompiledPhase {
     const count = round.sizes[shard]!;
@@ -61,9 +68,6 @@ export function createZeroCopy({ recipe, runner, held }: ComputeContext, stages:
       shards.every((shard) => sizes[shard] === sizes[shards[0]!]) && inPlace.joins(shards.length)
     );
   }
-
-  const keyOf = ({ phase, sizes, late }: Round, shards: readonly number[]): string =>
-    `${phase} ${sizes[shards[0]!]} ${shards.length} ${late.join()}`;
 
   function begin(
     round: Round,
