@@ -194,6 +194,7 @@ const outcomes = Array.from({ length: Number(count) }, (_, index) => {
       pid: process.pid,
       startedMs: performance.timeOrigin,
       backend: 'cuda',
+      isOnGpu: true,
       device: 'none',
     },
     reconnectTimeoutMs: 60_000,

@@ -166,7 +166,7 @@ async function drivePool(world: World, program: TrainingProgram): Promise<End> {
     recipeFile: undefined,
     run,
     weights: [],
-    backends: { checkpoint: undefined, config: undefined },
+    past: { checkpoint: undefined, config: undefined },
   };
   // A step of this recipe reads two batches, and a request has room for one.
   const inputs = recipe.phases.map((phase) => dataInputsOf(recipe, phase));

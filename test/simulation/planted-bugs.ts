@@ -288,7 +288,7 @@ export const plantedBugs: readonly PlantedBug[] = [
   {
     name: 'a worker that was given up for a while does not come back',
     file: 'packages/worker/src/core/membership.ts',
-    find: "return seek(state, nowMs, [{ do: 'log', sentence }, { do: 'hello' }]);",
+    find: "return seek(state, nowMs, [{ do: 'log', sentence }, hello(state)]);",
     replace: "return seek(state, nowMs, [{ do: 'log', sentence }]);",
     world: 67,
   },

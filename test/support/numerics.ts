@@ -47,7 +47,7 @@ let loadedJit: Promise<Backend> | undefined;
 /** The backend `jit`, which has its tensors in the memory of `wasm`. */
 export async function jit(): Promise<Backend> {
   await wasm();
-  return (loadedJit ??= ownLoaders.jit());
+  return (loadedJit ??= ownLoaders.onCpu.jit());
 }
 
 /** The backend that a user gets on this machine's processor. */

@@ -1,8 +1,6 @@
 import { randomBytes } from 'node:crypto';
 import { hostname } from 'node:os';
 import {
-  type BackendName,
-  backendTable,
   connectToCoordinator,
   type CoordinatorClient,
   createLogger,
@@ -15,12 +13,14 @@ import {
   readWorkerKey,
   reportToParent,
   runProgram,
+  runsOn,
   standardInput,
   type Stop,
   stopSignals,
   systemClock,
 } from '@lockstep/shared';
 import { compileUpdates, createRestart } from '@lockstep/tensorflow';
+import type { Identity } from './core/events.ts';
 import type { Options } from './options/option-table.ts';
 import { openListener } from './mesh/listener.ts';
 import { createMesh } from './mesh/mesh.ts';
@@ -40,14 +40,12 @@ async function main(): Promise<number> {
   for (const warning of warnings) log.warn(warning);
   compileUpdates(log.info);
   const stopRequested = Promise.race([stopSignals(log), coordinatorProcessGone()]);
-  const { identify, traits, pinsOnlyWritable, dataSha256, createCompute, close } =
+  const { identify, traits, isGpuOptional, pinsOnlyWritable, dataSha256, createCompute, close } =
     await openBackend(options, log);
-  const { backend, device } = identify();
-  log.info(
-    `Backend ${backend} on ${traits.card ?? device}. Looking for a coordinator at ${options.connect}.`,
-  );
+  const { backend, device, card = device } = identify();
+  log.info(`Backend ${backend} on ${card}. Looking for a coordinator at ${options.connect}.`);
   const restart = createRestart(backend, options.key !== standardInput);
-  const metrics = await startMetrics(options, backend, device, log);
+  const metrics = await startMetrics(options, identify(), log);
   const peer = randomBytes(8).toString('hex');
   const name = options.name ?? defaultName(options, peer);
   const { timeOrigin: startedMs } = performance;
@@ -71,6 +69,7 @@ async function main(): Promise<number> {
     },
     reconnectTimeoutMs: options.reconnectTimeout * 1000,
     isPersistent: options.persistent,
+    isGpuOptional,
     onFailure: options.persistent ? restart.noteFailure : undefined,
     stopTimeoutMs: options.stopTimeout * 1000,
     sharing: createSharing(() => pinsOnlyWritable),
@@ -108,9 +107,9 @@ async function main(): Promise<number> {
 }
 
 /** Measures this worker and serves the metrics, if it has a port for them. */
-async function startMetrics(options: Options, backend: string, device: string, log: Logger) {
+async function startMetrics(options: Options, { backend, device, isOnGpu }: Identity, log: Logger) {
   const { metricsHost: host, metricsToken } = options;
-  const hasGpu = backendTable[backend as BackendName].runsOn !== 'cpu';
+  const hasGpu = isOnGpu === true || runsOn(backend, 'any-gpu');
   const port = choosePort(options, hasGpu, log.warn);
   if (port === undefined) return undefined;
   const [{ createMetrics }, { serveMetrics }] = await Promise.all([

@@ -21,6 +21,7 @@ import {
   version,
 } from '@lockstep/shared';
 import { obtainBases } from '@lockstep/models/core';
+import { GpuFailed } from './backend/build-on-gpu.ts';
 import { createJobs, type JobsOptions } from './compute/jobs.ts';
 import type { Effect, Event, Run } from './core/events.ts';
 import { createState, nextDeadlineMs, type Options, type State } from './core/state.ts';
@@ -71,13 +72,24 @@ export async function runWorker(options: RuntimeOptions): Promise<Outcome> {
   const emit = (event: Event): void => take(ready(event));
   const basePieces = createBasePieces(send, clock);
   const transfers = createModelTransfers(sharing, send);
+  let isFailureHandled = false;
   const jobs = createJobs({
     ...options,
     observer,
     emit,
     answerMemory: answers.memoryFor,
     beginTransfer: transfers.begin,
-    createCompute: async (run) => options.createCompute(await withBases(run, basePieces, log)),
+    createCompute: async (run) =>
+      options.createCompute(await withBases(run, basePieces, log)).catch((error: unknown) => {
+        isFailureHandled = error instanceof GpuFailed;
+        if (isFailureHandled) emit({ type: 'gpu-failed', reason: (error as Error).message, run });
+        throw error;
+      }),
+    onFailure() {
+      // A worker that started itself again would forget that it has left its GPU.
+      if (!isFailureHandled) options.onFailure?.();
+      isFailureHandled = false;
+    },
   });
   const ignore = (reason: string): void => log.warn(`Ignored ${reason} from the coordinator.`);
   const receiver = {
@@ -99,9 +111,10 @@ export async function runWorker(options: RuntimeOptions): Promise<Outcome> {
   const countShards = createProgressLog(log, clock.nowMs);
 
   function* perform(effect: Effect): Chunked<void> {
-    if (effect.do === 'hello')
-      send(encode({ ...helloOf(identity), region: sharing.offer }, paddingFor(endpoint)));
-    else if (effect.do === 'ready')
+    if (effect.do === 'hello') {
+      const hello = { ...helloOf(identity, effect.gpuFault), region: sharing.offer };
+      send(encode(hello, paddingFor(endpoint)));
+    } else if (effect.do === 'ready')
       send(encode({ ...effect.message, ...describeSharing(sharing) }));
     else if (effect.do === 'send') {
       send(encode(effect.message));
@@ -229,8 +242,8 @@ function createLoop(state: State, clock: Clock, perform: (effect: Effect) => Chu
   return { take, close: () => timer?.cancel() };
 }
 
-const helloOf = (identity: RuntimeOptions['identity']): Hello => ({
-  type: 'hello',
-  version,
-  ...identity,
-});
+function helloOf(identity: RuntimeOptions['identity'], gpuFault: string | undefined): Hello {
+  const { isOnGpu: _, card: __, ...others } = identity;
+  const onCpu = gpuFault !== undefined && { ...others, device: 'CPU', gpuFault };
+  return { type: 'hello', version, ...(onCpu || identity) };
+}

@@ -13,6 +13,7 @@ import {
   installedGpus,
   listGpus,
   silentLogger,
+  type Logger,
   slowDriverMs,
   visibleGpus,
 } from '@lockstep/shared';
@@ -24,8 +25,10 @@ import { temporaryDirectory } from '../../support/harness.ts';
 import { driverFolder, gpuUuid, type NvidiaSmi, writeNvidiaSmi } from './nvidia-smi.ts';
 import { oneA100, standIn, withoutCuda } from './stand-in.ts';
 
-const auto = { backend: 'auto', workers: undefined } as const;
-const cudaWorks = async (): Promise<undefined> => undefined;
+const cudaWorks = { whyNot: async () => undefined, findCuda: () => 'store' as const };
+const gpusForAuto = async (env: NodeJS.ProcessEnv, log: Logger): Promise<readonly Gpu[]> =>
+  (await gpusForWorkers({ backend: 'auto', workers: undefined }, ['cuda'], env, log, cudaWorks))
+    .gpus;
 const indices = (gpus: readonly Gpu[]): number[] => gpus.map(({ index }) => index);
 
 /** A machine with four GPUs, and nothing of the stand-in but its nvidia-smi. */
@@ -54,7 +57,7 @@ describe('nvidia-smi', () => {
     if (findPlace().isWsl) return t.skip('needs persistence mode, which WSL lacks');
     const { env, log, warnings } = await createMachine(t, { delaySeconds: 600 });
     t.mock.timers.enable({ apis: ['setTimeout'] });
-    const found = gpusForWorkers(auto, env, log, cudaWorks);
+    const found = gpusForAuto(env, log);
     t.mock.timers.tick(6 * slowDriverMs);
     execFileSync('nvidia-smi', /'nvidia-smi (.+?)'/.exec(warnings[0]!)![1]!.split(' '), { env });
     assert.deepEqual([indices(await found), warnings.length], [[0, 1, 2, 3], 1]);
@@ -64,7 +67,7 @@ describe('nvidia-smi', () => {
   test('waits once for a hung driver, then uses the CPU with a warning', async (t) => {
     const { env, log, warnings } = await createMachine(t, { delaySeconds: 600 });
     t.mock.timers.enable({ apis: ['setTimeout'] });
-    const found = gpusForWorkers(auto, env, log, cudaWorks);
+    const found = gpusForAuto(env, log);
     t.mock.timers.tick(driverTimeoutMs);
     assert.deepEqual(await found, []);
     assert.match(warnings[1]!, /Workers run on the CPU.*did not answer within.*120/);
@@ -87,7 +90,7 @@ describe('nvidia-smi', () => {
         assert.equal(chooseGpu(gpus, String(index)).uuid, gpuUuid(index));
       for (const index of nvidiaSmi.lostGpus)
         assert.throws(() => chooseGpu(gpus, String(index), problem), /Unknown Error/);
-      assert.deepEqual(indices(await gpusForWorkers(auto, env, log, cudaWorks)), healthy);
+      assert.deepEqual(indices(await gpusForAuto(env, log)), healthy);
       assert.match(warnings.join(), /Unknown Error/);
       const team = await findDevices({ backend: 'auto', processes: healthy.length }, env, log);
       assert.deepEqual(team.gpus, healthy.map(String));
@@ -140,7 +143,7 @@ describe('nvidia-smi', () => {
       ]);
       const { memoryBytes, computeCapability } = (await installedGpus(four))[3]!;
       assert.deepEqual([memoryBytes, computeCapability], [40 * 2 ** 30, '8.0']);
-      assert.deepEqual(await gpusForWorkers(auto, await withGpus(0), log, cudaWorks), []);
+      assert.deepEqual(await gpusForAuto(await withGpus(0), log), []);
       assert.match(warnings.join(), /Workers run on the CPU.*CUDA_ERROR_NO_DEVICE/);
     },
   );

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import { hasLargeBase, keepingBackend, orderBackends } from './backend-order.ts';
 
-describe('--backend auto on CPUs', () => {
+describe('--backend auto', () => {
   test('prefers jit, but TensorFlow for a large pretrained model', () => {
     assert.deepEqual(orderBackends({}).backends, ['jit', 'tensorflow', 'wasm']);
     assert.deepEqual(orderBackends({}, true).backends, ['tensorflow', 'jit', 'wasm']);
@@ -19,16 +19,21 @@ describe('--backend auto on CPUs', () => {
       { execution: 'eager' },
       { execution: 'xla' },
       { precision: 'bf16' },
-    ] as const)
+    ] as const) {
       assert.deepEqual(orderBackends(flags).backends, ['tensorflow', 'wasm']);
+      assert.deepEqual(orderBackends(flags).gpuBackends, ['cuda']);
+    }
   });
 
-  test('keeps the backend with which a run began, if that is one for CPUs', () => {
+  test('keeps the backend with which a run began, on GPUs and CPUs', () => {
     const order = orderBackends({});
     assert.deepEqual(keepingBackend(order, 'wasm'), {
+      gpuBackends: [],
       backends: ['wasm', 'jit', 'tensorflow'],
       reason: 'the run began on wasm',
     });
-    for (const former of ['cuda', undefined]) assert.equal(keepingBackend(order, former), order);
+    assert.deepEqual(keepingBackend(order, undefined).gpuBackends, ['cuda', 'jit']);
+    assert.deepEqual(keepingBackend(order, 'jit').gpuBackends, ['jit']);
+    assert.deepEqual(keepingBackend(order, 'cuda'), { ...order, gpuBackends: ['cuda'] });
   });
 });

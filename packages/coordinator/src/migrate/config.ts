@@ -2,6 +2,7 @@
 import { isDeepStrictEqual } from 'node:util';
 import { metricPattern, orderOfMetric } from '@lockstep/shared';
 import { migrateData } from './data.ts';
+import { isBeforeDevices, withDevice } from './device.ts';
 import { withPrivacyVerdict } from './privacy.ts';
 import { withAllSettings } from './recipe.ts';
 import { fieldsOf, migrateSettings, type Stored } from './settings.ts';
@@ -10,14 +11,15 @@ import { fieldsOf, migrateSettings, type Stored } from './settings.ts';
 export function migrateConfig(file: unknown): unknown {
   const { about, ...stored } = fieldsOf(file);
   if (typeof about !== 'object' || about === null) return file;
-  const options = migrateOptions(stored);
-  const migrated = {
+  // Today's run has no precision until it knows its backend.
+  const options = isBeforeDevices(about as Stored) ? migrateOptions(stored) : stored;
+  const migrated = withDevice({
     ...options,
     about: {
       ...withAllSettings(withPrivacyVerdict(about as Stored, options), options),
       data: migrateData(about as Stored),
     },
-  };
+  });
   // A file that is written back keeps the order of its options.
   return isDeepStrictEqual(migrated, file) ? file : migrated;
 }

@@ -1,4 +1,5 @@
 /** Turns the checkpoint.json that any release has written into one of this release. */
+import { withoutFormerTf32 } from './device.ts';
 import { fieldsOf, migrateSettings, type Stored } from './settings.ts';
 
 export const oldestFormat = 1;
@@ -17,5 +18,5 @@ const migrations: readonly ((header: Stored) => Stored)[] = [
 export function migrateHeader(header: Stored, format: number): Stored {
   const due = migrations.slice(format - oldestFormat);
   const migrated = due.reduce((before, migrate) => migrate(before), header);
-  return { ...migrated, formatVersion: format + due.length };
+  return { ...withoutFormerTf32(migrated), formatVersion: format + due.length };
 }

@@ -292,9 +292,9 @@ const changeableTable = {
   },
   gpus: {
     group: 'workers',
-    defaultDescription: 'those that are free',
+    defaultDescription: 'auto; none with --backend jit',
     describe:
-      'With --spawn: the GPUs to use, by their numbers in nvidia-smi, such as 2,3. One worker starts on each',
+      'With --spawn: the GPUs to use, by their numbers in nvidia-smi, such as 2,3, or auto for those that are free. One worker starts on each',
     placeholder: 'GPU,...',
     check: gpuList,
   },
@@ -497,7 +497,7 @@ const changeableTable = {
   backend: {
     group: 'workers',
     default: 'auto',
-    describe: 'Compute backend of the workers that --spawn starts',
+    describe: 'Compute backend of the workers that --spawn starts. jit uses GPUs only with --gpus',
     check: choice(backendChoices),
   },
   audit: {

@@ -5,12 +5,12 @@
 import { translationRowNames } from '@lockstep/outputs/core';
 import { resolve } from 'node:path';
 import { toStored } from '@lockstep/data/core';
-import { rowNames, version } from '@lockstep/shared';
+import { type DeviceKind, rowNames, settlePrecision, version } from '@lockstep/shared';
 import { isSameRecipeAs } from '../migrate/index.ts';
 import { fixedOptions, type Options } from '../options/option-table.ts';
 import { type Base, type ConfigFile, fileOptions } from '../options/resolve-options.ts';
 import type { RunRecord } from '../storage/lifecycle/record.ts';
-import type { PreparedRun } from './plan.ts';
+import type { PreparedRun, RunPlan } from './plan.ts';
 import { readRunMetadata } from './run-metadata.ts';
 
 /**
@@ -19,6 +19,7 @@ import { readRunMetadata } from './run-metadata.ts';
  */
 export interface Numerics {
   readonly backend: string;
+  readonly deviceKind: DeviceKind;
   readonly fingerprint: string;
 }
 
@@ -37,8 +38,10 @@ const unlessEmpty = <T>(list?: readonly T[]): readonly T[] | undefined =>
 export function buildConfigFile(
   options: Options,
   { plan, recipe, dataset, tokenizer, key }: PreparedRun,
-  { runId, initialSha256, backend, fingerprint, changes, formerEnds, rollbacks }: RunIdentity,
+  { runId, initialSha256, changes, formerEnds, rollbacks, ...numerics }: RunIdentity,
 ): ConfigFile {
+  const { backend, deviceKind, fingerprint } = numerics;
+  const { precision, values } = withPrecisionOf(plan, backend);
   const { recipeFile, run, totalSteps } = plan;
   const absolute = (path: string | undefined): string | undefined =>
     path === undefined ? undefined : resolve(path);
@@ -52,6 +55,7 @@ export function buildConfigFile(
     privacySecret: absolute(options.privacySecret),
     metricsToken: absolute(options.metricsToken),
     ...plan.resolvedFlags,
+    precision,
     batchSize: run.batchSize,
     shards: run.shardCount,
     steps: totalSteps,
@@ -66,7 +70,7 @@ export function buildConfigFile(
     about: {
       lockstepVersion: version,
       runId,
-      plan: plan.values,
+      plan: values,
       recipeHash: run.recipe.hash,
       given: run.recipe.given,
       bases: run.bases,
@@ -79,11 +83,23 @@ export function buildConfigFile(
       fileMarks: dataset.fileMarks,
       initialSha256,
       backend,
+      deviceKind,
       fingerprint,
       formerEnds: unlessEmpty(formerEnds),
       rollbacks: unlessEmpty(rollbacks),
     },
   };
+}
+
+/** A precision that depends on the backend is stored only once that is known. */
+function withPrecisionOf(
+  { run, resolvedFlags, values }: RunPlan,
+  backend: string | undefined,
+): Pick<Options, 'precision'> & Pick<RunPlan, 'values'> {
+  if (run.precisionOnCuda === undefined) return { precision: resolvedFlags.precision, values };
+  if (backend === undefined) return { precision: undefined, values };
+  const { precision } = settlePrecision(run, backend);
+  return { precision, values: { ...values, precision: { value: precision!, origin: 'default' } } };
 }
 
 /**
@@ -122,7 +138,7 @@ export function changedNumerics(
   base: Base,
   options: Options,
   prepared: PreparedRun,
-  now: Numerics & { readonly initialSha256?: string | undefined },
+  now: Omit<Numerics, 'deviceKind'> & { readonly initialSha256?: string | undefined },
 ): string | undefined {
   const { backend, fingerprint } = readRunMetadata(base.file);
   if (fingerprint === undefined || fingerprint === now.fingerprint) return undefined;

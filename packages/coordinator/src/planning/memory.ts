@@ -9,12 +9,11 @@ import {
   LockstepError,
   type MemoryNeed,
   runsOn,
-  selectGpus,
+  needsGpu,
   type Logger,
   type ShardShape,
   sizeText,
   system,
-  visibleGpus,
   memoryBytes,
   traitsOf,
 } from '@lockstep/shared';
@@ -24,11 +23,10 @@ import {
   hasLargeBase,
   orderBackends,
 } from '../machine/backend-order.ts';
+import type { LocalDevices } from '../machine/local-workers/choose-devices.ts';
 import type { Options } from '../options/option-table.ts';
 
-export type MemoryFlags = Pick<Options, 'spawn' | 'backend' | 'workers' | 'shards'> &
-  Partial<Pick<Options, 'gpus'>> &
-  BackendFlags;
+export type MemoryFlags = Pick<Options, 'spawn' | 'backend' | 'workers' | 'shards'> & BackendFlags;
 
 /** The memory that workers on other hosts are assumed to have for stored activations. */
 const defaultActivationBytes = 4e9;
@@ -49,8 +47,9 @@ export async function fitToMemory(
   rows: number,
   options: MemoryFlags,
   log: Logger,
+  local?: LocalDevices,
 ): Promise<Fit> {
-  const budget = await budgetFor(options, hasLargeBase(need, asked));
+  const budget = await budgetFor(options, local, hasLargeBase(need, asked));
   const recomputeSetting =
     need.recompute === undefined ? 'false' : String(asked.settings[need.recompute]);
   if (!['auto', 'true', 'false'].includes(recomputeSetting))
@@ -177,13 +176,13 @@ const wasmBudget: MemoryBudget = {
  */
 async function budgetFor(
   options: MemoryFlags,
+  local: LocalDevices | undefined,
   isBaseLarge: boolean,
 ): Promise<MemoryBudget | undefined> {
-  const { spawn, backend, workers = 1, gpus: wanted } = options;
-  if (!spawn || traitsOf(backend).runsOn === 'any-gpu') return undefined;
-  const mayUseGpu = backend === 'auto' || runsOn(backend, 'nvidia-gpu');
-  const visible = mayUseGpu ? await visibleGpus(process.env).catch(() => []) : [];
-  const [gpu] = mayUseGpu && typeof wanted === 'object' ? selectGpus(visible, wanted) : visible;
+  const { spawn, workers = 1 } = options;
+  const { backend } = local ?? options;
+  if (!spawn || runsOn(backend, 'any-gpu')) return undefined;
+  const gpu = local?.gpus[0];
   if (gpu === undefined) {
     const onCpu = await expectBackend(backend, orderBackends(options, isBaseLarge));
     const { inWasmMemory, hasBfloat16 } = traitsOf(onCpu);
@@ -201,6 +200,16 @@ async function budgetFor(
   const { memoryBytes: all, computeCapability } =
     (await installedGpus(process.env).catch(() => [])).find(({ uuid }) => uuid === gpu.uuid) ?? {};
   if (all === undefined) return undefined;
+  if (!needsGpu(local!.gpuBackend!))
+    return {
+      name: `the GPU ${gpu.name}`,
+      // CUDA's context, and the kernels.
+      bytes: all - 6e8,
+      sharers: 1,
+      isGpu: true,
+      isWidened: true,
+      advice: `a larger GPU. The backend cuda keeps frozen weights in 16 bits, where jit has 32: '${commandFor('lockstep-native')} --cuda' installs it`,
+    };
   // CUDA's context, and what TensorFlow leaves to cuBLAS and cuDNN.
   const bytes = all - (Number(computeCapability) < 8 ? 1.5e9 : 2.3e9);
   return {
@@ -212,6 +221,8 @@ async function budgetFor(
   };
 }
 
+export class GpuTooSmall extends LockstepError {}
+
 /**
  * Throws `usage` if training needs more memory than there is, and names the smallest change with
  * which it would fit.
@@ -220,7 +231,7 @@ export function checkFits(
   need: MemoryNeed,
   args: RecipeArguments,
   shard: ShardShape,
-  { name, bytes, sharers, advice }: MemoryBudget,
+  { name, bytes, sharers, isGpu, advice }: MemoryBudget,
 ): void {
   const needed = need.bytes(args, shard);
   if (sharers * needed <= bytes) return;
@@ -245,7 +256,7 @@ export function checkFits(
     args.base === undefined
       ? 'a smaller model'
       : `a model of up to about ${(bytes / shard.frozenBytes / 2e9).toPrecision(1)} billion parameters`;
-  throw new LockstepError(
+  throw new (isGpu ? GpuTooSmall : LockstepError)(
     'usage',
     `Training needs about ${sizeText(sharers * needed)} of memory, and ${name} has ${sizeText(bytes)}. It would fit with ${remedy ?? smaller}, or with ${advice}.`,
   );

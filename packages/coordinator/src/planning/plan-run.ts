@@ -116,7 +116,8 @@ function assemblePlan(
   const { request, dataset, batch } = data;
   const explained = planSchedule(flags, model, data, context);
   const { schedule } = explained;
-  const { run, precision, dependsOnDevices } = planNumerics(flags, model, data, schedule, context);
+  const numerics = planNumerics(flags, model, data, schedule, context);
+  const { run, precision, dependsOnDevices } = numerics;
   const decisions = [...(dataset.decisions ?? []), ...description.decisions];
   const sampleLength = dataset.fields.reduce((sum, { shape }) => sum + elementCount(shape), 0);
   const isUsersModel = file !== undefined || (flags.set ?? []).length > 0;
@@ -135,6 +136,6 @@ function assemblePlan(
     dependsOnDevices,
     gpuBatchSize:
       batch.onGpu === undefined ? model.recipe.onGpu?.batchSize : batch.defaultBatchSize,
-    values: explainPlan(flags, model, data, { ...explained, precision }, context),
+    values: explainPlan(flags, model, data, { ...explained, ...numerics }, context),
   };
 }

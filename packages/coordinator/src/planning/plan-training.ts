@@ -7,6 +7,7 @@ import {
   type Split,
   type Stop,
   mostShards,
+  msg,
 } from '@lockstep/shared';
 import type { Options } from '../options/option-table.ts';
 import { isSameRecipe } from '../options/resolve-options.ts';
@@ -15,6 +16,7 @@ import { checkSources } from './start/check-resume.ts';
 import { checkBestFlags, checkEvaluated } from './evaluations.ts';
 import { inheritOptions } from './fine-tuning/earlier-run.ts';
 import { localPath, resolveInitFrom } from './initial-weights/source.ts';
+import { GpuTooSmall } from './memory.ts';
 import type { OpenRun } from './start/open-run.ts';
 import { type Origin, runsNear } from './origin.ts';
 import { withOptionsInForce } from './start/plan-changes.ts';
@@ -27,6 +29,7 @@ import { openSecret } from '../storage/run/privacy-secret.ts';
 import type { Cleanups } from '../machine/cleanups.ts';
 import { expectDevices, type ExpectedDevices } from './placement/expected-devices.ts';
 import { type Confirm, createNativeOffer } from '../machine/local-workers/offer-native.ts';
+import { type Past, withoutGpus } from '../machine/local-workers/choose-devices.ts';
 import { weighModel } from '../machine/local-workers/inspect-model.ts';
 import { type Placement, placeWorkers } from './placement/place-workers.ts';
 
@@ -78,9 +81,10 @@ export async function planTraining(
   if (commandLine.resume && resumed === undefined) log.warn(await describeMissing(options));
   const offer = createNativeOffer(options, !isRepeat, program);
   await offer.atStart();
-  const expected = await expectDevices(options, origin, log);
-  const context: PlanContext = {
+  let expected = await expectDevices(options, origin, pastOf(request), log);
+  let context: PlanContext = {
     devices: expected.kind,
+    local: expected.local,
     stored: resumed && readRunMetadata(resumed.file),
     source,
     given: traceOptions(request, options),
@@ -90,9 +94,15 @@ export async function planTraining(
     secret: await openSecret(options, origin.resumes),
     log,
   };
-  const preparing = planChecked(options, origin, context).catch((error: unknown) =>
-    refuseWithAdvice(error, commandLine, origin),
-  );
+  const preparing = planChecked(options, origin, context)
+    .catch((error: unknown) => {
+      if (!(error instanceof GpuTooSmall) || expected.local?.mayLeaveGpus !== true) throw error;
+      log.warn(msg`Workers run on the CPU: ${error.structured}`);
+      expected = { kind: 'cpu', isGuess: false, local: withoutGpus(expected.local) };
+      context = { ...context, devices: expected.kind, local: expected.local };
+      return planChecked(options, origin, context);
+    })
+    .catch((error: unknown) => refuseWithAdvice(error, commandLine, origin));
   const prepared = await unlessStopped(preparing);
   if (prepared === 'stopped') return void preparing.then(({ close }) => close()).catch(() => {});
   cleanups.defer(prepared.close);
@@ -132,6 +142,18 @@ export async function replanTraining(
   return planAgain({ ...planned, expected }, { devices: kind }, cleanups);
 }
 
+/** Plans a run again for CPUs, after its local workers have failed on their GPUs. */
+export async function leaveGpus(
+  planned: PlannedTraining,
+  { options }: Placement,
+  cleanups: Cleanups,
+): Promise<PlannedTraining> {
+  const local = withoutGpus(options);
+  const moved = { ...planned, expected: { kind: 'cpu', isGuess: false, local } as const };
+  if (planned.origin.resumes !== undefined) return moved;
+  return planAgain(moved, { devices: 'cpu', local }, cleanups);
+}
+
 /** Plans a run again, with no more shards than a worker has found its model to allow. */
 export function reshardTraining(
   planned: PlannedTraining,
@@ -159,7 +181,7 @@ async function planAgain(
 
 /** Decides on the workers of a training, by its plan and by the weights that it starts with. */
 export async function placeTraining(
-  { options, origin, expected, plan, recipe }: PlannedTraining,
+  { commandLine, options, origin, expected, plan, recipe }: PlannedTraining,
   { checkpoint, initialWeights }: Partial<Pick<OpenRun, 'checkpoint' | 'initialWeights'>>,
   log: Logger,
   cleanups: Cleanups,
@@ -177,17 +199,21 @@ export async function placeTraining(
     shardLength: plan.shardLength,
     hasLargeBase: plan.hasLargeBase,
     prefersReplica: recipe.topology !== 'star',
-    backends: {
-      checkpoint: checkpoint?.backend,
-      config: origin.base && readRunMetadata(origin.base.file).backend,
-    },
+    past: { ...pastOf({ commandLine, origin }), checkpoint: checkpoint?.backend },
     device:
       origin.base?.file.about === undefined
         ? undefined
         : await readFirstDevice(dirname(origin.base.path)),
-    gpus: expected.gpus,
+    local: expected.local,
   };
   return placeWorkers(options, workload, log, cleanups);
+}
+
+/** What the config.json that a run begins from says of its workers. */
+function pastOf({ commandLine, origin: { base } }: Omit<RunRequest, 'options'>): Past {
+  const { backend, deviceKind } = base === undefined ? {} : readRunMetadata(base.file);
+  const hasStoredGpus = backend !== undefined && commandLine.typed.gpus === undefined;
+  return { checkpoint: undefined, config: backend, deviceKind, hasStoredGpus };
 }
 
 /**

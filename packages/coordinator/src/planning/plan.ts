@@ -21,6 +21,7 @@ import type {
   RunSettings,
   Split,
 } from '@lockstep/shared';
+import type { LocalDevices } from '../machine/local-workers/choose-devices.ts';
 import type { Options } from '../options/option-table.ts';
 import type { Secret } from '../storage/run/privacy-secret.ts';
 import type { PlannedPhase } from '../training/core/plan.ts';
@@ -37,6 +38,8 @@ import type { EarlierStage } from './fine-tuning/earlier-run.ts';
 /** The circumstances under which a run is planned. */
 export interface PlanContext {
   readonly devices: DeviceKind;
+  /** With `--spawn`: what the workers of a new run will compute with. */
+  readonly local?: LocalDevices | undefined;
   /** What the first worker has found, if that has changed the number of shards. */
   readonly split?: Split | undefined;
   /** The metadata of a run that is resumed, or whose model is used. Undefined for a new run. */

@@ -2,6 +2,8 @@
 import { type StoredData, fromStored } from '@lockstep/data/core';
 import {
   argumentsSchema,
+  type DeviceKind,
+  deviceKinds,
   type Privacy,
   privacySchema,
   type RecipeArguments,
@@ -40,6 +42,8 @@ const facts = [
 ] as const;
 
 export interface RunMetadata extends Partial<Readonly<Record<(typeof facts)[number], string>>> {
+  /** That of the workers with which it began. */
+  readonly deviceKind?: DeviceKind;
   /** The arguments of the recipe, if that is a function. */
   readonly given?: RecipeArguments;
   /** The main values of its plan, with their origins. */
@@ -69,6 +73,7 @@ const keyFactsSchema = z.object({
 export function readRunMetadata({ about }: ConfigFile): RunMetadata {
   const values = (about ?? {}) as Readonly<Record<string, unknown>>;
   const args = argumentsSchema.safeParse(values['given']);
+  const deviceKind = deviceKinds.find((kind) => kind === values['deviceKind']);
   const plan = planValuesSchema.safeParse(values['plan']);
   const bases = runBasesSchema.safeParse(values['bases']);
   const fileMarks = z.array(z.string()).safeParse(values['fileMarks']);
@@ -78,6 +83,7 @@ export function readRunMetadata({ about }: ConfigFile): RunMetadata {
     ...Object.fromEntries(
       facts.flatMap((name) => (typeof values[name] === 'string' ? [[name, values[name]]] : [])),
     ),
+    ...(deviceKind && { deviceKind }),
     ...(args.success ? { given: args.data } : {}),
     ...(plan.success ? { plan: plan.data } : {}),
     ...(values['data'] !== undefined && { data: fromStored(values['data']) }),

@@ -12,7 +12,10 @@ function adviceFor(backend: string, workerCount: number, compute: number) {
     if (finding !== undefined) lines.push(advise(finding, withoutPlanner).print());
   });
   const workers = new Map(
-    Array.from({ length: workerCount }, (_, index) => [String(index), { isReady: true, backend }]),
+    Array.from({ length: workerCount }, (_, index) => [
+      String(index),
+      { isReady: true, isOnGpu: backend === 'cuda' },
+    ]),
   );
   onEvent!({
     do: 'change-state',

@@ -2,7 +2,6 @@
  * Measures once how much of the time GPUs compute. For the rest they wait for the coordinator,
  * whose work does not shrink with their number.
  */
-import { deviceKindOf } from '@lockstep/shared';
 import type { Callback } from './callback.ts';
 import { handleEvents } from './run-events.ts';
 
@@ -22,7 +21,7 @@ export function measureGpuUtilization(onMeasured: (gpus: number, share: number) 
     'change-state'({ state }) {
       if (rounds > warmUpRounds + measuredRounds) return;
       const onGpus = [...state.workers.values()].filter(
-        ({ isReady, backend }) => isReady && deviceKindOf(backend) === 'gpu',
+        ({ isReady, isOnGpu }) => isReady && isOnGpu,
       );
       gpus = Math.min(state.plan.run.shardCount, onGpus.length);
     },

@@ -2,7 +2,7 @@
  * The callback that writes the run's files: losses, evaluations, events, previews and checkpoints.
  * It also derives the events of whole rounds and steps, and emits them for the other callbacks.
  */
-import { type Clock, countRounds } from '@lockstep/shared';
+import { type Clock, countRounds, settlePrecision } from '@lockstep/shared';
 import type { Checkpoint } from '../storage/checkpoint/header.ts';
 import type { CheckpointWriter } from '../storage/checkpoint/writer.ts';
 import type { NotFinite } from '../training/arithmetic/round.ts';
@@ -105,6 +105,7 @@ function writeCheckpoint(
   const changes = (plan.changes ?? []).filter(({ afterStep }) => afterStep <= cursor.step);
   const written: Checkpoint = {
     ...identity!,
+    run: settlePrecision(identity!.run, backend),
     runId: plan.runId,
     cursor,
     roundsIntoStep: cursor.round - countRounds(plan.phases, cursor.step),

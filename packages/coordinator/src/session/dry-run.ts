@@ -3,7 +3,7 @@
  * prints the plan and the networks instead of training. It has no warning or refusal of its own.
  */
 import { resolve } from 'node:path';
-import { explainUnreported, type Logger, type ModelSummary, traitsOf } from '@lockstep/shared';
+import { explainUnreported, type Logger, type ModelSummary, runsOn } from '@lockstep/shared';
 import { announceChanges, describeResume } from '../reporting/announce-start.ts';
 import { checkVacant } from '../planning/advice/refusals.ts';
 import { formatPlan } from '../reporting/plan-table.ts';
@@ -124,7 +124,7 @@ function explainWorkers(
   const onCpus = threads === 1 ? 'one thread per worker' : `${threads} threads per worker`;
   return {
     devices:
-      gpus.length > 0 || traitsOf(options.backend).runsOn === 'any-gpu'
+      gpus.length > 0 || runsOn(options.backend, 'any-gpu')
         ? {
             value: 'GPUs',
             ...derived(
@@ -142,16 +142,21 @@ function explainWorkers(
   };
 }
 
-/** Shows the rule of `--backend auto` for CPUs, and with `--spawn` what comes of it here. */
+/** Shows the rule of `--backend auto`, and with `--spawn` what comes of it here. */
 function explainBackend(
   { context, expected, options: asked }: PlannedTraining,
-  { options, devices, order: { backends, reason } }: Placement,
+  { options, devices, order: { gpuBackends, backends, reason } }: Placement,
 ): PlanValues {
   if (asked.backend !== 'auto')
     return {
       backend: { value: asked.backend, ...(context.given?.['backend'] ?? { origin: 'typed' }) },
     };
-  if (options.spawn ? devices.backend === undefined : expected.kind === 'gpu') return {};
+  if (options.spawn ? devices.backend === undefined : expected.kind === 'gpu') {
+    const { gpuBackend = options.spawn ? options.backend : gpuBackends.join(', else ') } = devices;
+    const rule =
+      gpuBackends.length > 1 ? 'GPUs get cuda where that works, and else jit' : undefined;
+    return { backend: { value: gpuBackend, ...derived(['devices'], rule) } };
+  }
   const { backend = backends.join(', else ') } = devices;
   const isSecond = options.spawn && backend !== backends[0];
   const why = isSecond ? `${reason}; ${backends[0]} is not available here` : reason;

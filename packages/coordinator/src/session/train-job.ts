@@ -157,6 +157,7 @@ function planCore(
     ...(evaluations === undefined
       ? {}
       : { evaluate: { everySteps: evaluateEvery, formerEnds, evaluations } }),
+    mayLeaveGpus: placed.mayLeaveGpus === true,
     guessedDevices: expected.isGuess && plan.dependsOnDevices ? expected.kind : undefined,
   };
 }

@@ -1,7 +1,7 @@
 /**
  * One run from its options to its end. What can be refused is refused before workers can connect.
  */
-import { backgroundClock } from '@lockstep/shared';
+import { backgroundClock, fromReason } from '@lockstep/shared';
 import { checkSecret } from '../planning/start/check-resume.ts';
 import { openRun } from '../planning/start/open-run.ts';
 import type { RunRequest } from '../planning/request.ts';
@@ -14,6 +14,7 @@ import { withCleanups } from '../machine/cleanups.ts';
 import { conclude, finishRun } from './conclude.ts';
 import { createHost, readAccess } from './host.ts';
 import {
+  leaveGpus,
   placeTraining,
   type PlannedTraining,
   planTraining,
@@ -51,8 +52,8 @@ export function runTraining(
       return summary && { ...summary, directory: directory.path };
     };
     const step = checkpoint?.cursor.step ?? 0;
-    // The loop repeats only if a worker has another kind of device than was guessed, if the model
-    // allows other shards, or if a private run needs a new key.
+    // The loop repeats only if a worker has another kind of device than was guessed, if local workers
+    // fail on their GPUs, if the model allows other shards, or if a private run needs a new key.
     for (;;) {
       const callbacks = await listCallbacks(planned.options, program, { planned, run, mirror });
       if (callbacks.some((each) => each.hasEnded?.(step))) planned = endingAt(planned, step);
@@ -85,8 +86,8 @@ export function runTraining(
         session.ended,
         run.lost.then((error) => Promise.reject(error)),
       ]).finally(stopWatching);
-      const { replanFor, renewKeyFor, reshardFor } = ending;
-      if ((replanFor ?? renewKeyFor ?? reshardFor) === undefined) {
+      const { replanFor, leavesGpus, renewKeyFor, reshardFor } = ending;
+      if ((replanFor ?? leavesGpus ?? renewKeyFor ?? reshardFor) === undefined) {
         const summary = await conclude(
           { planned, run, callbacks, placement, log },
           session,
@@ -97,12 +98,14 @@ export function runTraining(
       }
 
       await session.close('replanned');
-      log.info(ending.reason);
+      await placement.release?.();
+      log[leavesGpus ? 'warn' : 'info'](fromReason(ending));
       // Workers and people know the addresses by now, so the next session has the same.
       const { endpoint: bind, metricsPort } = session.recording!.addresses;
       planned = { ...planned, options: { ...planned.options, bind, metricsPort } };
       await program.earlyHealth?.openAt(planned.options);
       if (replanFor !== undefined) planned = await replanTraining(planned, replanFor, cleanups);
+      if (leavesGpus) planned = await leaveGpus(planned, placement, cleanups);
       if (renewKeyFor !== undefined) planned = renewKey(planned, run, renewKeyFor, log);
       if (reshardFor !== undefined) planned = await reshardTraining(planned, reshardFor, cleanups);
       await run.replan(planned);

@@ -1,17 +1,20 @@
+/**
+ * The device of a worker. `cpu`: its cores. `nvidia-gpu`: one GPU, chosen by index or UUID.
+ * `any-gpu`: one of any vendor, chosen by index, which local workers share, since equal GPUs
+ * cannot be told apart.
+ */
+type Device = 'cpu' | 'nvidia-gpu' | 'any-gpu';
+
 export interface BackendTraits {
-  /**
-   * The device of each worker. `cpu`: its cores. `nvidia-gpu`: one GPU, chosen by index or UUID.
-   * `any-gpu`: one of any vendor, chosen by index, which local workers share, since equal GPUs
-   * cannot be told apart.
-   */
-  readonly runsOn: 'cpu' | 'nvidia-gpu' | 'any-gpu';
+  /** Its devices. Asked for by its name, and without a GPU, it takes the first. */
+  readonly runsOn: readonly [Device, ...Device[]];
   readonly hasXla: boolean;
   readonly hasBfloat16: boolean;
-  /** Whether a worker can use several cores. */
+  /** Whether a worker on a CPU can use several cores. */
   readonly hasThreads: boolean;
-  /** Whether its results have the same bits on every processor. */
+  /** Whether its results have the same bits on every device, in float32. */
   readonly hasPortableBits: boolean;
-  /** Whether `--backend auto` tries the backend: in the order of the table, until a run asks for another. */
+  /** Whether `--backend auto` tries it: on a GPU first, and in the table's order, unless a run has another. */
   readonly triedByAuto: boolean;
   /** The build of TensorFlow that it needs, which `lockstep-native` installs. */
   readonly library?: 'tensorflow' | 'cuda';
@@ -19,7 +22,7 @@ export interface BackendTraits {
   readonly runsEverywhere?: boolean;
   /** Whether it needs a processor and a system that run Lockstep's generated code (`whyNoJit`). */
   readonly generatesCode?: boolean;
-  /** What it keeps in WebAssembly's 4 GiB of memory. */
+  /** What it keeps in WebAssembly's 4 GiB of memory, on a CPU. */
   readonly inWasmMemory?: 'weights' | 'weights and activations';
   /** Whether none of its bits depends on threads, and it compiles what generates samples too. */
   readonly alwaysHasThreads?: boolean;
@@ -31,7 +34,7 @@ export interface BackendTraits {
 
 export const backendTable = {
   cuda: {
-    runsOn: 'nvidia-gpu',
+    runsOn: ['nvidia-gpu'],
     hasXla: true,
     hasBfloat16: true,
     hasThreads: false,
@@ -40,7 +43,7 @@ export const backendTable = {
     library: 'cuda',
   },
   jit: {
-    runsOn: 'cpu',
+    runsOn: ['cpu', 'nvidia-gpu'],
     hasXla: false,
     hasBfloat16: false,
     hasThreads: true,
@@ -54,7 +57,7 @@ export const backendTable = {
     fallback: 'tensorflow',
   },
   tensorflow: {
-    runsOn: 'cpu',
+    runsOn: ['cpu'],
     hasXla: true,
     hasBfloat16: true,
     hasThreads: true,
@@ -63,7 +66,7 @@ export const backendTable = {
     library: 'tensorflow',
   },
   wasm: {
-    runsOn: 'cpu',
+    runsOn: ['cpu'],
     hasXla: false,
     hasBfloat16: false,
     hasThreads: false,
@@ -74,7 +77,7 @@ export const backendTable = {
   },
   // Its last bits differ from those of the CPU backends, and it has not been measured on GPUs.
   webgpu: {
-    runsOn: 'any-gpu',
+    runsOn: ['any-gpu'],
     hasXla: false,
     hasBfloat16: false,
     hasThreads: false,
@@ -85,22 +88,45 @@ export const backendTable = {
 
 export type BackendName = keyof typeof backendTable;
 export type BackendChoice = 'auto' | BackendName;
-export type BackendOn<Device extends BackendTraits['runsOn']> = {
-  [Name in BackendName]: (typeof backendTable)[Name]['runsOn'] extends Device ? Name : never;
+export type BackendOn<Wanted extends Device> = {
+  [Name in BackendName]: Wanted extends (typeof backendTable)[Name]['runsOn'][number]
+    ? Name
+    : never;
 }[BackendName];
 
 export const backendNames = Object.keys(backendTable) as BackendName[];
-export const autoBackends = backendNames.filter((name) => backendTable[name].triedByAuto);
-/** The backend that `--backend auto` uses on GPUs. */
-export const autoGpuBackend = autoBackends.find((name) => backendTable[name].runsOn !== 'cpu')!;
 export const backendChoices: readonly BackendChoice[] = ['auto', ...backendNames];
 
-export function runsOn<Device extends BackendTraits['runsOn']>(
-  name: BackendName,
-  device: Device,
-): name is BackendOn<Device> {
-  return backendTable[name].runsOn === device;
+/** Whether a backend can compute on a device. `auto` cannot, nor can a name that is not in the table. */
+export function runsOn<Wanted extends Device>(
+  name: string,
+  device: Wanted,
+): name is BackendOn<Wanted> {
+  return traitsOf(name).runsOn?.includes(device) === true;
 }
+
+/** Whether a backend computes on NVIDIA's GPUs alone, and so takes one without being told to. */
+export const needsGpu = (name: string): boolean => traitsOf(name).runsOn?.[0] === 'nvidia-gpu';
+
+/** What `--backend auto` tries: first on an NVIDIA GPU, and then on the CPU. */
+export interface BackendLists {
+  readonly gpuBackends: readonly BackendOn<'nvidia-gpu'>[];
+  readonly backends: readonly BackendOn<'cpu'>[];
+}
+
+const triedByAuto = backendNames.filter((name) => backendTable[name].triedByAuto);
+export const autoBackends: BackendLists = {
+  gpuBackends: triedByAuto.filter((name) => runsOn(name, 'nvidia-gpu')),
+  backends: triedByAuto.filter((name) => runsOn(name, 'cpu')),
+};
+
+/** The lists for a process that is to leave GPUs alone. */
+export const onCpu = (
+  backends: BackendLists['backends'] = autoBackends.backends,
+): BackendLists => ({
+  gpuBackends: [],
+  backends,
+});
 
 /** The traits of a backend by any name. `auto` has none, nor has a name that is not in the table. */
 export function traitsOf(backend: string): Partial<BackendTraits> {
@@ -115,11 +141,8 @@ export function backendsWhere(has: (traits: BackendTraits) => boolean): string {
 }
 
 /**
- * The kind of device, on which the defaults of a run depend. `webgpu` has those of CPUs: it has not
- * been measured on GPUs.
+ * The kinds of device, on which the defaults of a run depend. `gpu` is one of NVIDIA. `webgpu` has the
+ * defaults of CPUs: it has not been measured on GPUs.
  */
-export type DeviceKind = 'cpu' | 'gpu';
-
-export function deviceKindOf(backend: string): DeviceKind {
-  return traitsOf(backend).runsOn === 'nvidia-gpu' ? 'gpu' : 'cpu';
-}
+export const deviceKinds = ['cpu', 'gpu'] as const;
+export type DeviceKind = (typeof deviceKinds)[number];

@@ -6,6 +6,7 @@ import {
   DriverError,
   type Gpu,
   LockstepError,
+  system,
   type Tf,
 } from '@lockstep/shared';
 import type { Backend } from '../backend/backend.ts';
@@ -19,24 +20,33 @@ const missing = (backend: string) =>
   new LockstepError('backend-unavailable', `${backend} is missing`);
 
 /** Loaders that work, except where told otherwise, and record what was tried. */
-function loaders(broken: Partial<Record<keyof Loaders, Error>>, visible: Gpu[] = gpus) {
+function loaders(
+  broken: Partial<Record<BackendName | 'jit on a GPU' | 'findGpus', Error>>,
+  visible: Gpu[] = gpus,
+  cuda: 'store' | 'addon' | 'missing' = 'store',
+) {
   const tried: string[] = [];
   const loader = (name: BackendName) => async (gpu?: Gpu | number) => {
     const index = typeof gpu === 'object' ? gpu.index : gpu;
     tried.push(index === undefined ? name : `${name} ${index}`);
-    if (broken[name] !== undefined) throw broken[name];
+    const error = broken[name === 'jit' && gpu !== undefined ? 'jit on a GPU' : name];
+    if (error !== undefined) throw error;
     return { name, device: '', tf: {} as Tf, compile: (eager) => eager } satisfies Backend;
   };
-  const findGpus = async () => {
-    if (broken.findGpus !== undefined) throw broken.findGpus;
-    return { gpus: visible };
+  const all: Loaders = {
+    async findGpus() {
+      if (broken.findGpus !== undefined) throw broken.findGpus;
+      return { gpus: visible };
+    },
+    findCuda: () => (cuda === 'missing' ? undefined : cuda),
+    onCpu: { jit: loader('jit'), tensorflow: loader('tensorflow'), wasm: loader('wasm') },
+    onGpu: { cuda: loader('cuda'), jit: loader('jit') },
+    onAdapter: { webgpu: loader('webgpu') },
   };
-  const all = {
-    findGpus,
-    ...Object.fromEntries(backendNames.map((name) => [name, loader(name)])),
-  } as unknown as Loaders;
   return { tried, all };
 }
+
+const oldCard = { 'jit on a GPU': new LockstepError('gpu-unavailable', 'Too old.') };
 
 describe('loadBackend auto', () => {
   it('takes the first visible GPU', async () => {
@@ -90,36 +100,50 @@ describe('loadBackend auto', () => {
     }
   });
 
-  it('falls back to jit with a warning if the GPU package is missing', async () => {
+  it('takes jit on the GPU without cuda, and warns only if that is broken', async () => {
+    const absent = loaders({}, gpus, 'missing');
+    const { gpu, skipped } = await loadBackend('auto', undefined, absent.all);
+    assert.deepEqual([gpu, absent.tried, skipped], [gpus[0], ['jit 0'], []]);
     const { tried, all } = loaders({ cuda: missing('cuda') });
-    const { backend, skipped } = await loadBackend('auto', undefined, all);
-    assert.deepEqual([backend.name, tried, skipped[0]!.level], ['jit', ['cuda 0', 'jit'], 'warn']);
+    const [first] = (await loadBackend('auto', undefined, all)).skipped;
+    assert.deepEqual([tried, first!.level], [['cuda 0', 'jit 0'], 'warn']);
+  });
+
+  it('falls back to the CPU with a warning if the card fails', async () => {
+    const { tried, all } = loaders(oldCard, gpus, 'missing');
+    const { gpu, skipped } = await loadBackend('auto', undefined, all);
+    assert.deepEqual([gpu, tried, skipped[0]!.level], [undefined, ['jit 0', 'jit'], 'warn']);
   });
 
   it('falls back to wasm if the GPU build of TensorFlow computes on the CPU', async () => {
     const second = new LockstepError('backend-unavailable', 'can hold only one');
     const { tried, all } = loaders({
       cuda: new LockstepError('gpu-unavailable', 'computes on the CPU'),
+      ...oldCard,
       jit: missing('jit'),
       tensorflow: second,
     });
     const { backend, skipped } = await loadBackend('auto', undefined, all);
-    assert.deepEqual([backend.name, tried], ['wasm', ['cuda 0', 'jit', 'tensorflow', 'wasm']]);
+    assert.deepEqual(
+      [backend.name, tried],
+      ['wasm', ['cuda 0', 'jit 0', 'jit', 'tensorflow', 'wasm']],
+    );
     assert.deepEqual(
       skipped.map(({ backend: name }) => name),
-      ['cuda', 'jit', 'tensorflow'],
+      ['cuda', 'jit', 'jit', 'tensorflow'],
     );
   });
 
   it('never takes webgpu, not even when nothing else works', async () => {
     const { tried, all } = loaders({
       cuda: missing('cuda'),
+      ...oldCard,
       jit: missing('jit'),
       tensorflow: missing('tensorflow'),
       wasm: missing('wasm'),
     });
     await assert.rejects(loadBackend('auto', undefined, all), /wasm is missing/);
-    assert.deepEqual(tried, ['cuda 0', 'jit', 'tensorflow', 'wasm']);
+    assert.deepEqual(tried, ['cuda 0', 'jit 0', 'jit', 'tensorflow', 'wasm']);
   });
 
   it('rethrows internal errors instead of falling back', async () => {
@@ -138,6 +162,28 @@ describe('loadBackend with --gpu', () => {
       assert.deepEqual([works.tried, fails.tried], [['cuda 1'], ['cuda 1']]);
     }
   });
+
+  it('takes jit if it is named, or if lockstep-native has installed no cuda', async () => {
+    for (const [choice, cuda, expected] of [
+      ['jit', 'store', ['jit 1']],
+      ['auto', 'missing', ['jit 1']],
+      ['auto', 'addon', ['cuda 1', 'jit 1']],
+    ] as const) {
+      const { tried, all } = loaders({ cuda: missing('cuda') }, gpus, cuda);
+      assert.equal((await loadBackend(choice, '1', all)).gpu, gpus[1]);
+      assert.deepEqual(tried, expected);
+    }
+  });
+
+  it(
+    'refuses a card on which jit fails, and advises cuda',
+    { skip: !system.hasCudaBackend && 'needs a system with cuda' },
+    async () => {
+      const { tried, all } = loaders(oldCard, gpus, 'missing');
+      await assert.rejects(loadBackend('auto', '1', all), /Too old\. .*lockstep-native --cuda/);
+      assert.deepEqual(tried, ['jit 1']);
+    },
+  );
 
   it('selects a webgpu adapter by index without querying the NVIDIA driver', async () => {
     const { tried, all } = loaders({

@@ -1,8 +1,8 @@
 /** Loads the chosen backend. The packages of a backend are loaded only when it is tried. */
 import {
   autoBackends,
-  autoGpuBackend,
   type BackendChoice,
+  type BackendLists,
   type BackendName,
   type BackendOn,
   chooseGpu,
@@ -11,46 +11,72 @@ import {
   type GpuListing,
   listGpus,
   LockstepError,
+  msg,
+  needsGpu,
+  option,
   runsOn,
+  system,
   traitsOf,
 } from '@lockstep/shared';
 import type { Backend } from '../backend/backend.ts';
+import { isInStore, isNativeInstalled, nativeCommand } from '../native/store/installation.ts';
 
 /** A backend that the choice `auto` tried in vain. */
 export interface Skipped {
   readonly backend: BackendName;
+  readonly isOnGpu?: true;
   readonly reason: string;
   /**
-   * The level at which `reason` is logged: `warn` if the machine has a GPU, or may have one, that
-   * stays idle, and for `jit`, which needs no installation.
+   * The level at which `reason` is logged: `warn` if it has failed on a GPU, or the machine may have
+   * one, and for `jit`, which needs no installation.
    */
   readonly level: 'debug' | 'warn';
 }
 
 export interface LoadedBackend {
   readonly backend: Backend;
+  /** The NVIDIA GPU on which it computes, if any. */
+  readonly gpu: Gpu | undefined;
   readonly skipped: readonly Skipped[];
 }
 
-export type Loaders = { readonly findGpus: () => Promise<GpuListing> } & {
-  readonly [Name in BackendOn<'cpu'>]: () => Promise<Backend>;
-} & {
-  readonly [Name in BackendOn<'nvidia-gpu'>]: (gpu: Gpu) => Promise<Backend>;
-} & {
-  /**
-   * Loads a backend for GPUs of any vendor. Takes the adapter's number; undefined means the first
-   * GPU.
-   */
-  readonly [Name in BackendOn<'any-gpu'>]: (adapter: number | undefined) => Promise<Backend>;
-};
+export interface Loaders {
+  readonly findGpus: () => Promise<GpuListing>;
+  readonly findCuda: () => CudaSource | undefined;
+  readonly onCpu: Readonly<Record<BackendOn<'cpu'>, () => Promise<Backend>>>;
+  readonly onGpu: Readonly<Record<BackendOn<'nvidia-gpu'>, (gpu: Gpu) => Promise<Backend>>>;
+  /** For GPUs of any vendor. Each takes the adapter's number; undefined means the first GPU. */
+  readonly onAdapter: Readonly<
+    Record<BackendOn<'any-gpu'>, (adapter: number | undefined) => Promise<Backend>>
+  >;
+}
+
+/**
+ * Where the backend `cuda` comes from: `lockstep-native --cuda`, or only the install script of
+ * tfjs-node-gpu. That runs unasked, and its addon fails on a machine without CUDA 11.
+ */
+type CudaSource = 'store' | 'addon';
+
+export function findCuda(): CudaSource | undefined {
+  if (isInStore('cuda')) return 'store';
+  return isNativeInstalled('cuda') ? 'addon' : undefined;
+}
 
 export const ownLoaders: Loaders = {
   findGpus: () => listGpus(process.env),
-  cuda: async (gpu) => (await import('../cuda/cuda.ts')).loadCuda(gpu),
-  jit: async () => (await import('../jit/backend.ts')).loadJit(),
-  tensorflow: async () => (await import('../native/tensorflow.ts')).loadTensorflow(),
-  wasm: async () => (await import('../wasm/wasm.ts')).loadWasm(),
-  webgpu: async (adapter) => (await import('../webgpu/webgpu.ts')).loadWebgpu(adapter),
+  findCuda,
+  onCpu: {
+    jit: async () => (await import('../jit/backend.ts')).loadJit(),
+    tensorflow: async () => (await import('../native/tensorflow.ts')).loadTensorflow(),
+    wasm: async () => (await import('../wasm/wasm.ts')).loadWasm(),
+  },
+  onGpu: {
+    cuda: async (gpu) => (await import('../cuda/cuda.ts')).loadCuda(gpu),
+    jit: async (gpu) => (await import('../cuda/jit-on-gpu.ts')).loadJitOnGpu(gpu),
+  },
+  onAdapter: {
+    webgpu: async (adapter) => (await import('../webgpu/webgpu.ts')).loadWebgpu(adapter),
+  },
 };
 
 /**
@@ -61,50 +87,91 @@ export async function loadBackend(
   choice: BackendChoice,
   gpu: string | undefined,
   loaders: Loaders = ownLoaders,
-  tried: readonly BackendName[] = autoBackends,
+  tried: BackendLists = autoBackends,
 ): Promise<LoadedBackend> {
-  if (choice === 'auto' && gpu === undefined) return firstThatWorks(tried, loaders);
-  return {
-    backend: await loadOne(choice === 'auto' ? autoGpuBackend : choice, gpu, loaders),
-    skipped: [],
-  };
+  if (choice === 'auto') return firstThatWorks(tried, gpu, loaders);
+  if (runsOn(choice, 'nvidia-gpu') && (gpu !== undefined || needsGpu(choice))) {
+    const card = takeGpu(await loaders.findGpus(), gpu);
+    return { backend: await loadOnGpu(choice, card, loaders), gpu: card, skipped: [] };
+  }
+  const elsewhere = { gpu: undefined, skipped: [] };
+  if (runsOn(choice, 'any-gpu')) {
+    const adapter = gpu === undefined ? undefined : Number(gpu);
+    return { backend: await loaders.onAdapter[choice](adapter), ...elsewhere };
+  }
+  if (gpu !== undefined || !runsOn(choice, 'cpu'))
+    throw new Error(`a GPU was selected, but the backend ${choice} runs on the CPU`);
+  return { backend: await loaders.onCpu[choice](), ...elsewhere };
 }
 
-async function loadOne(
-  name: BackendName,
-  gpu: string | undefined,
-  loaders: Loaders,
-): Promise<Backend> {
-  if (runsOn(name, 'nvidia-gpu')) {
-    const { gpus, problem } = await loaders.findGpus();
-    return loaders[name](chooseGpu(gpus, gpu ?? String(gpus[0]?.index ?? 0), problem));
-  }
-  if (runsOn(name, 'any-gpu')) return loaders[name](gpu === undefined ? undefined : Number(gpu));
-  if (gpu !== undefined)
-    throw new Error(`a GPU was selected, but the backend ${name} runs on the CPU`);
-  return loaders[name]();
+const takeGpu = ({ gpus, problem }: GpuListing, wanted: string | undefined): Gpu =>
+  chooseGpu(gpus, wanted ?? String(gpus[0]?.index ?? 0), problem);
+
+function loadOnGpu(name: BackendOn<'nvidia-gpu'>, gpu: Gpu, loaders: Loaders): Promise<Backend> {
+  return loaders.onGpu[name](gpu).catch((error: unknown) => {
+    throw needsGpu(name) ? error : adviseCuda(error, loaders.findCuda());
+  });
+}
+
+/** Adds to an error of `jit` on a GPU that the backend `cuda` may serve instead, unless it says so. */
+export function adviseCuda(error: unknown, source: CudaSource | undefined): unknown {
+  const isOfBackend =
+    error instanceof LockstepError &&
+    ['backend-unavailable', 'gpu-unavailable'].includes(error.code);
+  if (!isOfBackend || !system.hasCudaBackend || error.message.includes('backend cuda'))
+    return error;
+  const advice =
+    source === 'store'
+      ? msg`A new run with ${option({ backend: 'cuda' })} may be able to use the GPU.`
+      : `The backend cuda may be able to use the GPU: '${nativeCommand('cuda')}' installs it, and new runs with --backend auto then take it.`;
+  return new LockstepError(error.code, msg`${error.structured} ${advice}`, { cause: error });
+}
+
+/** Throws any error that is a bug in Lockstep, or a wrong setting. */
+function asFailure(error: unknown): LockstepError {
+  if (error instanceof LockstepError && error.code !== 'usage') return error;
+  throw error;
 }
 
 async function firstThatWorks(
-  tried: readonly BackendName[],
+  { gpuBackends, backends }: BackendLists,
+  wanted: string | undefined,
   loaders: Loaders,
 ): Promise<LoadedBackend> {
   const skipped: Skipped[] = [];
   let failure: unknown;
-  let listing: GpuListing = { gpus: [] };
-  const findGpus = async (): Promise<GpuListing> => (listing = await loaders.findGpus());
-  for (const name of tried) {
+  let gpu: Gpu | undefined;
+  try {
+    if (gpuBackends.length > 0) gpu = takeGpu(await loaders.findGpus(), wanted);
+  } catch (error) {
+    if (wanted !== undefined) throw error;
+    const level = error instanceof DriverError && error.fault !== 'missing' ? 'warn' : 'debug';
+    skipped.push({ backend: gpuBackends[0]!, reason: asFailure(error).message, level });
+  }
+  for (const name of gpu === undefined ? [] : gpuBackends) {
+    const source = needsGpu(name) ? loaders.findCuda() : 'not needed';
+    // The last is tried all the same, for its advice on what to install.
+    if (source === undefined && name !== gpuBackends.at(-1)) continue;
     try {
-      return { backend: await loadOne(name, undefined, { ...loaders, findGpus }), skipped };
+      return { backend: await loadOnGpu(name, gpu!, loaders), gpu, skipped };
     } catch (error) {
-      // Any other error is a bug in Lockstep, or a wrong setting.
-      if (!(error instanceof LockstepError) || error.code === 'usage') throw error;
-      const isIdle =
-        error instanceof DriverError
-          ? error.fault !== 'missing'
-          : runsOn(name, 'nvidia-gpu') && listing.gpus.length > 0;
-      const level = isIdle || traitsOf(name).generatesCode === true ? 'warn' : 'debug';
-      skipped.push({ backend: name, reason: error.message, level });
+      // Who has installed TensorFlow and names a GPU is not given another backend.
+      if (wanted !== undefined && source === 'store') throw error;
+      skipped.push({
+        backend: name,
+        isOnGpu: true,
+        reason: asFailure(error).message,
+        level: 'warn',
+      });
+      failure = error;
+    }
+  }
+  for (const name of wanted === undefined ? backends : []) {
+    try {
+      return { backend: await loaders.onCpu[name](), gpu: undefined, skipped };
+    } catch (error) {
+      const level = traitsOf(name).generatesCode === true ? 'warn' : 'debug';
+      skipped.push({ backend: name, reason: asFailure(error).message, level });
       failure = error;
     }
   }

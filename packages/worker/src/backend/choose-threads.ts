@@ -35,7 +35,7 @@ export function chooseThreads(
 ): number {
   const obstacle = hasThreads
     ? whyOneThread(run, backend)
-    : 'only jit, and the TensorFlow for CPUs that lockstep-native installs, have threads';
+    : 'only jit on a CPU, and the TensorFlow for CPUs that lockstep-native installs, have threads';
   if (obstacle !== undefined) {
     if ((given ?? 1) > 1) log.warn(`--threads ${given} has no effect: ${obstacle}.`);
     else if (hasThreads) log.debug(`Using 1 CPU thread: ${obstacle}.`);

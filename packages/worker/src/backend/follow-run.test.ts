@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import { LockstepError } from '@lockstep/shared';
-import { followRun, leavesJit } from './follow-run.ts';
+import { followRun, leavesJit, type Switchable } from './follow-run.ts';
 
 /** A worker that starts on jit. The fingerprint of its computations is the name of their backend. */
 async function follow(backends: string[], installed: string[], failing?: string) {
@@ -10,7 +10,8 @@ async function follow(backends: string[], installed: string[], failing?: string)
   const compute = await followRun(
     { backends },
     {
-      current: () => current,
+      gpu: undefined,
+      current: () => ({ backend: current }),
       hasTensorFlow: () => installed.includes('tensorflow'),
       async load(name) {
         if (!installed.includes(name)) throw new LockstepError('backend-unavailable', 'missing');
@@ -27,6 +28,31 @@ async function follow(backends: string[], installed: string[], failing?: string)
   return [await compute.fingerprint(), ...warnings];
 }
 
+/** Where a worker ends up that starts with the first of `onGpu`, the backends that work on its GPU. */
+async function followOnGpu(
+  run: { gpuBackends: string[]; backends: string[] },
+  gpu: 'named' | 'found',
+  onGpu: string[],
+): Promise<string> {
+  let current: ReturnType<Switchable['current']> = { backend: onGpu[0]!, isOnGpu: true };
+  await followRun(
+    run,
+    {
+      gpu,
+      current: () => current,
+      hasTensorFlow: () => false,
+      async load(backend, isOnGpu) {
+        if (isOnGpu && !onGpu.includes(backend))
+          throw new LockstepError('backend-unavailable', 'missing');
+        current = { backend, ...(isOnGpu && { isOnGpu }) };
+      },
+      createCompute: async () => ({}) as never,
+    },
+    { debug() {}, warn() {} },
+  );
+  return `${current.backend} on the ${current.isOnGpu ? 'GPU' : 'CPU'}`;
+}
+
 describe('a worker with --backend auto', () => {
   const usual = ['jit', 'tensorflow', 'wasm'];
 
@@ -35,6 +61,26 @@ describe('a worker with --backend auto', () => {
     assert.deepEqual(await follow(['tensorflow', 'jit'], usual), ['tensorflow']);
     assert.deepEqual(await follow(['tensorflow', 'jit'], ['jit', 'wasm']), ['jit']);
     assert.deepEqual(await follow(['unknown', 'cuda', 'wasm'], usual), ['wasm']);
+  });
+
+  test("takes the run's backend on its GPU, also where cuda is installed", async () => {
+    const both = ['cuda', 'jit'];
+    for (const gpu of ['named', 'found'] as const) {
+      const join = (gpuBackends: string[], onGpu: string[]) =>
+        followOnGpu({ gpuBackends, backends: usual }, gpu, onGpu);
+      assert.equal(await join(both, both), 'cuda on the GPU');
+      assert.equal(await join(both, ['jit']), 'jit on the GPU');
+      assert.equal(await join(['jit'], both), 'jit on the GPU');
+    }
+  });
+
+  test('follows a run to the CPU, unless --gpu names its GPU', async () => {
+    const ofCpus = { gpuBackends: [], backends: usual };
+    assert.equal(await followOnGpu(ofCpus, 'found', ['cuda', 'jit']), 'jit on the CPU');
+    assert.equal(await followOnGpu(ofCpus, 'named', ['cuda', 'jit']), 'jit on the GPU');
+    const ofXla = { gpuBackends: ['cuda'], backends: ['tensorflow', 'wasm'] };
+    assert.equal(await followOnGpu(ofXla, 'found', ['jit']), 'tensorflow on the CPU');
+    assert.equal(await followOnGpu(ofXla, 'named', ['jit']), 'jit on the GPU');
   });
 
   test('knows beforehand whether it will leave jit', async () => {

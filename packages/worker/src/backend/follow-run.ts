@@ -1,7 +1,6 @@
-/** How a worker with `--backend auto` on a CPU comes to the backend that a run asks for. */
+/** How a worker with `--backend auto` comes to the backend and the device that a run asks for. */
 import {
   type BackendName,
-  backendNames,
   fromReason,
   LockstepError,
   type Logger,
@@ -14,51 +13,59 @@ import type { Compute } from '../compute/compute-interface.ts';
 import type { Run } from '../core/events.ts';
 
 export interface Switchable {
+  /** The worker's NVIDIA GPU, if it has one. It keeps one that `--gpu` has `named`. */
+  readonly gpu: 'named' | 'found' | undefined;
   /** The backend that is loaded now. */
-  readonly current: () => string;
-  /** Throws `backend-unavailable`, and then keeps the backend that it had. */
-  readonly load: (name: BackendName) => Promise<void>;
+  readonly current: () => { readonly backend: string; readonly isOnGpu?: true };
+  /** Throws `backend-unavailable` or `gpu-unavailable`, and then keeps the backend that it had. */
+  readonly load: (name: BackendName, isOnGpu: boolean) => Promise<void>;
   readonly createCompute: () => Promise<Compute>;
   readonly hasTensorFlow: () => boolean;
 }
 
-/** Predicts whether `followRun` will load another backend than `jit`. It loads none. */
+/** Predicts whether `followRun` will load another backend than `jit` on a CPU. It loads none. */
 export function leavesJit(
   { backends = [] }: Pick<Run, 'backends'>,
   hasTensorFlow: Switchable['hasTensorFlow'],
 ): boolean {
   const first = backends
-    .filter(isCpuBackend)
+    .filter((name) => runsOn(name, 'cpu'))
     .find((name) => name !== 'tensorflow' || hasTensorFlow());
   return first !== undefined && first !== 'jit';
 }
 
-const isCpuBackend = (wanted: string): wanted is BackendName =>
-  backendNames.some((name) => name === wanted && runsOn(name, 'cpu'));
-
 /**
- * Builds a run's networks on the first of its backends that loads, or else on the present one. If
- * that fails with them, its `fallback` gets its turn.
+ * Builds a run's networks on the first of its backends that loads, on the GPU before the CPU, or else
+ * on the present one. If one on the CPU fails with them, its `fallback` gets its turn.
  */
 export async function followRun(
-  { backends = [], generatesOnly }: Pick<Run, 'backends' | 'generatesOnly'>,
-  { current, load, createCompute, hasTensorFlow }: Switchable,
+  run: Pick<Run, 'gpuBackends' | 'backends' | 'generatesOnly'>,
+  { gpu, current, load, createCompute, hasTensorFlow }: Switchable,
   log: Pick<Logger, 'debug' | 'warn'>,
 ): Promise<Compute> {
-  async function loads(name: string): Promise<boolean> {
-    if (!isCpuBackend(name)) return false;
+  const { gpuBackends = [], backends = [], generatesOnly } = run;
+  async function loads(name: string, isOnGpu = false): Promise<boolean> {
+    if (!runsOn(name, isOnGpu ? 'nvidia-gpu' : 'cpu')) return false;
+    const present = current();
     try {
-      if (name !== current()) await load(name);
+      if (name !== present.backend || isOnGpu !== (present.isOnGpu === true))
+        await load(name, isOnGpu);
       return true;
     } catch (error) {
       if (!(error instanceof LockstepError)) throw error;
-      log.debug(`Backend ${name} was skipped: ${error.message}`);
+      const isLastOnGpu = isOnGpu && name === gpuBackends.at(-1);
+      log[isLastOnGpu ? 'warn' : 'debug'](`Backend ${name} was skipped: ${error.message}`);
       return false;
     }
   }
 
+  // A run of `jit` that was planned for CPUs has the same bits on a GPU.
+  const onGpu = [...gpuBackends, ...(gpu === 'named' ? backends.slice(0, 1) : [])];
+  for (const name of gpu === undefined ? [] : onGpu)
+    if (await loads(name, true)) return createCompute();
+  if (gpu === 'named') return createCompute();
   for (const name of backends) if (await loads(name)) break;
-  const first = current();
+  const first = current().backend;
   const { fallback = first } = traitsOf(first);
   const mayYield = backends.indexOf(fallback) > backends.indexOf(first) && hasTensorFlow();
   if (!mayYield) return createCompute();

@@ -1,22 +1,18 @@
 /** Opens the backend of a worker: in its own process, or in a team of processes. */
 import {
   type BackendChoice,
-  type BackendName,
   findLauncher,
   type Hello,
   type Logger,
   type Recipe,
+  LockstepError,
+  needsGpu,
   runsOn,
+  settlePrecision,
   systemClock,
   optimizeSoonerWith,
 } from '@lockstep/shared';
-import {
-  type Backend,
-  backendFor,
-  isNativeInstalled,
-  loadBackend,
-  ownLoaders,
-} from '@lockstep/tensorflow';
+import { backendFor, isNativeInstalled, findCuda, nativeCommand } from '@lockstep/tensorflow';
 import { judgeSplit } from '../compute/checks/judge-split.ts';
 import { createCompute } from '../compute/compute.ts';
 import type { Compute } from '../compute/compute-interface.ts';
@@ -30,19 +26,22 @@ import type { Options } from '../options/option-table.ts';
 import { takeBatchPolicy } from './batch-policy.ts';
 import { createOutsideJudge, withProof } from './check-split.ts';
 import { chooseThreads } from './choose-threads.ts';
-import { findDevices, processesFor } from '../team/devices.ts';
+import { type Devices, findDevices, processesFor } from '../team/devices.ts';
 import { openTeam } from '../team/team.ts';
 import { startTeamProcess } from '../team/team-process.ts';
 import { cacheByVariant, keepVariants } from '../compute/variants.ts';
-import type { BackendFacts } from '../team/messages.ts';
+import { createLoader, type LoadedFacts } from '../team/loader.ts';
+import { buildOnGpu } from './build-on-gpu.ts';
 import { followRun, leavesJit, type Switchable } from './follow-run.ts';
 import { findOwnGpu } from './own-gpu.ts';
 
 export interface WorkerBackend {
-  /** What computes now. With `--backend auto` on a CPU, that may change with the run. */
+  /** What computes now. With `--backend auto`, that may change with the run. */
   readonly identify: () => Identity;
   /** The fields of HELLO that no run changes. */
-  readonly traits: Pick<Hello, 'card' | 'processes' | 'followsRun'>;
+  readonly traits: Pick<Hello, 'processes' | 'followsRun'>;
+  /** Whether it has taken a GPU that nobody has named, and so may go on without. */
+  readonly isGpuOptional: boolean;
   /** That of a backend in this process. */
   readonly pinsOnlyWritable: boolean;
   /**
@@ -64,7 +63,7 @@ export async function openBackend(workerOptions: Options, log: Logger): Promise<
   const takesMachine = workerOptions.processes === 0;
   const processes = takesMachine
     ? await processesFor(workerOptions, process.env, log)
-    : workerOptions.processes;
+    : (workerOptions.gpu?.split(',').length ?? workerOptions.processes);
   // Most workers read no data, and its formats take time to load.
   const data =
     workerOptions.data === undefined ? undefined : await import('../compute/inputs/own-samples.ts');
@@ -75,14 +74,16 @@ export async function openBackend(workerOptions: Options, log: Logger): Promise<
     ? openHere(workerOptions, log)
     : openWithTeam({ ...workerOptions, processes }, log));
   let { loaded } = opened;
-  for (const { backend, reason, level } of loaded.skipped)
-    log[level](`Backend ${backend} was skipped: ${reason}`);
+  const { skipped } = loaded;
+  for (const { backend, isOnGpu, reason, level } of skipped)
+    log[level](`Backend ${backend} was skipped${isOnGpu ? ' on the GPU' : ''}: ${reason}`);
   if (loaded.remark !== undefined) log.warn(loaded.remark);
   const threadsFor = cacheByVariant(async (run) =>
     chooseThreads({ ...loaded, threads: workerOptions.threads, processes, takesMachine }, run, log),
   );
   const judgeOutside = createOutsideJudge(workerOptions.recipe);
-  const judgesHere = (): boolean => 'judge' in opened && loaded.backend === 'jit';
+  const judgesHere = (): boolean =>
+    'judge' in opened && loaded.backend === 'jit' && !loaded.isOnGpu;
   // The promise is wrapped, so that the cache does not wait for it.
   const beginProof = cacheByVariant(async (run, isHere: boolean) => {
     const verdict = 'judge' in opened && isHere ? opened.judge(run) : judgeOutside(run);
@@ -90,39 +91,42 @@ export async function openBackend(workerOptions: Options, log: Logger): Promise<
     verdict.catch(() => {});
     return { verdict };
   });
-  const times = processes === 1 ? '' : `${processes} x `;
-  const identify = (): Identity => ({
-    backend: loaded.backend,
-    device: times + loaded.device,
-    ...(loaded.instructionSet && { instructionSet: loaded.instructionSet }),
-  });
-  const isOnCpu = runsOn(loaded.backend as BackendName, 'cpu');
-  if (isOnCpu) takeBatchPolicy();
-  const follows = workerOptions.backend === 'auto' && isOnCpu;
+  const identify = (): Identity => identityOf(loaded, processes);
+  const yieldOnCpu = (): void =>
+    void (runsOn(loaded.backend, 'cpu') && !loaded.isOnGpu && takeBatchPolicy());
+  yieldOnCpu();
+  const follows = workerOptions.backend === 'auto';
+  const gpu = loaded.isOnGpu && (workerOptions.gpu === undefined ? 'found' : 'named');
+  const isGpuOptional = follows && gpu === 'found';
   return {
     identify,
-    traits: {
-      ...(loaded.card && { card: times + loaded.card }),
-      ...(processes > 1 && { processes }),
-      ...(follows && { followsRun: true }),
-    },
-    pinsOnlyWritable: 'pinsOnlyWritable' in loaded && loaded.pinsOnlyWritable === true,
+    traits: { ...(processes > 1 && { processes }), ...(follows && { followsRun: true }) },
+    isGpuOptional,
+    pinsOnlyWritable: processes === 1 && loaded.pinsOnlyWritable,
     dataSha256: () => own?.sha256,
     close: 'close' in opened ? opened.close : undefined,
     async createCompute(wanted, checkLoaded) {
-      const { backends: _, ...run } = wanted;
+      const { backends: _, gpuBackends: __, ...run } = wanted;
       const recipe = await loadRecipe(run);
       own = await data?.openOwnData(request!, run, recipe, log);
       const switchable = (built: Run): Switchable => ({
-        current: () => loaded.backend,
+        gpu,
+        current: identify,
         hasTensorFlow: isNativeInstalled,
-        async load(name) {
-          loaded = await opened.load(name);
+        async load(name, isOnGpu) {
+          if (isOnGpu) checkLoadable(name, skipped);
+          loaded = await opened.load(name, isOnGpu);
+          yieldOnCpu();
           log.info(`Backend ${name} on ${identify().device}, for this run.`);
         },
         async createCompute() {
-          checkLoaded(loaded.backend);
-          const placed = { ...built, backend: loaded.backend };
+          const { backend, isOnGpu } = loaded;
+          checkLoaded(backend);
+          const placed = {
+            ...settlePrecision(built, backend),
+            backend,
+            ...(isOnGpu && { isOnGpu }),
+          };
           const threads = await threadsFor(placed);
           optimizeSoonerWith(threads);
           return opened.createCompute({ ...placed, threads }, recipe);
@@ -134,10 +138,36 @@ export async function openBackend(workerOptions: Options, log: Logger): Promise<
       const isHere = judgesHere() && !(follows && leavesJit(wanted, isNativeInstalled));
       const early = run.checksSplit && !isHere ? await beginProof(run, false) : undefined;
       const judge = async () => (early ?? (await beginProof(run, judgesHere()))).verdict;
-      const compute = await (run.checksSplit ? withProof(run, create, judge) : create(run));
+      const compute = await buildOnGpu(run, { identify, isGpuOptional }, () =>
+        run.checksSplit ? withProof(run, create, judge) : create(run),
+      );
       return own === undefined ? compute : data!.readingSamples(compute, own, recipe, run);
     },
   };
+}
+
+function identityOf(
+  { backend, device, isOnGpu, card, instructionSet }: LoadedFacts,
+  processes: number,
+): Identity {
+  const times = processes === 1 ? '' : `${processes} x `;
+  return {
+    backend,
+    device: times + device,
+    ...(isOnGpu && { isOnGpu }),
+    ...(card && { card: times + card }),
+    ...(instructionSet && { instructionSet }),
+  };
+}
+
+/** Throws for a backend that has failed on the worker's GPU already, or is not installed. */
+function checkLoadable(name: string, skipped: LoadedFacts['skipped']): void {
+  const reason =
+    skipped.find(({ backend }) => backend === name)?.reason ??
+    (needsGpu(name) && findCuda() === undefined
+      ? `The run needs it on GPUs, and '${nativeCommand('cuda')}' installs it.`
+      : undefined);
+  if (reason !== undefined) throw new LockstepError('backend-unavailable', reason);
 }
 
 /** The options that say how a worker reads its own `--data`. */
@@ -158,41 +188,30 @@ function dataFlagsOf(options: Options) {
 }
 
 async function openHere(options: Options, log: Logger) {
-  const loaders = { ...ownLoaders, findGpus: () => findOwnGpu(options.gpu, process.env, log) };
-  let backend: Backend;
-  async function load(choice: BackendChoice): Promise<Omit<BackendFacts, 'region'>> {
-    const loaded = await loadBackend(choice, options.gpu, loaders);
-    backend = loaded.backend;
-    const { name, device, card, instructionSet, remark, pinsOnlyWritable = false } = backend;
-    const hasThreads = backend.withThreads !== undefined;
-    const facts = {
-      backend: name,
-      device,
-      card,
-      instructionSet,
-      remark,
-      pinsOnlyWritable,
-      hasThreads,
-    };
-    return { ...facts, skipped: loaded.skipped };
-  }
+  const loader = createLoader(() => findOwnGpu(options.gpu, process.env, log));
+  const loaded = await loader.load(options.backend, options.gpu);
+  const gpu = loader.gpu();
+  const load = (name: BackendChoice, isOnGpu: boolean): Promise<LoadedFacts> =>
+    loader.load(name, isOnGpu ? gpu : undefined);
   const create = keepVariants((run, recipe: Recipe) =>
-    createCompute({ backend: backendFor(run, backend), recipe, run, warn: log.warn }),
+    createCompute({ backend: backendFor(run, loader.backend()), recipe, run, warn: log.warn }),
   );
-  const judge = (run: Run) => judgeSplit(backend, run, options.recipe);
-  return { loaded: await load(options.backend), load, createCompute: create, judge };
+  const judge = (run: Run) => judgeSplit(loader.backend(), run, options.recipe);
+  return { loaded, load, createCompute: create, judge };
 }
 
 async function openWithTeam(options: Options, log: Logger) {
   const devices = await findDevices(options, process.env, log);
   const launcher = await findLauncher();
   const start = () => startTeamProcess(launcher);
-  const team = await openTeam({
-    ...devices,
-    recipeFile: options.recipe,
-    start,
-    clock: systemClock,
-    log,
+  const open = (chosen: Devices) =>
+    openTeam({ ...chosen, recipeFile: options.recipe, start, clock: systemClock, log });
+  const team = await open(devices).catch((error: unknown) => {
+    const isOptional = options.backend === 'auto' && options.gpu === undefined;
+    if (!isOptional || devices.gpus[0] === undefined || !(error instanceof LockstepError))
+      throw error;
+    log.warn(`The processes compute on the CPU: ${error.message}`);
+    return open({ ...devices, gpus: devices.gpus.map(() => undefined) });
   });
   // The processes of a team share memory with their worker, and not with the coordinator.
   const create = async (run: Run, recipe: Recipe): Promise<Compute> => {

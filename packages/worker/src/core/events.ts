@@ -34,9 +34,10 @@ import type {
  * Settings of the run that the worker takes part in. The other fields are as in WELCOME.
  */
 export type Run = RunSettings &
-  Pick<Welcome, 'isMesh' | 'wildcard' | 'dataSpec' | 'workers' | 'backends'> & {
-    /** The backend and the threads of each process, once the worker has chosen them. */
+  Pick<Welcome, 'isMesh' | 'wildcard' | 'dataSpec' | 'workers' | 'gpuBackends' | 'backends'> & {
+    /** The backend, the device and the threads of each process, once the worker has chosen them. */
     readonly backend?: string;
+    readonly isOnGpu?: true;
     readonly threads?: number;
   };
 
@@ -44,7 +45,8 @@ export type Run = RunSettings &
 export type NetworkFacts = Omit<Body<Ready>, 'carrier' | 'hasMailbox' | 'hasSamples'>;
 
 /** What computes in a worker. */
-export type Identity = Required<Pick<Ready, 'backend' | 'device'>> & Pick<Ready, 'instructionSet'>;
+export type Identity = Required<Pick<Ready, 'backend' | 'device'>> &
+  Pick<Ready, 'isOnGpu' | 'card' | 'instructionSet'>;
 
 /** All training samples, in the coordinator's shared memory. They never change. */
 export interface SampleTable {
@@ -130,10 +132,12 @@ export type Event =
       readonly parts?: Reason['parts'];
       readonly run?: Run;
     }
+  /** The GPU cannot compute the networks of `run`, and the worker may use its CPU instead. */
+  | { readonly type: 'gpu-failed'; readonly reason: string; readonly run: Run }
   | { readonly type: 'stop'; readonly reason: string; readonly code?: ErrorCode };
 
 export type Effect =
-  | { readonly do: 'hello' }
+  | { readonly do: 'hello'; readonly gpuFault?: string }
   /**
    * Send a READY message, to which the runtime adds what it has found in the coordinator's shared
    * memory.

@@ -5,9 +5,11 @@ import {
   isErrorCode,
   isRunError,
   maximumSentence,
+  needsGpu,
   type Notice,
   readRunSettings,
   type Reason,
+  settlePrecision,
   splitFence,
   version,
 } from '@lockstep/shared';
@@ -17,6 +19,11 @@ import type { State } from './state.ts';
 function seconds(state: State): number {
   return Math.round(state.options.reconnectTimeoutMs / 1000);
 }
+
+export const hello = ({ gpuFault }: State): Effect => ({
+  do: 'hello',
+  ...(gpuFault && { gpuFault }),
+});
 
 /**
  * Starts looking for a coordinator, or goes on. The time limit counts from the first loss of one:
@@ -69,9 +76,9 @@ export function takeNotice(state: State, notice: Notice): Effect[] {
  * HELLO.
  */
 export function seekAgain(state: State, reason: string, nowMs: number): Effect[] {
-  if (reason === '') return seek(state, nowMs, [{ do: 'hello' }]);
+  if (reason === '') return seek(state, nowMs, [hello(state)]);
   const sentence = `${reason.replace(/\.$/, '')}. Looking for a coordinator at ${state.options.endpoint} for ${seconds(state)} s.`;
-  return seek(state, nowMs, [{ do: 'log', sentence }, { do: 'hello' }]);
+  return seek(state, nowMs, [{ do: 'log', sentence }, hello(state)]);
 }
 
 /**
@@ -85,6 +92,7 @@ export function takeEndOfRun(state: State, reason: string, nowMs: number): Effec
 
 function awaitNextRun(state: State, reason: string, nowMs: number): Effect[] {
   state.isBetweenRuns = true;
+  state.gpuFault = undefined;
   const sentence = `${reason.replace(/\.$/, '')}. Waiting for the next run at ${state.options.endpoint} for ${seconds(state)} s.`;
   return seek(state, nowMs, [{ do: 'log', sentence }]);
 }
@@ -122,13 +130,14 @@ export function join(
     const reason = `The run has a setting that Lockstep ${version} does not know (${read.unknown}). Install the coordinator's version on the worker's machine.`;
     return leave(state, reason, 'version-mismatch');
   }
-  const { isMesh, wildcard, dataSpec, workers, backends } = welcome;
+  const { isMesh, wildcard, dataSpec, workers, gpuBackends, backends } = welcome;
   const run: Run = {
     ...read.settings,
     ...(isMesh && { isMesh }),
     ...(wildcard && { wildcard }),
     ...(dataSpec && { dataSpec }),
     ...(workers && { workers }),
+    ...(gpuBackends && { gpuBackends }),
     ...(backends && { backends }),
   };
   if (state.fence?.term !== fence.term || state.fence.runId !== fence.runId) {
@@ -170,10 +179,12 @@ function same(a: Run, b: Run): boolean {
 
 /** Whether the networks that were built are those of a run, which may have settled on their backend since. */
 function serves({ run: former, built }: NonNullable<State['prepared']>, run: Run): boolean {
-  const [first] = run.backends ?? [];
-  const hasSettled =
-    first !== undefined && first === built.backend && former.backends !== undefined;
-  return same(hasSettled ? { ...former, backends: run.backends! } : former, run);
+  const [first] = (built.isOnGpu ? run.gpuBackends : run.backends) ?? [];
+  if (first === undefined || first !== built.backend || former.backends === undefined)
+    return same(former, run);
+  const settled = ({ gpuBackends: _, backends: __, ...others }: Run): Run =>
+    settlePrecision(others, first);
+  return same(settled(former), settled(run));
 }
 
 /**
@@ -234,10 +245,35 @@ export function takeFailure(
   return [...sendLeave(state, reason, code, parts), ...skipRun(state, reason)];
 }
 
+export function takeGpuFailure(
+  state: State,
+  { run, reason }: Extract<Event, { type: 'gpu-failed' }>,
+  nowMs: number,
+): Effect[] {
+  return isPreparing(state, run) ? leaveGpu(state, reason, nowMs) : [];
+}
+
+/**
+ * Greets the coordinator again, as a worker on a CPU. It builds nothing before the answer, since a run
+ * that has not started may now be planned for CPUs.
+ */
+function leaveGpu(state: State, reason: string, nowMs: number): Effect[] {
+  state.gpuFault = reason.slice(0, maximumSentence);
+  state.prepared = undefined;
+  state.preparing = undefined;
+  const sentence = `This worker computes on the CPU: ${reason}`;
+  return seek(state, nowMs, [{ do: 'log', level: 'warn', sentence }, hello(state)]);
+}
+
 export function takeRefusal(
   state: State,
   { code, reason, isMismatch }: Extract<Event, { type: 'refuse' }>,
+  nowMs: number,
 ): Effect[] {
+  const { isOnGpu, backend = '' } = state.prepared?.built ?? {};
+  const mayLeaveGpu = state.options.isGpuOptional === true && isOnGpu && !needsGpu(backend);
+  if (mayLeaveGpu && isMismatch && code === 'numerics-mismatch')
+    return leaveGpu(state, "Its GPU's results differ in their last bits from the run's.", nowMs);
   const sentence = `The coordinator refused this worker: ${reason}`;
   if (state.options.isPersistent === true && isMismatch) return skipRun(state, sentence);
   return leave(state, sentence, isErrorCode(code) ? code : 'refused');
@@ -260,7 +296,7 @@ function skipRun(state: State, reason: string): Effect[] {
  */
 export function whileSkipping(state: State, event: Event, nowMs: number): Effect[] {
   if (event.type === 'stop') return exit(state, event.reason, event.code);
-  if (event.type === 'up') return seek(state, nowMs, [{ do: 'hello' }]);
+  if (event.type === 'up') return seek(state, nowMs, [hello(state)]);
   return event.type === 'down' ? awaitNextRun(state, 'The coordinator has gone', nowMs) : [];
 }
 

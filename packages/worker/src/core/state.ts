@@ -9,6 +9,8 @@ export interface Options {
   readonly identity: { readonly name: string };
   /** Whether the worker waits for another run when its run is over. */
   readonly isPersistent?: boolean | undefined;
+  /** Whether the worker may leave its GPU for the CPU, if `jit` cannot compute a run there. */
+  readonly isGpuOptional?: boolean | undefined;
 }
 
 export interface State {
@@ -22,6 +24,8 @@ export interface State {
   seekDeadlineMs: number;
   /** What has last kept the worker from the coordinator that it seeks. */
   obstacle: string | undefined;
+  /** Why the worker has left its GPU. It tries that again in the next run. */
+  gpuFault: string | undefined;
   /** Whether the coordinator has admitted the worker on the current connection. */
   isAdmitted: boolean;
   /** Whether the last run is over, and no other has welcomed this worker since. */
@@ -68,14 +72,15 @@ export interface State {
 }
 
 export function createState(
-  { endpoint, identity, reconnectTimeoutMs, stopTimeoutMs, isPersistent }: Options,
+  { endpoint, identity, reconnectTimeoutMs, stopTimeoutMs, isPersistent, isGpuOptional }: Options,
   nowMs: number,
 ): State {
   return {
-    options: { endpoint, identity, reconnectTimeoutMs, stopTimeoutMs, isPersistent },
+    options: { endpoint, identity, reconnectTimeoutMs, stopTimeoutMs, isPersistent, isGpuOptional },
     stage: 'seeking',
     seekDeadlineMs: nowMs + reconnectTimeoutMs,
     obstacle: undefined,
+    gpuFault: undefined,
     isAdmitted: false,
     isBetweenRuns: false,
     disconnects: undefined,

@@ -40,13 +40,14 @@ const answerTo = (workId = 5, work = fence()): Answer => ({
   rounded: notRounded,
   room: 0,
 });
-const create = (): State =>
+const create = (isGpuOptional = false): State =>
   createState(
     {
       reconnectTimeoutMs: 1000,
       stopTimeoutMs: 5000,
       endpoint: 'tcp://c:1',
       identity: { name: 'w' },
+      isGpuOptional,
     },
     0,
   );
@@ -499,5 +500,47 @@ describe('a persistent worker', () => {
     assert.deepEqual(step(afterRun(), { type: 'tick' }, 1000), [
       { do: 'exit', reason: 'no further run began within 1 s (--reconnect-timeout).' },
     ]);
+  });
+});
+
+describe('a worker with a GPU', () => {
+  const onGpu = (backend: string): NetworkFacts => ({ ...built, backend, isOnGpu: true });
+  const welcome: Event = { type: 'welcome', ...fence(), run };
+
+  test('greets again from its CPU if the GPU fails with the networks', () => {
+    const state = create(true);
+    give(state, { type: 'up' }, welcome);
+    const effects = step(state, { type: 'gpu-failed', reason: 'Full.', run }, 0);
+    assert.deepEqual(effects.at(-1), { do: 'hello', gpuFault: 'Full.' });
+    const failed: Event = { type: 'failed', code: 'gpu-unavailable', reason: 'Full.', run };
+    assert.deepEqual(give(state, failed, welcome), [[], ['prepare']]);
+  });
+
+  test('leaves a GPU with other bits only on jit, and if nobody has named it', () => {
+    const lastEffect = (isGpuOptional: boolean, backend: string): string | undefined => {
+      const state = create(isGpuOptional);
+      give(state, { type: 'up' }, welcome, { type: 'prepared', run, built: onGpu(backend) });
+      const refusal = { code: 'numerics-mismatch', reason: '', isMismatch: true } as const;
+      return give(state, { type: 'refuse', ...fence(), ...refusal })[0]!.at(-1);
+    };
+    assert.deepEqual(
+      [lastEffect(true, 'jit'), lastEffect(false, 'jit'), lastEffect(true, 'cuda')],
+      ['hello', 'exit', 'exit'],
+    );
+  });
+
+  test('keeps its networks for a resumed run, which has settled its backend and precision', () => {
+    const state = create();
+    const open = { ...run, precision: 'float32', precisionOnCuda: 'tf32' } as const;
+    const lists = { gpuBackends: ['cuda', 'jit'], backends: ['jit'] };
+    give(state, { type: 'up' }, { ...welcome, run: open, ...lists });
+    give(state, { type: 'prepared', run: state.preparing!, built: onGpu('cuda') });
+    const resumed = {
+      ...fence(2),
+      ...lists,
+      run: { ...run, precision: 'tf32' },
+      gpuBackends: ['cuda'],
+    };
+    assert.deepEqual(give(state, { type: 'welcome', ...resumed }), [['ready']]);
   });
 });

@@ -9,6 +9,7 @@ import { inLoan, takeLoan } from './loan.ts';
 import {
   exit,
   finishPreparing,
+  hello,
   isCurrent,
   join,
   leave,
@@ -19,6 +20,7 @@ import {
   seekInVain,
   takeEndOfRun,
   takeFailure,
+  takeGpuFailure,
   takeNotice,
   takeRefusal,
   whileSkipping,
@@ -32,7 +34,7 @@ export function step(state: State, event: Event, nowMs: number): Effect[] {
   if (state.stage === 'skipping') return whileSkipping(state, event, nowMs);
   switch (event.type) {
     case 'up':
-      return seek(state, nowMs, [{ do: 'hello' }]);
+      return seek(state, nowMs, [hello(state)]);
     case 'down':
       return state.stage === 'seeking' ? [] : lose(state, nowMs);
     case 'blocked':
@@ -68,9 +70,11 @@ export function step(state: State, event: Event, nowMs: number): Effect[] {
     case 'bye':
       return (event.ended ? takeEndOfRun : seekAgain)(state, event.reason, nowMs);
     case 'refuse':
-      return takeRefusal(state, event);
+      return takeRefusal(state, event, nowMs);
     case 'failed':
       return takeFailure(state, event);
+    case 'gpu-failed':
+      return takeGpuFailure(state, event, nowMs);
     case 'stop':
       return stop(state, event, nowMs);
     case 'tick':

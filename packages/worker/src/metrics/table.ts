@@ -32,7 +32,7 @@ export const metricTable = {
   ),
   copiedBytes: counter(
     'lockstep_device_copied_bytes_total',
-    'Bytes that gradients took to the GPU (weights that had changed, and samples) and from it (the gradients), on the backend cuda; 0 on others. One answer of the task gradient (lockstep_results_total) is one phase of a step.',
+    'Bytes that gradients took to the GPU (weights that had changed, and samples) and from it (the gradients), on an NVIDIA GPU; 0 elsewhere. One answer of the task gradient (lockstep_results_total) is one phase of a step.',
     { direction: ['to', 'from'] },
   ),
   gpuInfo: gauge(

@@ -32,10 +32,11 @@ export const optionTable = {
     check: filePath,
   },
   gpu: {
-    describe: 'Use only this GPU: its index or, with cuda, the UUID of a GPU or MIG instance',
+    describe:
+      "Use only this GPU: its index, or the UUID of one of NVIDIA's GPUs or MIG instances. Several, such as 0,1, get a process each",
     placeholder: 'GPU',
     check: matching(
-      /^(\d{1,3}|GPU-[0-9a-fA-F-]+|MIG-(GPU-)?[0-9a-fA-F-]+(\/\d+){0,2})$/,
+      /^((\d{1,3}|GPU-[0-9a-fA-F-]+|MIG-(GPU-)?[0-9a-fA-F-]+(\/\d+){0,2})(,(?!$)|$)){1,64}$/,
       'the index of a visible GPU, or its UUID (GPU-..., MIG-...)',
     ),
   },
@@ -48,12 +49,12 @@ export const optionTable = {
   threads: {
     defaultDescription: 'the cores divided by the workers on this machine, at most 16',
     describe:
-      'With the backends jit and tensorflow: threads of each process. Any number gives the same weights',
+      'On a CPU, with the backends jit and tensorflow: threads of each process. Any number gives the same weights',
     check: whole(1, 64),
   },
   backend: {
     default: 'auto',
-    describe: `Compute backend. auto tries ${autoBackends.join(', ')}; on a CPU, in the order that the run asks for`,
+    describe: `Compute backend. auto takes that of the run. For a new one it tries ${autoBackends.gpuBackends.join(', ')} on a GPU, and then ${autoBackends.backends.join(', ')} on the CPU. jit uses a GPU only with --gpu`,
     check: choice(backendChoices),
   },
   recipe: { describe: 'Recipe file, if the recipe of the run is not built in', check: filePath },

@@ -1,13 +1,13 @@
 import { hostname } from 'node:os';
 import {
   backendsWhere,
-  backendTable,
   defaultsOf,
   flagOf,
   type HelpGroup,
   LockstepError,
   type PeerId,
   readOptions,
+  runsOn,
 } from '@lockstep/shared';
 import { type Options, optionTable } from './option-table.ts';
 
@@ -62,6 +62,7 @@ const usage = {
       'worker --processes 0 --connect tcp://trainer:5555 --key worker.key',
       'the same with all GPUs or cores of this machine as one worker',
     ],
+    ['worker --gpu 0 --backend jit', 'use GPU 0 without TensorFlow, with the bits of a CPU'],
     ['worker --backend webgpu', 'use the first GPU of any vendor'],
     ['worker --backend wasm', 'use one CPU core, without any native library'],
   ],
@@ -108,7 +109,7 @@ export async function resolveOptions(
  * in containers, and names cannot.
  */
 export function defaultName({ gpu }: Pick<Options, 'gpu'>, peer: PeerId): string {
-  const device = gpu === undefined ? process.pid : `gpu${gpu.replaceAll('/', '-')}`;
+  const device = gpu === undefined ? process.pid : `gpu${gpu.split(',')[0]!.replaceAll('/', '-')}`;
   return `${hostname()}-${device}-${peer.slice(0, 6)}`;
 }
 
@@ -120,16 +121,18 @@ function checkGpu(gpu: string, { backend, processes }: Options): void {
   const refuse = (problem: string): never => {
     throw new LockstepError('usage', `--gpu ${gpu}${problem}`);
   };
-  if (processes !== 1)
+  const count = gpu.split(',').length;
+  if (processes !== 1 && processes !== count)
     refuse(
-      ` selects one GPU, but --processes ${processes} needs one for each process. Drop one of them; CUDA_VISIBLE_DEVICES selects the GPUs for --processes.`,
+      ` selects ${count === 1 ? 'one GPU' : `${count} GPUs`}, but --processes ${processes} needs one for each process. Drop one of them, or list a GPU for each process.`,
     );
-  if (backend === 'auto') return;
-  const { runsOn } = backendTable[backend];
-  if (runsOn === 'any-gpu' && !/^\d+$/.test(gpu))
+  if (backend === 'auto' || runsOn(backend, 'nvidia-gpu')) return;
+  if (runsOn(backend, 'any-gpu') && count > 1)
+    refuse(`: --backend ${backend} takes one adapter. Start a worker for each.`);
+  if (runsOn(backend, 'any-gpu') && !/^\d+$/.test(gpu))
     refuse(`: only NVIDIA's GPUs have UUIDs. Give --backend ${backend} the index of an adapter.`);
-  const others = backendsWhere((traits) => traits.runsOn !== 'cpu');
-  if (runsOn === 'cpu')
+  const others = backendsWhere((traits) => traits.runsOn.some((device) => device !== 'cpu'));
+  if (runsOn(backend, 'cpu'))
     refuse(
       ` contradicts --backend ${backend}, which runs on the CPU. Drop one of them, or use --backend ${others}.`,
     );

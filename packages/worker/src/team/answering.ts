@@ -4,6 +4,7 @@ import {
   createLogger,
   free,
   fromGenerateFields,
+  onCpu,
   type Reason,
   type RunSettings,
   systemClock,
@@ -18,6 +19,7 @@ import { openListener } from '../mesh/listener.ts';
 import { createMesh, type Mesh } from '../mesh/mesh.ts';
 import { tensorsOf } from '../wire/inbound.ts';
 import { createSharing, type MemorySharing } from '../wire/sharing.ts';
+import { createLoader } from './loader.ts';
 import { type Answers, flatsOf, type TeamRequest } from './messages.ts';
 import { createReplicaAnswering } from './replica-answering.ts';
 import { keepVariants } from '../compute/variants.ts';
@@ -37,6 +39,7 @@ export function createAnswering(
   const openMesh = async (peer: string): Promise<Mesh> =>
     createMesh(await openListener('', peer, true), systemClock);
   const replicas = createReplicaAnswering({ sharing, openMesh, clock: systemClock, warn });
+  const loader = createLoader(undefined, load);
   let backend: Backend;
   let settings: RunSettings;
   let compute: LocalCompute | undefined;
@@ -69,23 +72,16 @@ export function createAnswering(
   return async (question) => {
     switch (question.ask) {
       case 'load': {
-        const { backend: loaded, skipped } = await load(question.backend, question.gpu);
-        backend = loaded;
-        return {
-          backend: loaded.name,
-          device: loaded.device,
-          card: loaded.card,
-          instructionSet: loaded.instructionSet,
-          remark: loaded.remark,
-          hasThreads: loaded.withThreads !== undefined,
-          skipped,
-          region: sharing.offer,
-        };
+        // The worker has given out the GPUs, if there are any.
+        const { backend: choice, gpu } = question;
+        const facts = await loader.load(choice, gpu, gpu === undefined ? onCpu() : undefined);
+        backend = loader.backend();
+        return { ...facts, region: sharing.offer };
       }
       case 'prepare':
         return prepare(question);
       case 'prove': {
-        backend ??= (await load('auto', undefined, undefined, ['jit', 'wasm'])).backend;
+        backend ??= (await load('auto', undefined, undefined, onCpu(['jit', 'wasm']))).backend;
         return judgeSplit(backend, question.run, question.recipeFile);
       }
       case 'compute':

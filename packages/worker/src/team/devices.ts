@@ -1,15 +1,18 @@
 /** Chooses a GPU for each process of a team, if there are any. */
 import {
-  autoGpuBackend,
   type BackendChoice,
+  chooseGpu,
   claimGpus,
   describeGpus,
   DriverError,
   type Gpu,
   hasThreads,
+  listGpus,
   LockstepError,
   type Logger,
   memoryBytes,
+  needsGpu,
+  noteGpuInUse,
   processesToFill,
   runsOn,
   usableCores,
@@ -34,7 +37,7 @@ export async function processesFor(
   machine = { cores: usableCores(), memoryBytes: memoryBytes() },
 ): Promise<number> {
   const gpus =
-    backend === 'auto' || runsOn(backend, 'nvidia-gpu')
+    backend === 'auto' || needsGpu(backend)
       ? await visibleGpus(environment, { log }).catch(() => [])
       : [];
   const isOnCpu = backend === 'auto' ? gpus.length === 0 : runsOn(backend, 'cpu');
@@ -48,17 +51,27 @@ export async function processesFor(
  * too few.
  */
 export async function findDevices(
-  { backend, processes }: { readonly backend: BackendChoice; readonly processes: number },
+  {
+    backend,
+    processes,
+    gpu,
+  }: Pick<Options, 'backend' | 'processes'> & Partial<Pick<Options, 'gpu'>>,
   environment: NodeJS.ProcessEnv,
   log: Logger,
 ): Promise<Devices> {
+  if (gpu !== undefined) {
+    const { gpus, problem } = await listGpus(environment, { log });
+    const named = gpu.split(',').map((each) => chooseGpu(gpus, each, problem));
+    for (const each of named) await noteGpuInUse(each, environment);
+    return { backend, gpus: named.map(({ index }) => String(index)) };
+  }
   const found = await gpusFor(backend, environment, log);
   if (found === undefined) return { backend, gpus: Array.from({ length: processes }) };
   if (found.length >= processes) {
     // The claim ends with this process.
     const { gpus } = await claimGpus(found, { count: processes }, environment, log);
     const indices = gpus.map(({ index }) => String(index));
-    return { backend: backend === 'auto' ? autoGpuBackend : backend, gpus: indices };
+    return { backend, gpus: indices };
   }
   const advice = `Use --processes ${Math.max(1, found.length)}, or --backend jit for processes on the CPU.`;
   throw new LockstepError(
@@ -73,8 +86,7 @@ async function gpusFor(
   environment: NodeJS.ProcessEnv,
   log: Logger,
 ): Promise<readonly Gpu[] | undefined> {
-  if (backend !== 'auto')
-    return runsOn(backend, 'nvidia-gpu') ? visibleGpus(environment, { log }) : undefined;
+  if (backend !== 'auto') return needsGpu(backend) ? visibleGpus(environment, { log }) : undefined;
   try {
     const gpus = await visibleGpus(environment, { log });
     return gpus.length === 0 ? undefined : gpus;

@@ -176,7 +176,7 @@ function createLives({ index, load, recipeFile, start, carriers, log }: MemberOp
   let region: RegionOffer | undefined;
   let isReady = false;
   let fruitless = 0;
-  let { backend } = load;
+  let request = load;
   let last: { readonly run: Run; readonly fingerprint: string } | undefined;
   let restarted: Promise<unknown> = Promise.resolve();
 
@@ -184,7 +184,7 @@ function createLives({ index, load, recipeFile, start, carriers, log }: MemberOp
     const begun = lifeOf(start());
     life = begun;
     void begun.process.ended.then((how) => follow(begun, how));
-    const loaded = await begun.process.ask<'load'>({ ...load, backend });
+    const loaded = await begun.process.ask<'load'>(request);
     region = carriers.greet(peer, loaded.region);
     return loaded;
   }
@@ -234,10 +234,11 @@ function createLives({ index, load, recipeFile, start, carriers, log }: MemberOp
     /** Starts this process of the worker, which loads a backend. */
     open: () => explainEnd(name, open()),
     /** Changes to another backend, which a process that is started again will have too. */
-    async load(other: BackendChoice): Promise<BackendFacts> {
+    async load(backend: BackendChoice, isOnGpu: boolean): Promise<BackendFacts> {
       await restarted;
-      const loaded = await explainEnd(name, life.process.ask<'load'>({ ...load, backend: other }));
-      backend = other;
+      const other = { ...load, backend, gpu: isOnGpu ? load.gpu : undefined };
+      const loaded = await explainEnd(name, life.process.ask<'load'>(other));
+      request = other;
       return loaded;
     },
     /**

@@ -23,11 +23,11 @@ import {
   type Split,
   type Work,
 } from '@lockstep/shared';
-import type { Skipped } from '@lockstep/tensorflow';
 import type { DescribeJob, EvaluationJob, ReplayJob } from '../compute/compute-interface.ts';
 import type { ReplicaCheck, Update, NetworkUpdate } from '../compute/replica-interface.ts';
 import type { GradientAnswer, GradientJob } from '../compute/gradient-job.ts';
 import type { Run } from '../core/events.ts';
+import type { LoadedFacts } from './loader.ts';
 
 /** A job as it is sent to a process: without its tensors. */
 type JobSettings<Job> = Omit<Job, 'samples' | 'averages' | 'shardDone'>;
@@ -84,14 +84,7 @@ export type ReplicaQuestion =
   | { readonly ask: 'checksum'; readonly segments: readonly ModelSegment[] }
   | { readonly ask: 'read'; readonly segment: ModelSegment };
 
-export interface BackendFacts {
-  readonly backend: string;
-  readonly device: string;
-  readonly card?: string | undefined;
-  readonly instructionSet?: string | undefined;
-  readonly remark: string | undefined;
-  readonly hasThreads: boolean;
-  readonly skipped: readonly Skipped[];
+export interface BackendFacts extends LoadedFacts {
   readonly region: RegionOffer | undefined;
 }
 

@@ -54,22 +54,25 @@ export async function openTeam({ gpus, backend, recipeFile, start, clock, log }:
     count: () => threadsBeside(members.length),
     warn: (sentence) => log.warn(sentence),
   });
-  const [loaded] = await Promise.all(members.map((member) => member.open()));
+  const close = (): Promise<unknown> =>
+    new Promise((resolve) => {
+      const timer = clock.after(closeTimeoutMs, () => resolve(undefined));
+      void Promise.all(members.map((member) => member.close()))
+        .then(resolve)
+        .finally(() => timer.cancel());
+    });
+  const [loaded] = await Promise.all(members.map((member) => member.open())).catch(
+    (error: unknown) => close().then(() => Promise.reject(error)),
+  );
   let lastNumber = 0;
   return {
     /** Backend and device that the first process has loaded. */
     loaded: loaded!,
-    /** Has every process change to another backend for CPUs. */
-    load: async (name: BackendChoice) =>
-      (await Promise.all(members.map((member) => member.load(name))))[0]!,
+    /** Has every process change to another backend, on its GPU or on the CPU. */
+    load: async (name: BackendChoice, isOnGpu: boolean) =>
+      (await Promise.all(members.map((member) => member.load(name, isOnGpu))))[0]!,
     /** Ends the processes, and waits until they have released their GPUs. */
-    close: (): Promise<unknown> =>
-      new Promise((resolve) => {
-        const timer = clock.after(closeTimeoutMs, () => resolve(undefined));
-        void Promise.all(members.map((member) => member.close()))
-          .then(resolve)
-          .finally(() => timer.cancel());
-      }),
+    close,
     /** Builds the run's networks in every process. */
     async createCompute(run: Run): Promise<Compute> {
       const [prepared, ...others] = await Promise.all(members.map((member) => member.prepare(run)));

@@ -66,7 +66,7 @@ function play(
   const start = (): TeamProcess => {
     const index = started;
     started += 1;
-    const answer = createAnswering(async () => ({ backend, skipped: [] }));
+    const answer = createAnswering(async () => ({ backend, gpu: undefined, skipped: [] }));
     let kill!: (how: string) => void;
     const ended = new Promise<string>((resolve) => (kill = resolve));
     return {

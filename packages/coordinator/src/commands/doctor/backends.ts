@@ -5,8 +5,10 @@
 import {
   type BackendName,
   backendNames,
+  commandFor,
   type Gpu,
   type GpuDetails,
+  needsGpu,
   runsOn,
   system,
   tensorflowFit,
@@ -29,25 +31,34 @@ interface Trial {
   readonly environment: NodeJS.ProcessEnv;
   readonly gpus: FoundGpus;
   readonly builds: Readonly<Partial<Record<string, NativeBuild | undefined>>>;
+  /** Whether there is no TensorFlow for GPUs, not even a damaged one. */
+  readonly lacksCuda?: boolean;
   readonly logLine: (sentence: string) => void;
   readonly check?: typeof checkBackend;
 }
 
 /**
  * Tries every backend. `working`: those that train, in the order in which `--backend auto` prefers
- * them.
+ * them. `onGpus`: those among them that train on one of NVIDIA's GPUs.
  */
-export async function examineBackends(
-  trial: Trial,
-): Promise<{ readonly working: BackendName[]; readonly findings: Finding[] }> {
-  const found = await Promise.all(
-    backendNames.map((name) =>
-      runsOn(name, 'nvidia-gpu') ? tryOnGpus(name, trial) : tryOnce(name, trial),
-    ),
-  );
+export async function examineBackends(trial: Trial): Promise<{
+  readonly working: BackendName[];
+  readonly onGpus: BackendName[];
+  readonly findings: Finding[];
+}> {
+  const elsewhere = backendNames.map(async (name) => (needsGpu(name) ? [] : tryOnce(name, trial)));
+  // One after the other, since a GPU may take only one process.
+  const ofGpus: Finding[][] = [];
+  for (const name of backendNames)
+    ofGpus.push(runsOn(name, 'nvidia-gpu') ? await tryOnGpus(name, trial) : []);
+  const others = await Promise.all(elsewhere);
+  const trainingIn = (found: readonly Finding[][]): BackendName[] =>
+    backendNames.filter((_, index) => found[index]![0]?.state === 'fine');
+  const onGpus = trainingIn(ofGpus);
   return {
-    working: backendNames.filter((_, index) => found[index]![0]!.state === 'fine'),
-    findings: found.flat(),
+    working: backendNames.filter((name) => [...onGpus, ...trainingIn(others)].includes(name)),
+    onGpus,
+    findings: backendNames.flatMap((_, index) => [...others[index]!, ...ofGpus[index]!]),
   };
 }
 
@@ -79,15 +90,21 @@ function librariesOf(build: NativeBuild | undefined, loaded = build?.tensorflow)
 
 async function tryOnGpus(
   name: BackendName,
-  { environment, gpus, builds, logLine, check = checkBackend }: Trial,
+  { environment, gpus, builds, lacksCuda, logLine, check = checkBackend }: Trial,
 ): Promise<Finding[]> {
-  const subject = `backend ${name}`;
+  const isCuda = needsGpu(name);
+  const subject = `backend ${name}${isCuda ? '' : ' on GPUs'}`;
   const { visible, installed } = gpus;
-  if (!system.hasCudaBackend && builds.cuda === undefined)
+  if (!isCuda && visible.length === 0) return [];
+  if (isCuda && !system.hasCudaBackend && builds.cuda === undefined)
     return [{ subject, state: 'optional', found: 'Needs Linux on x64.' }];
   if (visible.length === 0)
     return [{ subject, state: 'optional', found: 'Needs an NVIDIA GPU that is visible.' }];
-  const compiles = visible.some((gpu) => compilesFirst(gpu, installed));
+  if (isCuda && lacksCuda === true) {
+    const found = `Is not installed, so GPUs get the backend jit. '${commandFor('lockstep-native')} --cuda' installs it.`;
+    return [{ subject, state: 'optional', found }];
+  }
+  const compiles = isCuda && visible.some((gpu) => compilesFirst(gpu, installed));
   if (compiles)
     logLine(
       'TensorFlow has no machine code for a GPU of this machine. The driver compiles it now, once, which may take half an hour.',
@@ -114,7 +131,7 @@ async function tryOnGpus(
     state: 'problem',
     found: found[index]!.reason!,
   }));
-  return [fine, ...broken, ...bitsFinding(visible, found)];
+  return [fine, ...broken, ...bitsFinding(name, visible, found)];
 }
 
 function compilesFirst(gpu: Gpu, installed: readonly GpuDetails[]): boolean {
@@ -123,11 +140,15 @@ function compilesFirst(gpu: Gpu, installed: readonly GpuDetails[]): boolean {
 }
 
 /** Finds out whether all GPUs compute the same bits, and so can take part in one run. */
-function bitsFinding(gpus: readonly Gpu[], found: readonly BackendFinding[]): Finding[] {
+function bitsFinding(
+  backend: BackendName,
+  gpus: readonly Gpu[],
+  found: readonly BackendFinding[],
+): Finding[] {
   const prints = found.map(({ fingerprint }) => fingerprint);
   const working = gpus.filter((_, index) => prints[index] !== undefined);
   if (working.length < 2) return [];
-  const subject = 'equal bits';
+  const subject = needsGpu(backend) ? 'equal bits' : `equal bits of ${backend}`;
   const alike = (gpu: Gpu): Gpu[] =>
     working.filter(({ index }) => prints[index] === prints[gpu.index]);
   const largest = working.map(alike).toSorted((a, b) => b.length - a.length)[0]!;

@@ -4,7 +4,6 @@
  */
 import {
   address,
-  autoGpuBackend,
   commandFor,
   errorTable,
   filePath,
@@ -16,6 +15,7 @@ import {
   runsOn,
   truth,
 } from '@lockstep/shared';
+import { findCuda } from '@lockstep/tensorflow';
 import { examineBackends } from './backends.ts';
 import { tryConnection } from './connection.ts';
 import { describeFinding, type Finding } from './finding.ts';
@@ -64,10 +64,11 @@ export async function doctor(argv: readonly string[]): Promise<number> {
   const builds = { tensorflow: findNativeBuild('tensorflow'), cuda: findNativeBuild('cuda') };
   const gpus = await examineGpus(environment, builds.cuda);
   report(gpus.findings);
-  const { working, findings } = await examineBackends({
+  const { working, onGpus, findings } = await examineBackends({
     environment,
     gpus,
     builds,
+    lacksCuda: findCuda() === undefined,
     logLine: (sentence) => console.error(sentence),
   });
   report(findings);
@@ -76,10 +77,8 @@ export async function doctor(argv: readonly string[]): Promise<number> {
   const verdict = canTrain
     ? `This machine can train with ${working.join(', ')}: ${commandFor('coordinator')} --spawn`
     : 'Nothing can train here.';
-  // `auto` never chooses webgpu, so without cuda the GPU would stay idle.
-  const forGpu = working.includes(autoGpuBackend)
-    ? undefined
-    : working.find((name) => runsOn(name, 'any-gpu'));
+  // `auto` never chooses webgpu, so a GPU on which no other backend trains would stay idle.
+  const forGpu = onGpus.length > 0 ? undefined : working.find((name) => runsOn(name, 'any-gpu'));
   const lines = [
     '',
     verdict,

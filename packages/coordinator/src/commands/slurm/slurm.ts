@@ -4,7 +4,7 @@
  */
 import { spawn } from 'node:child_process';
 import { pathToFileURL } from 'node:url';
-import { backendTable, visibleGpus } from '@lockstep/shared';
+import { runsOn, visibleGpus } from '@lockstep/shared';
 import { workerFile } from '../../machine/local-workers/worker-package.ts';
 import { type CommandLine, parseCommandLine } from '../../options/command-line.ts';
 import { type Options, optionTable } from '../../options/option-table.ts';
@@ -77,13 +77,17 @@ async function becomeWorker(args: readonly string[]): Promise<never> {
 }
 
 /** Hides the GPUs of other tasks from the worker. Resolves with the number of its own. */
-async function takeGpus(task: SlurmTask, { backend }: Pick<Options, 'backend'>): Promise<number> {
-  if (backend !== 'auto' && backendTable[backend].runsOn === 'cpu') return 0;
+async function takeGpus(
+  task: SlurmTask,
+  { backend, gpus }: Pick<Options, 'backend' | 'gpus'>,
+): Promise<number> {
+  const isAsked = gpus === 'auto' && runsOn(backend, 'nvidia-gpu');
+  if (runsOn(backend, 'cpu') && !isAsked) return 0;
   // Without a driver, `--backend auto` chooses one that needs no GPU.
   const visible = await visibleGpus(process.env).catch(() => []);
   const own = gpusOf(task, visible);
-  // The worker is given `--gpu 0`, which must not be a GPU that cannot be used.
-  if (own.length < visible.length || (own.length === 1 && own[0]!.index > 0))
+  // The worker's `--gpu` counts from 0, and must not name a GPU that cannot be used.
+  if (own.length < visible.length || own.some(({ index }) => index >= own.length))
     process.env['CUDA_VISIBLE_DEVICES'] = own.map(({ uuid }) => uuid).join(',');
   return own.length;
 }

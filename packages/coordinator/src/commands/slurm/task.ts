@@ -117,6 +117,8 @@ export function workerArguments(
   const { keys, backend, recipe, logLevel, metricsHost, metricsToken } = options;
   const isBuiltIn = recipe === undefined || recipeNames.includes(recipe.toLowerCase());
   const servesMetrics = /^(0\.0\.0\.0|::)$/.test(metricsHost);
+  // `jit` uses only GPUs that are named.
+  const namesGpus = gpus === 1 || (gpus > 1 && backend === 'jit');
   const flags = {
     connect,
     // A restarted task keeps its name.
@@ -126,7 +128,7 @@ export function workerArguments(
     // Several GPUs compute as one worker, so that the network carries one copy of the tensors to
     // the node.
     processes: gpus > 1 ? gpus : undefined,
-    gpu: gpus === 1 ? 0 : undefined,
+    gpu: namesGpus ? Array.from({ length: gpus }, (_, gpu) => gpu).join() : undefined,
     key: keys === undefined ? undefined : join(keys, 'worker.key'),
     recipe: isBuiltIn ? undefined : recipe,
     'metrics-host': servesMetrics ? metricsHost : undefined,

@@ -1,5 +1,5 @@
 /**
- * Computes with trained models: in this process what `jit` generates, and else on a local worker,
+ * Computes with trained models: in this process what `jit` generates, unless a GPU would be faster, and else on a local worker,
  * which serves one call after the other. Only one model has a worker at a time, since two would share
  * a GPU's memory.
  */
@@ -7,16 +7,19 @@ import type { PlanRequest } from '@lockstep/data/core';
 import type { GenerateResult } from '@lockstep/outputs';
 import {
   type GenerateRequest,
+  msg,
   qualityIndex,
   type QualityScores,
   silentLogger,
   systemClock,
+  visibleGpus,
 } from '@lockstep/shared';
+import { GpusFailed } from '../../session/pool/open-worker-pool.ts';
 import type { EvaluationLine } from '../../training/arithmetic/evaluation.ts';
 import { openHeldOut } from '../../training/data/held-out.ts';
 import type { EvaluationRequest, WorkerPool } from '../../training/worker-pool.ts';
 import { type LocalPoolOptions, openLocalPool } from './local-pool.ts';
-import { openOwnSampling, type OwnSampling } from './own-sampling.ts';
+import { isWorthGpu, openOwnSampling, type OwnSampling } from './own-sampling.ts';
 import { createProgressLog } from './progress-log.ts';
 import type { TrainedRun } from './trained-run.ts';
 
@@ -38,18 +41,37 @@ export interface Inference {
 /** So many texts are written together, and the first shows their progress as it is printed. */
 const fewTexts = 8;
 
-export function createInference(options: Omit<LocalPoolOptions, 'onJoin'>): Inference {
+export function createInference(
+  options: Omit<LocalPoolOptions, 'onJoin' | 'keepsJitOnCpus'>,
+): Inference {
   const closed = new AbortController();
   let open: { readonly run: TrainedRun; readonly pool: WorkerPool } | undefined;
   let backend = '';
   const own = new Map<TrainedRun, Promise<OwnSampling | undefined>>();
+  let hasLeftGpus = false;
 
-  async function poolFor(run: TrainedRun): Promise<WorkerPool> {
-    if (open?.run === run) return open.pool;
-    await open?.pool.close();
-    closed.signal.throwIfAborted();
-    open = { run, pool: openLocalPool(run, { ...options, onJoin: (name) => (backend = name) }) };
-    return open.pool;
+  /** A model that was trained on CPUs is small enough for them, unless the request `isForGpu`. */
+  async function withPool<Result>(
+    run: TrainedRun,
+    isForGpu: boolean,
+    work: (pool: WorkerPool) => Promise<Result>,
+  ): Promise<Result> {
+    if (open?.run !== run) {
+      await open?.pool.close();
+      closed.signal.throwIfAborted();
+      const keepsJitOnCpus = hasLeftGpus || !(isForGpu || run.deviceKind === 'gpu');
+      const onJoin = (name: string): void => void (backend = name);
+      open = { run, pool: openLocalPool(run, { ...options, keepsJitOnCpus, onJoin }) };
+    }
+    try {
+      return await work(open.pool);
+    } catch (error) {
+      if (!(error instanceof GpusFailed)) throw error;
+      options.log.warn(msg`The worker runs on the CPU: ${error.structured}`);
+      hasLeftGpus = true;
+      open = undefined;
+      return withPool(run, false, work);
+    }
   }
 
   async function evaluate(
@@ -75,8 +97,9 @@ export function createInference(options: Omit<LocalPoolOptions, 'onJoin'>): Infe
     try {
       const samples = Math.min(alone.counts[0]!, mostSamples);
       await source.until({ evaluation, start: 0, count: Math.min(batchSize, samples) });
-      const pool = await poolFor(run);
-      return await pool.evaluate({ evaluation, samples, source, isReported: false });
+      return await withPool(run, false, (pool) =>
+        pool.evaluate({ evaluation, samples, source, isReported: false }),
+      );
     } finally {
       await alone.close();
     }
@@ -88,12 +111,20 @@ export function createInference(options: Omit<LocalPoolOptions, 'onJoin'>): Infe
         request.onToken !== undefined && request.count <= fewTexts
           ? undefined
           : createProgressLog(request.count, options.log, systemClock);
-      if (request.input?.call !== 'describe' && request.input?.call !== 'predict') {
+      const manifests = run.checkpoint.networks.map(({ manifest }) => manifest);
+      const isForGpu =
+        options.backend === 'auto' &&
+        !hasLeftGpus &&
+        isWorthGpu(run.prepared.recipe, manifests, request) &&
+        (await visibleGpus(process.env).catch(() => [])).length > 0;
+      if (!isForGpu && request.input?.call !== 'describe' && request.input?.call !== 'predict') {
         if (!own.has(run)) own.set(run, openOwnSampling(run, options.backend, closed.signal));
         const generate = await own.get(run);
         if (generate !== undefined) return generate(request, onProgress);
       }
-      const values = await (await poolFor(run)).infer({ ...request, onProgress });
+      const values = await withPool(run, isForGpu, (pool) =>
+        pool.infer({ ...request, onProgress }),
+      );
       return { values, backend };
     },
     evaluate,

@@ -9,6 +9,7 @@ import type { TrainedRun } from './trained-run.ts';
 
 export interface LocalPoolOptions {
   readonly backend: Options['backend'];
+  readonly keepsJitOnCpus: boolean;
   readonly log: Logger;
   readonly logLevel: LogLevel;
   /** Called with the backend of each worker that joins, such as `wasm`. */
@@ -37,7 +38,7 @@ const oneWorker = {
 
 export function openLocalPool(
   { options, prepared: { recipe, plan }, checkpoint }: TrainedRun,
-  { backend, log, logLevel, onJoin }: LocalPoolOptions,
+  { backend, keepsJitOnCpus, log, logLevel, onJoin }: LocalPoolOptions,
 ): WorkerPool {
   const onEvent = handleEvents({
     record({ entry }) {
@@ -52,6 +53,7 @@ export function openLocalPool(
     first: { recipe, run: { ...plan.run, generatesOnly: true } },
     recipeFile: plan.recipeFile,
     checkpoint,
+    keepsJitOnCpus,
     callbacks: [{ onEvent }],
   };
   return openWorkerPool(setup, { log });

@@ -4,9 +4,11 @@ import type { GenerateResult } from '@lockstep/outputs';
 import {
   type BackendChoice,
   type BaseSpec,
-  DriverError,
+  elementCount,
   type GenerateRequest,
-  listGpus,
+  type Manifest,
+  type Recipe,
+  sampleInput,
 } from '@lockstep/shared';
 import { toStoredRun } from './stored-run.ts';
 import type { TrainedRun } from './trained-run.ts';
@@ -20,8 +22,8 @@ export type OwnSampling = (
 const mostWeights = 2 ** 26;
 
 /**
- * Undefined if the model needs a worker. Only that has graphs on a GPU, the recordings of other
- * backends than `jit`, and bases that stay quantized. `closed` ends the requests.
+ * Undefined if the model needs a worker. Only that has the recordings of other backends than
+ * `jit`, and bases that stay quantized. `closed` ends the requests.
  */
 export async function openOwnSampling(
   run: TrainedRun,
@@ -35,8 +37,7 @@ export async function openOwnSampling(
   );
   const weights = stored.networks.reduce((sum, { manifest }) => sum + manifest.length, 0);
   if (needsBase || weights > mostWeights) return undefined;
-  const isOnJit =
-    choice === 'jit' || (choice === 'auto' && stored.backend === 'jit' && !(await mayHaveGpu()));
+  const isOnJit = choice === 'jit' || (choice === 'auto' && stored.backend === 'jit');
   if (!isOnJit) return undefined;
   const { loadForInference } = await import('@lockstep/tensorflow');
   const { openSampling } = await import('@lockstep/outputs/predict');
@@ -53,9 +54,30 @@ export async function openOwnSampling(
   };
 }
 
-/** If a driver is installed and fails, the worker says why. */
-const mayHaveGpu = (): Promise<boolean> =>
-  listGpus(process.env).then(
-    ({ gpus }) => gpus.length > 0,
-    (error: unknown) => !(error instanceof DriverError && error.fault === 'missing'),
-  );
+/** A few cores do so many multiplications in about ten seconds, twice what a GPU's worker takes to start. */
+const mostOwnProducts = 5e11;
+/** A recipe that edits is one of diffusion, which calls its network about so often for a sample. */
+const denoisingPasses = 50;
+
+/**
+ * Guesses from shapes whether a request is long enough for a GPU. A measured time would be more exact,
+ * but would let the same command choose otherwise each time.
+ */
+export function isWorthGpu(
+  recipe: Recipe,
+  manifests: readonly Manifest[],
+  { count, writing }: GenerateRequest,
+): boolean {
+  const isDiffusion = recipe.edit !== undefined;
+  const shape = sampleInput(recipe)?.spec.shape ?? [];
+  // Most layers have a lower resolution than the sample.
+  const positions = Math.max(1, elementCount(shape.slice(0, -1)) / 4);
+  const perPass = manifests
+    .flatMap(({ parameters }) => parameters)
+    .map(
+      (each) => elementCount(each.shape) * (isDiffusion || each.shape.length > 2 ? positions : 1),
+    )
+    .reduce((sum, each) => sum + each, 0);
+  const passes = writing?.length ?? (isDiffusion ? denoisingPasses : 1);
+  return count * passes * perPass > mostOwnProducts;
+}

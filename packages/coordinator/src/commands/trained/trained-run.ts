@@ -2,6 +2,7 @@
 import { join, resolve } from 'node:path';
 import type { DatasetSpec } from '@lockstep/data/core';
 import {
+  type DeviceKind,
   filePath,
   LockstepError,
   type Logger,
@@ -28,6 +29,8 @@ export interface TrainedRun {
   readonly options: Options;
   readonly prepared: PreparedRun;
   readonly checkpoint: Checkpoint;
+  /** The kind of device on which it began. */
+  readonly deviceKind?: DeviceKind | undefined;
 }
 
 export const trainedRunTable = {
@@ -93,7 +96,7 @@ export async function readTrainedRun(request: TrainedRunRequest, log: Logger): P
   const prepared = await planRun({ ...options, ...withoutEvaluations }, context);
   await prepared.dataset.close();
   checkCheckpoint(checkpoint, from, prepared);
-  return { path, options, prepared, checkpoint };
+  return { path, options, prepared, checkpoint, deviceKind: context.stored.deviceKind };
 }
 
 /** The spec of a run's data, without reading a checkpoint. Undefined if there is none. */

@@ -2,7 +2,9 @@
  * The pool that all calls of a script share, if their options agree. Their models take turns. Its
  * workers outlive a call, and never keep the script from ending.
  */
-import { rewordForScript, warnOnce } from '../script/notices.ts';
+import { printed } from '@lockstep/shared';
+import { GpusFailed } from '../../session/pool/open-worker-pool.ts';
+import { rewordForScript, scriptSyntax, warnOnce } from '../script/notices.ts';
 import type { FitOptions } from '../script/options.ts';
 import { ModelLabels } from './model-labels.ts';
 import { ScriptPool } from './script-pool.ts';
@@ -59,6 +61,8 @@ export class SharedPool {
   private started: ScriptPool | undefined;
   /** How often its workers had to make room for those of other options. */
   private displacements = 0;
+  /** Whether its workers have failed with a model on their GPUs. */
+  private hasLeftGpus = false;
   private calls = 0;
   private lastTurn: Promise<unknown> = Promise.resolve();
   /** The owner of the turn under way. */
@@ -100,8 +104,7 @@ export class SharedPool {
       try {
         if (this.started?.canServe(request) !== true) await this.makeRoom();
         signal?.throwIfAborted();
-        this.started ??= new ScriptPool(request, this.labels);
-        return await work(await this.started.beginTurn(request));
+        return await work(await this.beginTurn(request));
       } catch (error) {
         throw rewordForScript(error);
       } finally {
@@ -127,6 +130,21 @@ export class SharedPool {
     this.started = undefined;
     clearTimeout(this.idleTimer);
     await Promise.all(closing);
+  }
+
+  /** Has the workers build a model, on CPUs if they cannot on GPUs that nobody has named. */
+  private async beginTurn(request: TurnRequest): Promise<Turn> {
+    this.started ??= new ScriptPool(request, this.labels, this.hasLeftGpus);
+    try {
+      return await this.started.beginTurn(request);
+    } catch (error) {
+      if (!(error instanceof GpusFailed)) throw error;
+      warnOnce(`Workers run on the CPU: ${printed(error.structured, scriptSyntax)}`);
+      this.hasLeftGpus = true;
+      await this.close();
+      request.options.signal?.throwIfAborted();
+      return this.beginTurn(request);
+    }
   }
 
   /**

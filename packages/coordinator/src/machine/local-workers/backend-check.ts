@@ -5,12 +5,12 @@
 import { fork } from 'node:child_process';
 import { once } from 'node:events';
 import {
-  autoGpuBackend,
   backendNames,
   childEnvironment,
   commandFor,
   driverTimeoutMs,
   freestGpu,
+  needsGpu,
   traitsOf,
 } from '@lockstep/shared';
 import type { Options } from '../../options/option-table.ts';
@@ -81,7 +81,7 @@ export async function whyNot(
   if (traitsOf(backend).generatesCode === true)
     return (await import('@lockstep/tensorflow')).whyNoJit();
   // The first GPU may be one that others have filled.
-  const gpu = backend === autoGpuBackend ? await freestGpu(environment) : undefined;
+  const gpu = needsGpu(backend) ? await freestGpu(environment) : undefined;
   const check = { environment, ...(gpu && { gpu: gpu.uuid }), ...(timeoutMs && { timeoutMs }) };
   return (await checkBackend(backend, check)).reason;
 }

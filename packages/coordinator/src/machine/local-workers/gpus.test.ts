@@ -10,20 +10,25 @@ import {
   printed,
   type UserMessage,
 } from '@lockstep/shared';
-import { gpusForWorkers, gpusOfOneModel, takeGpus } from './gpus.ts';
+import { gpusForWorkers, gpusOfOneModel, mixesModels, takeGpus } from './gpus.ts';
 
 const folder = await mkdtemp(join(tmpdir(), 'lockstep-gpus-'));
 after(() => rm(folder, { recursive: true }));
 
-/**
- * The GPUs that these workers get where nvidia-smi is this script and cuda fails for this reason,
- * and what is logged above debug.
- */
+interface Circumstances {
+  readonly gpus?: 'auto' | number[];
+  readonly gpuBackends?: readonly ('cuda' | 'jit')[];
+  /** By the backend: why it does not work. */
+  readonly faults?: Readonly<Record<string, string>>;
+  readonly cuda?: 'store' | 'addon' | 'missing';
+}
+
+/** The GPUs that these workers get where nvidia-smi is this script, and what is logged above debug. */
 async function gpusOf(
   script: string,
-  backend: 'auto' | 'cuda' | 'wasm' | 'webgpu',
+  backend: 'auto' | 'cuda' | 'jit' | 'wasm' | 'webgpu',
   workers: number | undefined,
-  fault?: string,
+  { gpus: wanted, gpuBackends = ['cuda', 'jit'], faults = {}, cuda = 'store' }: Circumstances = {},
 ) {
   await writeFile(join(folder, 'nvidia-smi'), `#!/bin/sh\n${script}\n`);
   await chmod(join(folder, 'nvidia-smi'), 0o755);
@@ -36,11 +41,22 @@ async function gpusOf(
     warn: logLine('warn'),
     error: logLine('error'),
   };
-  const gpus = await gpusForWorkers({ backend, workers }, { PATH: folder }, log, async () => fault);
-  return { count: gpus.length, said: lines };
+  const { gpus, gpuBackend } = await gpusForWorkers(
+    { backend, workers, gpus: wanted },
+    gpuBackends,
+    { PATH: folder },
+    log,
+    {
+      whyNot: async (name) => faults[name],
+      findCuda: () => (cuda === 'missing' ? undefined : cuda),
+    },
+  );
+  return { count: gpus.length, ...(gpuBackend && { gpuBackend }), said: lines };
 }
 
 const two = "printf '%s\\n' 'GPU 0: L4 (UUID: GPU-0a)' 'GPU 1: L4 (UUID: GPU-0b)'";
+
+const on = (gpuBackend: string) => ({ count: 2, gpuBackend, said: [] });
 
 const withDriver = (await hasLibcuda({})) && "needs a machine without NVIDIA's driver";
 
@@ -50,25 +66,52 @@ describe(
   () => {
     test('auto takes GPUs if cuda works and each worker gets one', async () => {
       for (const workers of [1, 2, undefined])
-        assert.deepEqual(await gpusOf(two, 'auto', workers), { count: 2, said: [] });
+        assert.deepEqual(await gpusOf(two, 'auto', workers), on('cuda'));
+    });
+
+    test('auto takes jit on the GPUs without cuda, and warns if that is broken', async () => {
+      assert.deepEqual(await gpusOf(two, 'auto', 2, { cuda: 'missing' }), on('jit'));
+      assert.deepEqual(await gpusOf(two, 'auto', 2, { faults: { cuda: 'No addon.' } }), {
+        ...on('jit'),
+        said: ['warn: Workers use the backend jit: No addon.'],
+      });
     });
 
     test('auto explains once why it uses the CPU, and how to change that', async () => {
       const few =
         'warn: Workers run on the CPU: there are 2 GPUs for 4 workers (--workers 2 would use them).';
       assert.deepEqual(await gpusOf(two, 'auto', 4), { count: 0, said: [few] });
-      assert.deepEqual(await gpusOf(two, 'auto', 2, 'No addon.'), {
+      const faults = { cuda: 'No addon.', jit: 'No AVX2.' };
+      assert.deepEqual(await gpusOf(two, 'auto', 2, { faults }), {
         count: 0,
-        said: ['warn: Workers run on the CPU: No addon.'],
+        said: ['warn: Workers run on the CPU: No addon. No AVX2.'],
       });
-      assert.deepEqual(await gpusOf(two, 'auto', undefined, 'No addon.'), {
-        count: 0,
-        said: ['warn: Workers run on the CPU: No addon.'],
+      const { count, said } = await gpusOf(two, 'auto', 2, {
+        gpuBackends: ['cuda'],
+        cuda: 'missing',
       });
-      assert.deepEqual(await gpusOf(two, 'auto', 4, 'No addon.'), {
-        count: 0,
-        said: [`${few} No addon.`],
-      });
+      assert.equal(count, 0);
+      assert.match(
+        said.join(),
+        /^warn: Workers run on the CPU: .*--precision .*lockstep-native --cuda/,
+      );
+    });
+
+    test('jit takes GPUs only with --gpus', async () => {
+      assert.deepEqual(await gpusOf(two, 'jit', 2), { count: 0, said: [] });
+      assert.deepEqual(await gpusOf(two, 'jit', 2, { gpus: [0, 1] }), on('jit'));
+      assert.deepEqual(await gpusOf(two, 'jit', 2, { gpus: 'auto' }), on('jit'));
+      assert.deepEqual(await gpusOf('', 'jit', 2, { gpus: 'auto' }), { count: 0, said: [] });
+    });
+
+    test('GPUs that --gpus names are never left for the CPU', async () => {
+      const faults = { cuda: 'No addon.', jit: 'No AVX2.' };
+      const backendWith = async (more: Circumstances) =>
+        (await gpusOf(two, 'auto', 2, { gpus: [0, 1], faults, ...more })).gpuBackend;
+      assert.equal(await backendWith({ cuda: 'store' }), 'cuda');
+      assert.equal(await backendWith({ cuda: 'addon' }), 'jit');
+      assert.equal(await backendWith({ cuda: 'missing' }), 'jit');
+      assert.equal(await backendWith({ cuda: 'missing', gpuBackends: ['cuda'] }), 'cuda');
     });
 
     test('auto reports a broken driver, but not a missing GPU', { skip: withDriver }, async () => {
@@ -82,7 +125,7 @@ describe(
     });
 
     test('cuda never falls back to the CPU', { skip: withDriver }, async () => {
-      assert.deepEqual(await gpusOf(two, 'cuda', 4, 'No addon.'), { count: 2, said: [] });
+      assert.deepEqual(await gpusOf(two, 'cuda', 4, { faults: { cuda: 'No addon.' } }), on('cuda'));
       await assert.rejects(gpusOf('exit 6', 'cuda', 4), LockstepError);
     });
 
@@ -96,7 +139,8 @@ describe(
       const choose = async (CUDA_VISIBLE_DEVICES?: string) => {
         const environment = { PATH: folder, CUDA_VISIBLE_DEVICES };
         return gpusOfOneModel(
-          await gpusForWorkers({ backend: 'cuda', workers: undefined }, environment, log),
+          { workers: undefined, allowMixedNumerics: false },
+          await gpusForWorkers({ backend: 'cuda', workers: undefined }, [], environment, log),
           log,
         );
       };
@@ -122,8 +166,16 @@ test('takeGpus says that --gpus 2 is one GPU, and how to get two', async () => {
   const log = { debug: info, info, warn() {}, error: info };
   const found = [{ index: 2, uuid: 'GPU-0c', name: 'L4' }];
   const take = (workers: number | undefined) =>
-    takeGpus({ workers, gpus: [2], allowMixedNumerics: false }, found, undefined, log);
+    takeGpus({ workers, gpus: [2], allowMixedNumerics: false }, { gpus: found }, undefined, log);
   await (await take(undefined)).release();
   assert.deepEqual(said, ['--gpus names only GPU 2. To use 2 GPUs, give --workers 2 instead.']);
   await assert.rejects(take(2), { code: 'gpu-unavailable', message: /only GPU 2\..*--gpus auto/ });
+});
+
+test('mixesModels lets jit in float32 use named GPUs of several models', () => {
+  const named = { workers: undefined, gpus: [0, 1], allowMixedNumerics: false };
+  assert.ok(mixesModels(named, 'jit'));
+  assert.ok(!mixesModels(named, 'cuda'));
+  assert.ok(!mixesModels({ ...named, precision: 'tf32' }, 'jit'));
+  assert.ok(!mixesModels({ ...named, gpus: 'auto' }, 'jit'));
 });

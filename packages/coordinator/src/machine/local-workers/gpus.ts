@@ -1,4 +1,6 @@
 import {
+  type BackendLists,
+  type BackendOn,
   claimGpus,
   DriverError,
   type Gpu,
@@ -8,20 +10,31 @@ import {
   type Logger,
   type UserMessage,
   msg,
+  needsGpu,
   option,
   runsOn,
   selectGpus,
   visibleGpus,
-  autoGpuBackend,
+  traitsOf,
 } from '@lockstep/shared';
+import { findCuda, nativeCommand } from '@lockstep/tensorflow';
 import type { Options } from '../../options/option-table.ts';
 import { whyNot } from './backend-check.ts';
 
 const levels = { missing: 'debug', broken: 'warn', slow: 'warn' } as const;
 
+/** The GPUs from which spawned workers get one each, and their backend, unless there are none. */
+export interface WorkerGpus {
+  readonly gpus: readonly Gpu[];
+  readonly gpuBackend?: BackendOn<'nvidia-gpu'>;
+}
+
+const thisMachine = { whyNot, findCuda };
+
 /**
- * The GPUs from which spawned workers get one each. For `auto` without `--gpus`: none, and a warning
- * says why, unless cuda works and there are enough for all.
+ * Finds the GPUs for spawned workers. `cuda`, and GPUs that `--gpus` names, are taken as they are.
+ * `auto`, and `jit` with `--gpus auto`, take the first of `gpuBackends` that works. If none does, or
+ * the GPUs are too few, they take no GPU, and a warning says why.
  */
 export async function gpusForWorkers(
   {
@@ -29,22 +42,59 @@ export async function gpusForWorkers(
     workers,
     gpus: wanted,
   }: Pick<Options, 'backend' | 'workers'> & Partial<Pick<Options, 'gpus'>>,
+  gpuBackends: BackendLists['gpuBackends'],
   environment: NodeJS.ProcessEnv,
   log: Logger,
-  check: typeof whyNot = whyNot,
-): Promise<readonly Gpu[]> {
-  if (backend !== 'auto' && !runsOn(backend, 'nvidia-gpu')) return [];
-  if (typeof wanted === 'object')
-    return selectGpus(await visibleGpus(environment, { log }), wanted);
-  if (backend !== 'auto') return visibleGpus(environment, { log });
-  const gpus = await gpusIfListed(environment, log);
-  if (gpus.length === 0) return [];
-  const reasons = [tooFew(gpus.length, workers), await check(autoGpuBackend, environment)].filter(
-    (reason) => reason !== undefined,
+  machine = thisMachine,
+): Promise<WorkerGpus> {
+  const isNamed = typeof wanted === 'object';
+  const list = async (): Promise<readonly Gpu[]> => {
+    const visible = await visibleGpus(environment, { log });
+    return isNamed ? selectGpus(visible, wanted) : visible;
+  };
+  if (runsOn(backend, 'nvidia-gpu') && (isNamed || needsGpu(backend)))
+    return { gpus: await list(), gpuBackend: backend };
+  const tried = gpuBackends.filter(
+    (name) => backend === 'auto' || (name === backend && wanted === 'auto'),
   );
-  if (reasons.length === 0) return gpus;
+  if (tried.length === 0) return { gpus: [] };
+  const gpus = isNamed ? await list() : await gpusIfListed(environment, log);
+  if (gpus.length === 0) return { gpus };
+  const source = machine.findCuda();
+  // Its workers say what is wrong with it.
+  if (isNamed && (source === 'store' || tried.length === 1)) return { gpus, gpuBackend: tried[0]! };
+  const shortage = isNamed ? undefined : tooFew(gpus.length, workers);
+  const reasons: (UserMessage | string)[] = shortage === undefined ? [] : [shortage];
+  for (const name of shortage === undefined ? tried : []) {
+    const isMissing = needsGpu(name) && source === undefined;
+    if (isMissing && name !== tried.at(-1)) continue;
+    const reason = isMissing
+      ? msg`on a GPU, this ${option('execution')} or ${option('precision')} needs the backend ${name}, which '${nativeCommand('cuda')}' installs.`
+      : await machine.whyNot(name, environment);
+    if (reason === undefined || (isNamed && name === tried.at(-1))) {
+      if (reasons.length > 0) log.warn(msg`Workers use the backend ${name}: ${reasons[0]!}`);
+      return { gpus, gpuBackend: name };
+    }
+    reasons.push(reason);
+  }
   log.warn(reasons.reduce((all, reason) => msg`${all} ${reason}`, 'Workers run on the CPU:'));
-  return [];
+  return { gpus: [] };
+}
+
+type MixingFlags = Pick<Options, 'workers' | 'allowMixedNumerics'> &
+  Partial<Pick<Options, 'gpus' | 'precision'>>;
+
+/** Whether all models of GPU compute the same bits. */
+const haveEqualBits = ({ precision }: MixingFlags, gpuBackend = ''): boolean =>
+  traitsOf(gpuBackend).hasPortableBits === true && precision !== 'tf32';
+
+/**
+ * Whether local workers may have GPUs of several models. Even with equal bits, that is only for who
+ * names the cards: one may be a small card for the screen.
+ */
+export function mixesModels(options: MixingFlags, gpuBackend: string | undefined): boolean {
+  const isNamed = typeof options.gpus === 'object';
+  return options.allowMixedNumerics || (isNamed && haveEqualBits(options, gpuBackend));
 }
 
 /**
@@ -52,19 +102,17 @@ export async function gpusForWorkers(
  * pass over them. `device`: that on which a stored run has trained.
  */
 export async function takeGpus(
-  {
-    workers,
-    gpus: wanted,
-    allowMixedNumerics,
-  }: Pick<Options, 'workers' | 'gpus' | 'allowMixedNumerics'>,
-  found: readonly Gpu[],
+  options: MixingFlags,
+  { gpus: found, gpuBackend }: WorkerGpus,
   device: string | undefined,
   log: Logger,
 ): Promise<GpuClaim> {
+  const { workers, gpus: wanted, allowMixedNumerics } = options;
   const isChosen = typeof wanted === 'object';
   if (isChosen && found.length > 0) checkChosen(wanted, workers, log);
-  const preferred = preferModelOf(device, found);
-  const keepsModel = found.some(({ name }) => device?.includes(`${name} (`));
+  const former = haveEqualBits(options, gpuBackend) ? undefined : device;
+  const preferred = preferModelOf(former, found);
+  const keepsModel = found.some(({ name }) => former?.includes(`${name} (`));
   const request = { count: workers, mixesModels: allowMixedNumerics, keepsModel, isChosen };
   const claim = await claimGpus(preferred, request, process.env, log);
   if (workers !== undefined || allowMixedNumerics) return claim;
@@ -103,17 +151,22 @@ function preferModelOf(device: string | undefined, gpus: readonly Gpu[]): readon
 
 /**
  * The GPUs of the model that is listed first, which is the best for training. Others would compute
- * other bits, and their workers would be refused.
+ * other bits, or keep these waiting.
  */
-export function gpusOfOneModel(gpus: readonly Gpu[], log: Logger): readonly Gpu[] {
+export function gpusOfOneModel(
+  options: MixingFlags,
+  { gpus, gpuBackend }: WorkerGpus,
+  log: Logger,
+): readonly Gpu[] {
+  const why = haveEqualBits(options, gpuBackend)
+    ? 'other models may be slower. --gpus chooses any of them'
+    : 'other models compute other bits. --gpus chooses others, and --allow-mixed-numerics uses all';
   const model = gpus[0]?.name;
   const idle = gpus
     .filter(({ name }) => name !== model)
     .map((gpu) => `GPU ${gpuNumber(gpu)} (${gpu.name})`);
   if (idle.length > 0)
-    log.info(
-      `Only the GPUs named ${model} are used, and not ${idle.join(', ')}: other models compute other bits. --gpus chooses others, and --allow-mixed-numerics uses all.`,
-    );
+    log.info(`Only the GPUs named ${model} are used, and not ${idle.join(', ')}: ${why}.`);
   return gpus.filter(({ name }) => name === model);
 }
 

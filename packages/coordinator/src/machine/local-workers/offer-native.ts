@@ -1,6 +1,6 @@
 /**
- * Offers to download TensorFlow before a new run that would be slow without it: on a GPU, and on a
- * CPU where `jit` cannot compute the run. Where nobody can be asked, it names the command.
+ * Offers to download TensorFlow before a new run that would be slow without it, since `jit` cannot
+ * compute it. Where nobody can be asked, it names the command.
  */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -9,6 +9,7 @@ import {
   childEnvironment,
   elementCount,
   type Logger,
+  needsGpu,
   sizeText,
   traitsOf,
   visibleGpus,
@@ -127,9 +128,14 @@ export function createNativeOffer(
       const { library } = traitsOf(backend);
       if (library === 'tensorflow' && (await isMissing(library)))
         return offer(library, `--backend ${backend} needs TensorFlow, which is not installed.`);
-      const mayUseGpu = confirm !== undefined && (backend === 'auto' || library === 'cuda');
+      const lacksJit = orderBackends(options).gpuBackends.every(needsGpu) || !machine.hasJit();
+      const mayUseGpu =
+        confirm !== undefined && (backend === 'auto' ? lacksJit : library === 'cuda');
       if (mayUseGpu && (await isMissing('cuda')) && (await machine.hasGpu()))
-        await offer('cuda', 'This machine has an NVIDIA GPU, which needs TensorFlow with CUDA.');
+        await offer(
+          'cuda',
+          'This machine has an NVIDIA GPU, for which this run needs TensorFlow with CUDA.',
+        );
       if (backend === 'auto' && initFrom !== undefined && steps >= manySteps) await offerForCpu();
     },
     async before(work) {

@@ -25,11 +25,11 @@ const options: LocalWorkerOptions = {
 
 describe('local workers', () => {
   test('each worker gets its own GPU', () => {
-    const planned = planLocalWorkers(options, { workers: 2, gpus, cores: [] });
+    const planned = planLocalWorkers(options, { workers: 2, gpus, gpuBackend: 'jit', cores: [] });
     assert.deepEqual(
       planned.map(({ args, environment }) => [args.slice(-4), environment]),
       ['0', '1'].map((index) => [
-        ['--gpu', index, '--backend', 'cuda'],
+        ['--gpu', index, '--backend', 'jit'],
         { LOCKSTEP_ARITHMETIC_WITHOUT: 'pinsCudnnEngine' },
       ]),
     );
@@ -127,7 +127,7 @@ describe('local workers', () => {
       const run = { shardCount: 4, execution: 'graph' } as const;
       const workload = { run, weightBytes: 0, workerBytes, cpuBackend: given.backend };
       const machine = { cores, memoryBytes: 2 ** 34 };
-      const devices = await findDevices(given, {}, silentLogger, workload, [], machine);
+      const devices = await findDevices(given, silentLogger, workload, { gpus: [] }, machine);
       if (devices.threads! > 1) assert.deepEqual(devices.cores, [], 'not bound to one core');
       return planLocalWorkers(options, devices).map(({ args }) =>
         Number(args[args.indexOf('--threads') + 1]),
@@ -153,7 +153,13 @@ describe('local workers', () => {
       const run = { shardCount: 4, execution };
       const workload = { run, weightBytes: 0, cpuBackend, isAloneAllowed: mayTrainAlone(given) };
       const machine = { cores, memoryBytes: 2 ** 36 };
-      const found = await findDevices(given, {}, silentLogger, workload as never, [], machine);
+      const found = await findDevices(
+        given,
+        silentLogger,
+        workload as never,
+        { gpus: [] },
+        machine,
+      );
       return [found.workers, found.threads, found.ifUncompiled];
     };
     assert.deepEqual(await plan({}), [1, 8, { workers: 4, threads: 2 }]);

@@ -4,24 +4,30 @@
  *
  * Workers that the coordinator starts are known. Others are not, when the run is planned: the guess
  * is that they are like this machine, and those that join correct it. So the defaults follow the
- * workers' backend, however they were started.
+ * workers' devices, however they were started.
  */
 import {
   type DeviceKind,
-  type Gpu,
   type Logger,
+  needsGpu,
   slowDriverMs,
   visibleGpus,
 } from '@lockstep/shared';
+import { findCuda } from '@lockstep/tensorflow';
 import type { Options } from '../../options/option-table.ts';
 import type { Origin } from '../origin.ts';
-import { gpusForWorkers } from '../../machine/local-workers/gpus.ts';
+import { orderBackends } from '../../machine/backend-order.ts';
+import {
+  chooseDevices,
+  type LocalDevices,
+  type Past,
+} from '../../machine/local-workers/choose-devices.ts';
 
 export interface ExpectedDevices {
   readonly kind: DeviceKind;
   readonly isGuess: boolean;
-  /** The GPUs for the workers of `--spawn`, if they were looked for. */
-  readonly gpus?: readonly Gpu[];
+  /** What the workers of `--spawn` compute with. A resume chooses that once it has its checkpoint. */
+  readonly local?: LocalDevices;
   /** Without `--spawn`: how many GPUs this machine has, for a run that waits for its first workers. */
   readonly gpuCount?: number;
 }
@@ -29,19 +35,25 @@ export interface ExpectedDevices {
 export async function expectDevices(
   options: Options,
   { resumes, base }: Origin,
+  past: Past,
   log: Logger,
 ): Promise<ExpectedDevices> {
   // The config.json of a run has its batch, shards and size of images.
-  if (resumes !== undefined || base?.file.about !== undefined) {
-    const waits = !options.spawn && (resumes === undefined || base?.isUntrained === true);
-    return { kind: 'cpu', isGuess: false, ...(waits && { gpuCount: await countGpus() }) };
+  const isStored = resumes !== undefined || base?.file.about !== undefined;
+  if (options.spawn) {
+    if (resumes !== undefined) return { kind: 'cpu', isGuess: false };
+    const local = await chooseDevices(options, past, log);
+    return { kind: isStored ? 'cpu' : kindOf(local.gpus.length), isGuess: false, local };
   }
-  if (!options.spawn) {
-    const gpuCount = await countGpus();
-    return { kind: kindOf(gpuCount), isGuess: true, gpuCount };
-  }
-  const gpus = await gpusForWorkers(options, process.env, log);
-  return { kind: kindOf(gpus.length), isGuess: false, gpus };
+  if (resumes !== undefined && base?.isUntrained !== true) return { kind: 'cpu', isGuess: false };
+  const gpuCount = await countGpus();
+  const lacksBackend =
+    orderBackends(options).gpuBackends.every(needsGpu) && findCuda() === undefined;
+  return {
+    kind: isStored || lacksBackend ? 'cpu' : kindOf(gpuCount),
+    isGuess: !isStored,
+    gpuCount,
+  };
 }
 
 export async function kindOfThisMachine(): Promise<DeviceKind> {

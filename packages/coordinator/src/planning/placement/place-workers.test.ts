@@ -14,7 +14,7 @@ async function firstBackend(checkpoint?: string, config?: string): Promise<strin
       recipeFile: undefined,
       run: {} as RunSettings,
       weights: [],
-      backends: { checkpoint, config },
+      past: { checkpoint, config },
     },
     log,
     { defer: () => {} },

@@ -4,7 +4,6 @@ import {
   commandFor,
   gpuNumber,
   shellWord,
-  type Gpu,
   type Logger,
   memoryBytes,
   type RunSettings,
@@ -16,17 +15,17 @@ import {
 import type { Options } from '../../options/option-table.ts';
 import { checkWorkers, defaultWorkers } from '../../options/resolve-options.ts';
 import { shortPath } from '../../options/short-path.ts';
-import {
-  type BackendOrder,
-  expectBackend,
-  keepingBackend,
-  orderBackends,
-} from '../../machine/backend-order.ts';
+import { type BackendOrder, expectBackend } from '../../machine/backend-order.ts';
 import type { RunPlan } from '../plan.ts';
 import type { Cores } from '../advice/workers.ts';
-import { chooseBackend } from '../../machine/local-workers/backend-check.ts';
+import {
+  chooseDevices,
+  type LocalDevices,
+  orderFor,
+  type Past,
+} from '../../machine/local-workers/choose-devices.ts';
 import type { Cleanups } from '../../machine/cleanups.ts';
-import { gpusForWorkers, takeGpus } from '../../machine/local-workers/gpus.ts';
+import { takeGpus } from '../../machine/local-workers/gpus.ts';
 import {
   type Devices,
   findDevices,
@@ -39,8 +38,12 @@ export interface Placement {
   /** The session's options, with the backend that was chosen. */
   readonly options: Options;
   readonly devices: Devices;
-  /** The backends for workers with `--backend auto` on CPUs. */
+  /** The backends for workers with `--backend auto`. */
   readonly order: BackendOrder;
+  /** Whether the local workers go to the CPUs if they fail on their GPUs. */
+  readonly mayLeaveGpus?: boolean;
+  /** Lets other runs take those GPUs. */
+  readonly release?: () => Promise<void>;
   /** Given if local workers share the CPU by their number of shards, and no option says how. */
   readonly cores?: Cores;
   /** The file that workers get as `--recipe`; undefined for a built-in recipe. */
@@ -59,33 +62,40 @@ interface Workload extends Pick<Placement, 'recipeFile'> {
   readonly hasLargeBase?: boolean;
   /** Whether the workers train a model whose recipe does not ask for a star. */
   readonly prefersReplica?: boolean;
-  /** The backends with which the model has been computed so far. */
-  readonly backends: Parameters<typeof chooseBackend>[1];
+  readonly past: Past;
   /** The device on which it has been trained so far. */
   readonly device?: string | undefined;
-  /** The GPUs for local workers, if they were looked for already. */
-  readonly gpus?: readonly Gpu[] | undefined;
+  /** What local workers compute with, if that was chosen already. */
+  readonly local?: LocalDevices | undefined;
 }
 
 /** Throws for options that cannot work. Other runs pass over the GPUs until the clean-up. */
 export async function placeWorkers(
   asked: Options,
-  { recipeFile, run, weights, hasLargeBase, backends, device, gpus, weigh, ...known }: Workload,
+  {
+    recipeFile,
+    run,
+    weights,
+    hasLargeBase,
+    past,
+    device,
+    local: chosen,
+    weigh,
+    ...known
+  }: Workload,
   log: Logger,
   cleanups: Pick<Cleanups, 'defer'>,
 ): Promise<Placement> {
-  const options = { ...asked, backend: await chooseBackend(asked, backends, log.info) };
-  const order = keepingBackend(
-    orderBackends(run, hasLargeBase),
-    backends.checkpoint ?? backends.config,
-  );
-  if (!options.spawn) {
-    const devices = { workers: options.workers ?? defaultWorkers, gpus: [], cores: [] };
-    return { options, devices, order, recipeFile };
+  if (!asked.spawn) {
+    const devices = { workers: asked.workers ?? defaultWorkers, gpus: [], cores: [] };
+    const order = orderFor(run, past.checkpoint ?? past.config, past, hasLargeBase);
+    return { options: asked, devices, order, recipeFile };
   }
+  const local = chosen ?? (await chooseDevices(asked, past, log));
+  const options = { ...asked, backend: local.backend };
+  const order = orderFor(run, local.backend, past, hasLargeBase);
   const weightBytes = weights.reduce((sum, { byteLength }) => sum + byteLength, 0);
-  const found = gpus ?? (await gpusForWorkers(options, process.env, log));
-  const claim = await takeGpus(options, found, device, log);
+  const claim = await takeGpus(options, local, device, log);
   cleanups.defer(claim.release);
   const cpuBackend = await expectBackend(
     options.backend,
@@ -94,18 +104,25 @@ export async function placeWorkers(
   );
   const isAloneAllowed = known.prefersReplica === true && mayTrainAlone(options);
   const workload = { ...known, weightBytes, run, cpuBackend, isAloneAllowed };
-  let devices = await findDevices(options, process.env, log, workload, claim.gpus);
+  let devices = await findDevices(options, log, workload, { ...local, gpus: claim.gpus });
   // Under a limit, the number of workers cannot be guessed: too many may end the whole container.
   const isGuess = options.workers === undefined && devices.gpus.length === 0 && devices.workers > 1;
   if (weigh !== undefined && isGuess && memoryBytes() < totalmem()) {
     workload.weightBytes = await weigh();
-    devices = await findDevices(options, process.env, silentLogger, workload, []);
+    devices = await findDevices(options, silentLogger, workload, { gpus: [] });
   }
   checkWorkers(options, devices.workers);
   planLocalWorkers({ ...options, endpoint: options.bind, recipeFile }, devices);
   const isChosen = (options.workers ?? options.workerThreads) !== undefined;
   if (devices.threads === undefined || isChosen || devices.ifUncompiled !== undefined)
-    return { options, devices, order, recipeFile };
+    return {
+      options,
+      devices,
+      order,
+      recipeFile,
+      mayLeaveGpus: local.mayLeaveGpus,
+      release: claim.release,
+    };
   const cores = {
     count: usableCores(),
     threadsPerWorker: devices.threads,

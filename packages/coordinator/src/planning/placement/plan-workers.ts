@@ -30,6 +30,7 @@ export function planWorkers(
 ) {
   return {
     workersWanted: devices.workers,
+    gpuBackends: order.gpuBackends,
     backends: order.backends,
     workerBytes: guessWorkerBytes({ weightBytes: 0, workerBytes, shardLength }),
     // An audit compares two workers' answers.

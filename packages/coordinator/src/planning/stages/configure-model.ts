@@ -63,11 +63,11 @@ async function fitShards(
   flags: Flags,
   memory: MemoryNeed,
   trial: LoadedRecipe,
-  { devices, log }: PlanContext,
+  { devices, local, log }: PlanContext,
 ): Promise<{ readonly given: RecipeArguments; readonly rows: number | undefined }> {
   const { shardRows } = chooseBatch(flags, trial.recipe, devices, trial.given!.samples);
   // A private run computes one sample at a time.
   const defaultRows = flags.epsilon === undefined ? shardRows : 1;
-  const { given, rows } = await fitToMemory(memory, trial.given!, defaultRows, flags, log);
+  const { given, rows } = await fitToMemory(memory, trial.given!, defaultRows, flags, log, local);
   return { given, rows: rows < defaultRows ? rows : undefined };
 }

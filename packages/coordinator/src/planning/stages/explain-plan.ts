@@ -1,5 +1,5 @@
 /** Lists the values of a plan with their origins. It decides nothing. Pure. */
-import { canScoreQuality, type Precision, type Recipe } from '@lockstep/shared';
+import { canScoreQuality, type Recipe } from '@lockstep/shared';
 import type { Options } from '../../options/option-table.ts';
 import { namesSet } from '../../options/settings.ts';
 import { inheritedTopic } from '../fine-tuning/earlier-run.ts';
@@ -10,7 +10,13 @@ import {
   type Provenance,
   settingKey,
 } from '../plan-values.ts';
-import type { ConfiguredModel, ExplainedSchedule, PlanContext, TrainingData } from '../plan.ts';
+import type {
+  ConfiguredModel,
+  ExplainedSchedule,
+  NumericsPlan,
+  PlanContext,
+  TrainingData,
+} from '../plan.ts';
 
 /** A name, its value if the run has one, and its origin unless an option gives it. */
 type Row = readonly [string, PlanValue['value'] | undefined, Provenance];
@@ -21,12 +27,15 @@ export function explainPlan(
   flags: Options,
   model: ConfiguredModel,
   { dataset, batch }: TrainingData,
-  { schedule, epochs, origins, precision }: ExplainedSchedule & { readonly precision: Precision },
+  { schedule, epochs, origins, precision, run }: ExplainedSchedule & NumericsPlan,
   { given = {}, stored, source }: PlanContext,
 ): PlanValues {
   const { recipe, description } = model;
   const { evaluates, evaluateEvery, qualityImages } = schedule;
   const byData = derived(source === undefined ? ['data'] : ['data', 'initFrom']);
+  const onCuda = run.precisionOnCuda && {
+    reason: `${run.precisionOnCuda} if workers have the backend cuda`,
+  };
   const rows: Row[] = [
     [
       'recipe',
@@ -50,7 +59,11 @@ export function explainPlan(
       evaluates ? evaluateEvery || schedule.totalSteps : 'never',
       origins.evaluateEvery,
     ],
-    ['precision', precision, precision === 'half' ? { origin: 'recipe on GPUs' } : byDefault],
+    [
+      'precision',
+      precision,
+      precision === 'half' ? { origin: 'recipe on GPUs' } : { ...byDefault, ...onCuda },
+    ],
     ['seed', flags.seed, byDefault],
   ];
   const values: Record<string, PlanValue> = {};

@@ -5,6 +5,7 @@ import {
   pickSettings,
   type Precision,
   type settingOptions,
+  settlePrecision,
 } from '@lockstep/shared';
 import type { Options } from '../../options/option-table.ts';
 import { countShards } from '../batch.ts';
@@ -25,18 +26,21 @@ type Flags = Pick<
 /** The further options whose defaults may be others on GPUs. */
 type GpuFlags = Flags & Pick<Options, 'set' | 'steps' | 'epochs' | 'learningRate'>;
 
-const defaultPrecision: Precision = 'tf32';
-
 export function planNumerics(
   flags: GpuFlags,
   model: ConfiguredModel,
   { batch }: TrainingData,
   schedule: Schedule,
-  { devices, source }: PlanContext,
+  { devices, local, source }: PlanContext,
 ): NumericsPlan {
-  const precision = choosePrecision(flags, model.needs, devices);
-  const run = collectRunSettings({ ...flags, precision }, model, batch, schedule);
-  return { run, precision, dependsOnDevices: dependsOnDevices(flags, model, source === undefined) };
+  const onCuda = choosePrecisionOnCuda(flags, model.needs, devices);
+  const open = collectRunSettings(flags, model, batch, schedule, onCuda);
+  const run = local === undefined ? open : settlePrecision(open, local.gpuBackend ?? local.backend);
+  return {
+    run,
+    precision: flags.precision ?? run.precision!,
+    dependsOnDevices: dependsOnDevices(flags, model, source === undefined),
+  };
 }
 
 /** Returns the settings that workers get. A pool has no schedule. */
@@ -45,7 +49,10 @@ export function collectRunSettings(
   { recipe, hash, given }: Pick<ConfiguredModel, 'recipe' | 'hash' | 'given'>,
   { batchSize, shardCount }: Pick<NumericsPlan['run'], 'batchSize' | 'shardCount'>,
   { scheduleSteps, evaluateEvery = 0 }: Partial<Schedule> = {},
+  precisionOnCuda: Precision = 'tf32',
 ): NumericsPlan['run'] {
+  // TF32 would round the norms by which a private run clips its gradients.
+  const precision = flags.epsilon === undefined ? flags.precision : 'float32';
   const followsEvaluations = findPlateauNetwork(recipe) !== undefined && evaluateEvery !== 0;
   return {
     recipe: { name: recipe.name, hash, ...(given && { given }) },
@@ -53,22 +60,22 @@ export function collectRunSettings(
       ...flags,
       batchSize,
       shardCount,
-      // TF32 would round the norms by which a private run clips its gradients.
-      precision: flags.epsilon === undefined ? (flags.precision ?? defaultPrecision) : 'float32',
+      precision: precision ?? 'float32',
       scheduleSteps,
       evaluateEvery: followsEvaluations ? evaluateEvery : undefined,
     }),
+    ...(precision === undefined && { precisionOnCuda }),
   };
 }
 
-function choosePrecision(
+function choosePrecisionOnCuda(
   { precision, execution, epsilon }: Flags,
   { halfPrecision }: Needs,
   devices: DeviceKind,
 ): Precision {
   const takesHalf =
     halfPrecision === true && devices === 'gpu' && execution !== 'eager' && epsilon === undefined;
-  return precision ?? (takesHalf ? 'half' : defaultPrecision);
+  return precision ?? (takesHalf ? 'half' : 'tf32');
 }
 
 /** Whether the plan differs on GPUs and CPUs. `isFromScratch`: no `--init-from` fixes its settings. */
@@ -92,6 +99,6 @@ function dependsOnDevices(
     ) ||
     gpuSettings.some((name) => !namesSet(flags).includes(name)) ||
     description.resolvedFlags.pictureSize !== flags.pictureSize ||
-    choosePrecision(flags, needs, 'gpu') !== choosePrecision(flags, needs, 'cpu')
+    choosePrecisionOnCuda(flags, needs, 'gpu') !== choosePrecisionOnCuda(flags, needs, 'cpu')
   );
 }

@@ -7,6 +7,7 @@ import {
   type SettingName,
   settingNames,
   settingTable,
+  settlePrecision,
   version,
 } from '@lockstep/shared';
 import { isSameRecipeAs } from '../../migrate/index.ts';
@@ -33,7 +34,11 @@ export function checkCheckpoint(
   for (const [name, { sha256 }] of Object.entries(was.bases ?? {}))
     if (run.bases?.[name]?.sha256 !== sha256)
       refuse(`it was trained on another base model '${name}' (SHA-256 ${sha256.slice(0, 12)})`);
-  const difference = findChangedSetting(was, run, checkpoint.lockstepVersion === version);
+  const difference = findChangedSetting(
+    was,
+    settlePrecision(run, checkpoint.backend),
+    checkpoint.lockstepVersion === version,
+  );
   if (difference !== undefined) refuse(difference);
   if (!isDeepStrictEqual(was.privacy, run.privacy))
     refuse('it was made with privacy settings that differ from those in config.json');
@@ -45,8 +50,8 @@ function findChangedSetting(
   run: RunSettings,
   isOfThisRelease: boolean,
 ): string | undefined {
-  // A migrated checkpoint may not say how its phases ran.
-  const stored = { execution: run.execution, ...was };
+  // A migrated checkpoint may not say how its phases ran, or in which precision.
+  const stored = { execution: run.execution, precision: run.precision, ...was };
   // Commands that only use a run evaluate nothing.
   const planned = { evaluateEvery: was.evaluateEvery, ...run };
   for (const name of settingNames) {

@@ -135,13 +135,14 @@ export async function openRun(
     computesWith(found) {
       warnOfNumerics(planned, start, found, log);
       numerics = found;
-      noting ??= directory
-        .writeConfig(config())
-        .catch((error: Error) =>
-          log.error(
-            `The backend of this run could not be recorded in config.json; training continues: ${error.message}`,
-          ),
-        );
+      // A run that has left its GPUs may choose a second time.
+      noting = (
+        noting?.then(() => directory.writeConfig(config())) ?? directory.writeConfig(config())
+      ).catch((error: Error) =>
+        log.error(
+          `The backend of this run could not be recorded in config.json; training continues: ${error.message}`,
+        ),
+      );
     },
     async restoreConfig() {
       if (original !== undefined && numerics === undefined)

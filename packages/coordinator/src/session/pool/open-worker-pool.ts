@@ -10,9 +10,12 @@ import type { Program } from '../program.ts';
 import { openSession, type Session } from '../session.ts';
 import { createPoolJob, type PoolSetup } from './pool-job.ts';
 
+/** The error of a pool whose workers had GPUs that nobody has named: one on CPUs may succeed. */
+export class GpusFailed extends LockstepError {}
+
 /** Returns at once. If the pool cannot start, its first call rejects. */
 export function openWorkerPool(setup: PoolSetup, program: Program): WorkerPool {
-  const { options, first, recipeFile, checkpoint, watched, callbacks = [] } = setup;
+  const { options, first, recipeFile, checkpoint, keepsJitOnCpus, watched, callbacks = [] } = setup;
   const { log } = program;
   const workload = {
     recipeFile,
@@ -20,7 +23,7 @@ export function openWorkerPool(setup: PoolSetup, program: Program): WorkerPool {
     // Only the pools that train are watched.
     prefersReplica: watched !== undefined,
     weights: checkpoint?.networks.map(({ weights }) => weights) ?? [],
-    backends: { checkpoint: undefined, config: checkpoint?.backend },
+    past: { checkpoint: undefined, config: checkpoint?.backend, keepsJitOnCpus },
   };
   return new WorkerPool(first, (driver, signal) =>
     withCleanups(async (cleanups) => {
@@ -37,8 +40,9 @@ export function openWorkerPool(setup: PoolSetup, program: Program): WorkerPool {
       const ending = await session.ended;
       await recordEnd(session, ending, log);
       if (ending.bug !== undefined) throw ending.bug;
+      const Failure = placement.mayLeaveGpus === true ? GpusFailed : LockstepError;
       if (ending.outcome === 'failed')
-        throw new LockstepError(ending.code ?? 'compute-failed', fromReason(ending));
+        throw new Failure(ending.code ?? 'compute-failed', fromReason(ending));
       await session.close(ending.outcome);
     }),
   );

@@ -8,13 +8,24 @@ import { step } from './step.ts';
 import { create, hello, kinds, ready, refusals } from './testing.ts';
 
 const backends = ['jit', 'tensorflow', 'wasm'];
-type Machines = Record<string, { backend: string; followsRun?: true; processes?: number }>;
+type Machines = Record<
+  string,
+  { backend: string; isOnGpu?: true; followsRun?: true; processes?: number }
+>;
 
 const greet = (state: State, peer: string, machine: Machines[string]): Effect[] =>
   step(state, { ...hello(peer), ...machine }, 0);
 /** Each backend has a fingerprint of its own. */
 const build = (state: State, peer: string, backend: string): Effect[] =>
-  step(state, ready(state, peer, { backend, fingerprint: backend }), 0);
+  step(
+    state,
+    ready(state, peer, {
+      backend,
+      isOnGpu: state.workers.get(peer)?.isOnGpu,
+      fingerprint: backend,
+    }),
+    0,
+  );
 const arrive = (state: State, peer: string, machine: Machines[string]): Effect[] => [
   ...greet(state, peer, machine),
   ...build(state, peer, machine.backend),
@@ -34,7 +45,7 @@ describe('election of a backend', () => {
   const [wasm, tensorflow, cuda] = [
     { backend: 'wasm' },
     { backend: 'tensorflow' },
-    { backend: 'cuda' },
+    { backend: 'cuda', isOnGpu: true as const },
   ];
   const cases: [string, Machines, string][] = [
     ['the majority', { a: wasm, b: tensorflow, c: tensorflow }, 'tensorflow'],
@@ -144,6 +155,18 @@ describe('refusal of a worker with other bits', () => {
     ],
     ['kind of device', cpu, gpu, /needs such a GPU/],
     ['card', { ...gpu, device: '2 x H100 (GPU 1)' }, gpu, /on H100, .* on A100, .*one model/],
+    [
+      'device on jit',
+      { backend: 'jit', device: 'CPU (AVX2)' },
+      { backend: 'jit', device: 'A100 (GPU 0)', isOnGpu: true },
+      /--precision tf32.*only GPUs of that model/,
+    ],
+    [
+      'device on tensorflow',
+      { ...gpu, isOnGpu: true },
+      cpu,
+      /without --gpu, and with --backend tensorflow/,
+    ],
     [
       'wider instruction set',
       { ...cpu, instructionSet: 'AVX-512' },

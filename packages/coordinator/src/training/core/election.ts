@@ -2,7 +2,6 @@
  * Which workers a new run computes with, if their results differ in their last bits. The choice
  * depends on who is there, and not on who came first. Pure functions of the state.
  */
-import { deviceKindOf } from '@lockstep/shared';
 import { describeHardware } from './mismatch.ts';
 import { readyWorkers, type State, type Worker } from './state.ts';
 
@@ -14,22 +13,24 @@ export function isElecting({ fingerprint, stage, plan }: State): boolean {
   return fingerprint === undefined && stage === 'gathering' && plan.hasLocalWorkers !== true;
 }
 
-const isOnGpu = ({ backend }: Worker): boolean => deviceKindOf(backend) === 'gpu';
+const isOnGpu = (worker: Worker): boolean => worker.isOnGpu === true;
 const countProcesses = (workers: readonly Worker[]): number =>
   workers.reduce((sum, { processes = 1 }) => sum + processes, 0);
 
 /**
- * Groups the ready workers by their fingerprint, the best group first: GPUs before CPUs, then the
- * one with the most processes, then the one with the faster backend.
+ * Groups the ready workers by their fingerprint, the best group first: the one with the most GPUs,
+ * then the one with the most processes, then the one with the faster backend.
  */
 export function rankGroups(state: State): Worker[][] {
   const groups = new Map<string, Worker[]>();
   for (const worker of readyWorkers(state))
     groups.set(worker.fingerprint!, [...(groups.get(worker.fingerprint!) ?? []), worker]);
-  const slowness = ([first]: Worker[]): number => state.plan.backends?.indexOf(first!.backend) ?? 0;
+  const { gpuBackends = [], backends = [] } = state.plan;
+  const slowness = (group: Worker[]): number =>
+    (group.some(isOnGpu) ? gpuBackends : backends).indexOf(group[0]!.backend);
   return [...groups.values()].toSorted(
     (a, b) =>
-      Number(isOnGpu(b[0]!)) - Number(isOnGpu(a[0]!)) ||
+      countProcesses(b.filter(isOnGpu)) - countProcesses(a.filter(isOnGpu)) ||
       countProcesses(b) - countProcesses(a) ||
       slowness(a) - slowness(b) ||
       (a[0]!.fingerprint! < b[0]!.fingerprint! ? -1 : 1),
@@ -40,13 +41,16 @@ export function rankGroups(state: State): Worker[][] {
 export function mayBeOverturned(state: State): boolean {
   const [best = [], second = []] = rankGroups(state);
   const leader = best[0]!;
+  const hasGpus = best.some(isOnGpu);
   const mayDiffer = (worker: Worker): boolean =>
     worker.followsRun
-      ? worker.askedBackend !== leader.backend
+      ? worker.askedBackend !== leader.backend || (isOnGpu(worker) && !hasGpus)
       : describeHardware(worker) !== describeHardware(leader);
   const coming = [...state.workers.values()].filter((each) => !each.isReady && mayDiffer(each));
-  if (isOnGpu(leader) !== coming.some(isOnGpu)) return !isOnGpu(leader);
-  return coming.length > 0 && countProcesses([...coming, ...second]) >= countProcesses(best);
+  if (hasGpus !== coming.some(isOnGpu)) return !hasGpus;
+  const weigh = (group: Worker[]): number =>
+    countProcesses(hasGpus ? group.filter(isOnGpu) : group);
+  return coming.length > 0 && weigh([...coming, ...second]) >= weigh(best);
 }
 
 /** Whether a worker with `--backend auto` might take a backend for which it was not asked yet. */

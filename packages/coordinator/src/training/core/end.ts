@@ -1,9 +1,11 @@
 /** The end of a run, and the checkpoint from which it can be resumed. */
 import {
-  deviceKindOf,
   type ErrorCode,
   type ErrorEntry,
   errorTable,
+  type Failure,
+  fromReason,
+  msg,
   type Replay,
   type Split,
   toReason,
@@ -12,6 +14,7 @@ import {
 } from '@lockstep/shared';
 import type { Do, Event } from './events.ts';
 import { dismiss } from './membership.ts';
+import { expectedKind } from './plan.ts';
 import type { State } from './state.ts';
 
 interface End extends Pick<Do<'finish'>, 'outcome' | 'reason' | 'parts'> {
@@ -62,27 +65,42 @@ function describeEnd({ outcome, reason }: End, isPaused: boolean): string {
   return `The run has ${outcome === 'failed' ? 'failed' : 'ended'}: ${reason}`;
 }
 
-type Hello = Pick<Extract<Event, { type: 'hello' }>, 'name' | 'backend'>;
+type Hello = Pick<
+  Extract<Event, { type: 'hello' }>,
+  'peer' | 'name' | 'backend' | 'isOnGpu' | 'gpuFault'
+>;
 
 /**
  * Whether a worker shows that a run which has not started was planned for the wrong kind of device.
- * GPUs win the election, so one shows that at any time, and a CPU only while no other worker is here.
+ * GPUs win the election, so one shows that at any time, and a CPU only while no GPU is here.
  */
-export function hasOtherDevices(state: State, { backend }: Hello): boolean {
+export function hasOtherDevices(state: State, hello: Hello): boolean {
   const { plan, workers, fingerprint } = state;
-  const kind = deviceKindOf(backend);
+  const kind = expectedKind(plan, hello);
   const isOther = plan.guessedDevices !== undefined && kind !== plan.guessedDevices;
-  return isOther && fingerprint === undefined && (kind === 'gpu' || workers.size === 0);
+  const hasGpus = [...workers.values()].some(({ peer, isOnGpu }) => isOnGpu && peer !== hello.peer);
+  return isOther && fingerprint === undefined && (kind === 'gpu' || !hasGpus);
 }
 
 /**
  * Ends a run that has not trained yet, so that it can be planned for the worker's device. The
  * worker gets no answer, and so repeats its HELLO to the next coordinator at this address.
  */
-export function finishToReplan(state: State, { name, backend }: Hello): void {
-  const replanFor = deviceKindOf(backend);
-  const reason = `Worker '${name}' computes with ${backend}, so the run takes the defaults for ${replanFor.toUpperCase()}s.`;
-  pause(state, { reason, replanFor });
+export function finishToReplan(state: State, hello: Hello): void {
+  const { name, backend, gpuFault } = hello;
+  const replanFor = expectedKind(state.plan, hello);
+  const kind = replanFor.toUpperCase();
+  const sentence = `Worker '${name}' computes with ${backend} on a ${kind}, so the run takes the defaults for ${kind}s.`;
+  pause(state, {
+    reason: gpuFault === undefined ? sentence : `${sentence} ${gpuFault}`,
+    replanFor,
+  });
+}
+
+/** Ends a session whose local workers have failed on GPUs that nobody has named. */
+export function finishToLeaveGpus(state: State, failure: Failure): void {
+  const why = toReason(msg`Workers run on the CPU: ${fromReason(failure)}`);
+  pause(state, { ...why, leavesGpus: true });
 }
 
 /** Whether the first worker of a private run has other bits than those that its key was used with. */
@@ -132,7 +150,10 @@ export function finishIfMissplit(state: State, split: Split = {}): boolean {
 /** Ends a session before its first round, and has the workers wait for the next. */
 function pause(
   state: State,
-  end: Pick<Do<'finish'>, 'reason' | 'replanFor' | 'renewKeyFor' | 'reshardFor'>,
+  end: Pick<
+    Do<'finish'>,
+    'reason' | 'parts' | 'replanFor' | 'leavesGpus' | 'renewKeyFor' | 'reshardFor'
+  >,
 ): void {
   state.stage = 'ended';
   state.isPaused = true;

@@ -404,6 +404,8 @@ export type Effect =
       readonly replay?: Replay;
       /** The kind of device for which the run is to be planned again (`Plan.guessedDevices`). */
       readonly replanFor?: DeviceKind;
+      /** Whether the run is to go on without the GPUs of its local workers (`Plan.mayLeaveGpus`). */
+      readonly leavesGpus?: true;
       /** The fingerprint for which a private run needs a new key (`Plan.keyFingerprint`). */
       readonly renewKeyFor?: string;
       /** The finding for which the run is to be planned with other shards (`Plan.onSplit`). */

@@ -13,7 +13,7 @@ import {
 } from '@lockstep/shared';
 import { describe, missingWorkers } from './describe.ts';
 import { isElecting, mayBeOverturned, mayFollow, rankGroups } from './election.ts';
-import { checkpoint, finish } from './end.ts';
+import { checkpoint, finish, finishToLeaveGpus } from './end.ts';
 import { askToFollow, closeElection } from './membership.ts';
 import { notify } from './messages.ts';
 import { describeMismatch } from './mismatch.ts';
@@ -119,6 +119,7 @@ export function endWaiting(state: State): void {
 }
 
 export function failForWorkers(state: State, otherwise: Failure): void {
+  if (state.mayLeaveGpus) return finishToLeaveGpus(state, state.failure ?? otherwise);
   checkpoint(state);
   finish(state, { outcome: 'failed', ...(state.failure ?? otherwise) });
 }

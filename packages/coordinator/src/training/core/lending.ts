@@ -2,15 +2,7 @@
  * Whether rounds run in a star or in replicas, and which workers borrow the model. Either way gives
  * the same bits (docs/reference/topologies.md).
  */
-import {
-  deviceKindOf,
-  maximumMembers,
-  msg,
-  option,
-  printed,
-  toReason,
-  type UserMessage,
-} from '@lockstep/shared';
+import { maximumMembers, msg, option, printed, toReason, type UserMessage } from '@lockstep/shared';
 import { describeHandingOut } from './ahead.ts';
 import { isStepBoundary } from './cursor.ts';
 import type { Lending } from './plan.ts';
@@ -140,8 +132,7 @@ function choose(state: State, { topology, prefersStar }: Lending): Chosen | unde
     return (
       tooLarge ?? replicas("between hosts, gradients need not pass through the coordinator's link")
     );
-  if (workers.some(({ backend }) => deviceKindOf(backend) === 'gpu'))
-    return star('these GPUs cannot update this model');
+  if (workers.some(({ isOnGpu }) => isOnGpu)) return star('these GPUs cannot update this model');
   if (workers.length > 1)
     return star('on CPUs, one update for all costs less than one in each worker');
   if (state.hasLackedMemory)

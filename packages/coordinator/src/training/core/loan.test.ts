@@ -44,7 +44,12 @@ const hostOf = (peer: string): string => (/\d/.test(peer) ? peer : 'h');
 
 function join(state: State, peers: readonly string[], backend = 'wasm', changes = {}): Effect[] {
   return peers.flatMap((peer) => [
-    ...emit(state, { ...hello(peer), backend, host: hostOf(peer) } as Event),
+    ...emit(state, {
+      ...hello(peer),
+      backend,
+      host: hostOf(peer),
+      ...(backend === 'cuda' && { isOnGpu: true }),
+    } as Event),
     ...emit(state, ready(state, peer, changes)),
   ]);
 }

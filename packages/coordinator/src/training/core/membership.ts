@@ -1,6 +1,5 @@
 /** Which workers take part. Only this file changes `state.workers`. */
 import {
-  deviceKindOf,
   explainUnreported,
   type Failure,
   fromReason,
@@ -22,7 +21,7 @@ import type { Event } from './events.ts';
 import { fenceOf, notify } from './messages.ts';
 import { describeMismatch, hardwareOf } from './mismatch.ts';
 import { isOwed } from './pace.ts';
-import { joinTimeoutsForData, needsMesh, type Plan } from './plan.ts';
+import { expectedKind, joinTimeoutsForData, needsMesh, type Plan } from './plan.ts';
 import { beginProbes } from './probes.ts';
 import type { LeaveReason, RefusalCode } from './reports.ts';
 import { recordOf } from './reports.ts';
@@ -133,12 +132,14 @@ export function greet(state: State, event: Hello): void {
 function welcome(state: State, worker: Worker): void {
   const { peer, backend, readsData, region } = worker;
   worker.welcomedVariant = state.plan.run.variant?.id;
-  worker.askedBackend = state.backends?.[0];
+  const gpuBackends = worker.isOnGpu && state.gpuBackends;
+  worker.askedBackend = gpuBackends?.[0] ?? state.backends?.[0];
   const { dataSpec, workerBytes = 0 } = state.plan;
   const wildcard = state.plan.lending?.wildcard;
-  const mesh = needsMesh(state.plan, deviceKindOf(backend))
+  const mesh = needsMesh(state.plan, worker)
     ? ({ isMesh: true, ...(wildcard && { wildcard }) } as const)
     : {};
+  const usesCores = hasThreads(backend) && expectedKind(state.plan, worker) === 'cpu';
   const workers = {
     ...countSharingMachine(state, worker),
     ...(workerBytes > 0 && { bytesEach: workerBytes }),
@@ -149,7 +150,8 @@ function welcome(state: State, worker: Worker): void {
     run: state.plan.run,
     ...(readsData && dataSpec !== undefined && { dataSpec }),
     ...mesh,
-    ...(hasThreads(backend) && { workers }),
+    ...(usesCores && { workers }),
+    ...(gpuBackends && { gpuBackends }),
     ...(state.backends && { backends: state.backends }),
   } as const;
   state.effects.push({ do: 'welcome', message, region });
@@ -233,6 +235,9 @@ export function admit(state: State, worker: Worker, event: ReadyEvent): void {
   if (!hasRunsModelAndData(state, worker, event)) return;
   const { backend = worker.backend, device = worker.device, instructionSet, fingerprint } = event;
   Object.assign(worker, { backend, device, instructionSet, fingerprint });
+  // A worker that follows the run may have changed its device since its HELLO.
+  if (event.backend !== undefined)
+    Object.assign(worker, { isOnGpu: event.isOnGpu, card: event.card });
   worker.contact = event.contact;
   worker.hasData = event.dataSha256 !== undefined || event.hasSamples === true;
   worker.hasMailbox = event.hasMailbox === true;
@@ -282,7 +287,7 @@ function hasRunsModelAndData(state: State, worker: Worker, event: ReadyEvent): b
 }
 
 function recordJoin(state: State, worker: Worker, { fingerprint, carrier }: ReadyEvent): void {
-  const { name, peer, host, pid, card, replicaFault } = worker;
+  const { name, peer, host, pid, card, gpuFault, replicaFault } = worker;
   const { round } = state.cursor;
   const place = { worker: name, host, pid };
   const hardware = { ...hardwareOf(worker), device: worker.device, ...(card && { card }) };
@@ -294,6 +299,10 @@ function recordJoin(state: State, worker: Worker, { fingerprint, carrier }: Read
       entry: { event: 'worker-joined', ...place, ...hardware, fingerprint, carrier, round },
     },
   );
+  if (gpuFault !== undefined)
+    state.effects.push(
+      recordOf('gpu-fault', `Worker ${name} computes on the CPU: ${gpuFault}`, round),
+    );
   if (replicaFault !== undefined)
     state.effects.push(recordOf('replica-fault', `Worker ${name}: ${replicaFault}`, round));
 }
@@ -304,11 +313,13 @@ function choose(state: State, group: readonly Worker[]): void {
   state.fingerprint = fingerprint;
   state.hardware = hardwareOf(group[0]!);
   prefer(state, backend);
-  state.effects.push({ do: 'choose-numerics', backend, fingerprint: fingerprint! });
+  const deviceKind = group.some(({ isOnGpu }) => isOnGpu) ? 'gpu' : 'cpu';
+  state.effects.push({ do: 'choose-numerics', backend, deviceKind, fingerprint: fingerprint! });
 }
 
 /** Makes a backend the first that workers with `--backend auto` try. */
 function prefer(state: State, backend: string): void {
+  state.gpuBackends = state.plan.gpuBackends?.filter((name) => name === backend);
   if (state.backends?.includes(backend) === true)
     state.backends = [...new Set([backend, ...state.backends])];
 }

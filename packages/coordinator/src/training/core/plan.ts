@@ -1,6 +1,7 @@
 /** The facts of a run that the core needs: numbers and names, fixed before the first event. */
 import {
   type DeviceKind,
+  type Hello,
   type Draft,
   type GenerateRequest,
   type PhaseBatches,
@@ -67,7 +68,8 @@ export interface Plan extends PrivacyPast {
   readonly networks: readonly string[];
   readonly totalSteps: number;
   readonly workersWanted: number;
-  /** The backends that workers with `--backend auto` try on a CPU, in this order. */
+  /** The backends that workers with `--backend auto` try, in this order: on their GPU, and then on the CPU. */
+  readonly gpuBackends?: readonly string[];
   readonly backends?: readonly string[];
   /** The memory of a worker, as estimated by the recipe or else guessed. */
   readonly workerBytes?: number | undefined;
@@ -120,6 +122,8 @@ export interface Plan extends PrivacyPast {
    * workers have the other kind, the run is planned again.
    */
   readonly guessedDevices?: DeviceKind | undefined;
+  /** Whether the run goes to the CPUs if its local workers fail on their GPUs before their first round. */
+  readonly mayLeaveGpus?: boolean;
   /**
    * What the run does if a worker finds that a loss is not proved to be a mean, that it is proved to
    * be none, or that the model has batch normalization, or lacks it. Otherwise it keeps its shards.
@@ -146,13 +150,23 @@ export interface Plan extends PrivacyPast {
 }
 
 /**
- * Whether a worker must listen for other workers, because a loan may have several members. `kind`
- * is that worker's kind of device.
+ * Whether a worker must listen for other workers, because a loan may have several members.
  */
-export function needsMesh({ lending, run, auditRate }: Plan, kind: DeviceKind): boolean {
+export function needsMesh(
+  { lending, run, auditRate }: Plan,
+  { isOnGpu }: Pick<Hello, 'isOnGpu'>,
+): boolean {
   if (lending === undefined || run.privacy !== undefined || auditRate > 0) return false;
   const { topology, prefersStar, isOpen = false } = lending;
-  return topology === 'mesh' || (topology === 'auto' && !prefersStar && (kind === 'gpu' || isOpen));
+  return topology === 'mesh' || (topology === 'auto' && !prefersStar && (isOnGpu ?? isOpen));
+}
+
+/** The kind of device on which a worker will compute this run, as far as its HELLO tells. */
+export function expectedKind(
+  { gpuBackends }: Plan,
+  { backend, isOnGpu }: Pick<Hello, 'backend' | 'isOnGpu'>,
+): DeviceKind {
+  return isOnGpu && gpuBackends?.includes(backend) !== false ? 'gpu' : 'cpu';
 }
 
 /**

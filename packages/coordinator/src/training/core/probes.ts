@@ -3,7 +3,6 @@
  * work (PROBE), and a loan begins only among those that can. So a closed port never stops a star.
  */
 import {
-  deviceKindOf,
   maximumMembers,
   msg,
   option,
@@ -49,7 +48,7 @@ export function beginProbes(state: State, worker: Worker): void {
     .filter(({ contact }) => contact !== undefined)
     .slice(0, maximumMembers);
   const others = ready.filter((other) => needsProbe(worker, other));
-  if (others.length === 0 || !needsMesh(state.plan, deviceKindOf(worker.backend))) return;
+  if (others.length === 0 || !needsMesh(state.plan, worker)) return;
   const members = ready.map(({ peer, contact }) => ({ peer, contact: contact! }));
   for (const each of [worker, ...others]) {
     const targets = unproven(each, ready)

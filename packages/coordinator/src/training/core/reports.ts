@@ -4,6 +4,7 @@
  */
 import {
   type CarrierName,
+  type DeviceKind,
   type ErrorCode,
   type Reason,
   type Replay,
@@ -31,7 +32,12 @@ export type Report =
       readonly sentBytes?: number;
     }
   /** A run without a checkpoint has chosen what its workers compute with. */
-  | { readonly do: 'choose-numerics'; readonly backend: string; readonly fingerprint: string }
+  | {
+      readonly do: 'choose-numerics';
+      readonly backend: string;
+      readonly deviceKind: DeviceKind;
+      readonly fingerprint: string;
+    }
   | { readonly do: 'count-loan'; readonly outcome: LoanOutcome }
   | {
       readonly do: 'time-transfer';
@@ -91,6 +97,7 @@ export type RecordEntry =
       readonly pid: number;
       readonly backend: string;
       readonly device: string;
+      readonly isOnGpu?: true;
       readonly card?: string;
       readonly instructionSet?: string;
       readonly version?: string;
@@ -143,6 +150,7 @@ type Remark = { readonly reason: string; readonly round: number };
 /** The events that have only a reason and a round. */
 type RemarkEvent =
   | 'recipe-remark'
+  | 'gpu-fault'
   | 'loan-recalled'
   | 'loan-unchecked'
   | 'mesh-connected'

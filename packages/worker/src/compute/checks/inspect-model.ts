@@ -7,6 +7,7 @@ import {
   LockstepError,
   type Manifest,
   type ModelSummary,
+  onCpu,
   type Replay,
   reportToParent,
   type Split,
@@ -24,7 +25,7 @@ import { judgeSplit } from './judge-split.ts';
 /** On `jit`, the weights take no memory. Bases are not opened. */
 async function summarize(inspection: Inspection): Promise<ModelSummary> {
   const { run, recipeFile } = inspection;
-  const { backend } = await loadBackend('auto', undefined, undefined, ['jit', 'wasm']);
+  const { backend } = await loadBackend('auto', undefined, undefined, onCpu(['jit', 'wasm']));
   useRepairs(backend.tf);
   const recipe = withAugmentation(await findRecipe(run.recipe, recipeFile));
   const use = { isPrivate: run.privacy !== undefined };
@@ -55,7 +56,7 @@ async function replayPhases(inspection: Inspection & { ask: 'replays' }): Promis
   // Only TensorFlow may hold the model of a run that it has computed.
   const isNative = ['cuda', 'tensorflow'].includes(inspection.backend);
   const tried = [...(isNative ? (['tensorflow'] as const) : []), 'jit', 'wasm'] as const;
-  const { backend } = await loadBackend('auto', undefined, undefined, tried);
+  const { backend } = await loadBackend('auto', undefined, undefined, onCpu(tried));
   const recipe = await findRecipe(run.recipe, recipeFile);
   const compute = await createCompute({
     backend: backendFor({ execution: 'eager' }, backend),
