@@ -31,20 +31,20 @@ describe('--backend auto with an NVIDIA driver', { concurrency: 2 }, () => {
     const [line, ...others] = linesOf(run, 'WARN');
     assert.match(
       line ?? '',
-      /Workers run on the CPU: there is 1 GPU for 2 workers \(--workers 1 would use it\)\. Backend cuda: /,
+      /Workers run on the CPU: there is 1 GPU for 2 workers \(--workers 1 would use it\)\.$/,
     );
     assert.deepEqual([others, linesOf(run, 'INFO')], [[], []]);
     const backends = (await eventsNamed(run, 'worker-joined')).map((event) => event['backend']);
     assert.deepEqual(new Set(backends), new Set(['jit']));
   });
 
-  test('workers without the CUDA addon use the CPU and print the install command', async (t) => {
+  test('workers that cannot open their GPUs use the CPU, and name the other backend', async (t) => {
     const run = await spawnAuto(t, await machine(t, gpus(2)));
     await run.completed();
     const [line, ...others] = linesOf(run, 'WARN');
     assert.match(
       line ?? '',
-      /Workers run on the CPU: Backend cuda: @tensorflow\/tfjs-node-gpu .*npx --yes=false lockstep-native --cuda/,
+      /Workers run on the CPU: Backend jit cannot use GPU .*npx --yes=false lockstep-native --cuda/,
     );
     assert.deepEqual(others, []);
   });
@@ -58,7 +58,7 @@ describe('--backend auto with an NVIDIA driver', { concurrency: 2 }, () => {
       const NODE_OPTIONS = `--import=data:text/javascript,${encodeURIComponent(source)}`;
       const run = await spawnAuto(t, { ...(await machine(t, gpus(2))), NODE_OPTIONS });
       await run.completed();
-      assert.match(linesOf(run, 'WARN').join(), /needs Linux on x64, and this is Linux on arm64/);
+      assert.match(linesOf(run, 'WARN').join(), /Workers run on the CPU: Backend jit/);
       assert.doesNotMatch(run.output(), /--cuda/);
     },
   );

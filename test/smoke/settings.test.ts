@@ -22,7 +22,7 @@ const trials: Readonly<Record<SettingName, Trial>> = {
   execution: { value: 'eager', hasNoEffect: 'wasm runs the same kernels either way' },
   onNonfinite: { value: 'skip', hasNoEffect: 'all gradients are finite' },
   wire: { value: 'bf16-both' },
-  precision: { value: 'float32', hasNoEffect: 'only GPUs have TF32' },
+  precision: { value: 'tf32', hasNoEffect: 'only GPUs have TF32' },
   scheduleSteps: { value: 5 },
   evaluateEvery: { value: 1 },
   arithmeticWithout: { value: 'sumsShardsOnGpu', hasNoEffect: 'it is for GPUs' },

@@ -192,7 +192,7 @@ describe('GPU machines on the stand-in', { skip: withoutCuda }, () => {
     assert.match(worker.output(), /^\S+ INFO Backend cuda on Stand-in A100 .*\n$/);
   });
 
-  test('names a missing library, in a warning if falling back to the CPU', async (t) => {
+  test('names a missing library, in a warning if falling back to jit', async (t) => {
     const { directory, environment } = await machine(t);
     const whole = join(storeDirectory(), 'cuda');
     const damaged = join(directory, 'native/cuda');
@@ -212,7 +212,7 @@ describe('GPU machines on the stand-in', { skip: withoutCuda }, () => {
     );
     assert.match(
       worker.output(),
-      /WARN Backend cuda was skipped: .*libcusolver\.so\.11.*lockstep-native --cuda[^]*Backend jit on/,
+      /WARN Backend cuda was skipped on the GPU: .*libcusolver\.so\.11.*lockstep-native --cuda[^]*Backend jit on/,
     );
   });
 
