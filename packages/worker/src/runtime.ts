@@ -72,24 +72,13 @@ export async function runWorker(options: RuntimeOptions): Promise<Outcome> {
   const emit = (event: Event): void => take(ready(event));
   const basePieces = createBasePieces(send, clock);
   const transfers = createModelTransfers(sharing, send);
-  let isFailureHandled = false;
   const jobs = createJobs({
     ...options,
     observer,
     emit,
     answerMemory: answers.memoryFor,
     beginTransfer: transfers.begin,
-    createCompute: async (run) =>
-      options.createCompute(await withBases(run, basePieces, log)).catch((error: unknown) => {
-        isFailureHandled = error instanceof GpuFailed;
-        if (isFailureHandled) emit({ type: 'gpu-failed', reason: (error as Error).message, run });
-        throw error;
-      }),
-    onFailure() {
-      // A worker that started itself again would forget that it has left its GPU.
-      if (!isFailureHandled) options.onFailure?.();
-      isFailureHandled = false;
-    },
+    ...watchGpu(options, emit, (run) => withBases(run, basePieces, log)),
   });
   const ignore = (reason: string): void => log.warn(`Ignored ${reason} from the coordinator.`);
   const receiver = {
@@ -111,10 +100,9 @@ export async function runWorker(options: RuntimeOptions): Promise<Outcome> {
   const countShards = createProgressLog(log, clock.nowMs);
 
   function* perform(effect: Effect): Chunked<void> {
-    if (effect.do === 'hello') {
-      const hello = { ...helloOf(identity, effect.gpuFault), region: sharing.offer };
-      send(encode(hello, paddingFor(endpoint)));
-    } else if (effect.do === 'ready')
+    if (effect.do === 'hello')
+      send(encode(helloOf(options, effect.gpuFault), paddingFor(endpoint)));
+    else if (effect.do === 'ready')
       send(encode({ ...effect.message, ...describeSharing(sharing) }));
     else if (effect.do === 'send') {
       send(encode(effect.message));
@@ -242,8 +230,31 @@ function createLoop(state: State, clock: Clock, perform: (effect: Effect) => Chu
   return { take, close: () => timer?.cancel() };
 }
 
-function helloOf(identity: RuntimeOptions['identity'], gpuFault: string | undefined): Hello {
+function helloOf({ identity, sharing }: RuntimeOptions, gpuFault: string | undefined): Hello {
   const { isOnGpu: _, card: __, ...others } = identity;
   const onCpu = gpuFault !== undefined && { ...others, device: 'CPU', gpuFault };
-  return { type: 'hello', version, ...(onCpu || identity) };
+  const region = sharing.offer;
+  return { type: 'hello', version, ...(onCpu || identity), ...(region && { region }) };
+}
+
+/** Builds the networks of a run, once it is `complete`, and tells the core if the worker's GPU cannot. */
+function watchGpu(
+  { createCompute, onFailure }: RuntimeOptions,
+  emit: (event: Event) => void,
+  complete: (run: Run) => Promise<Run>,
+): Pick<JobsOptions, 'createCompute' | 'onFailure'> {
+  let isHandled = false;
+  return {
+    createCompute: async (run) =>
+      createCompute(await complete(run)).catch((error: unknown) => {
+        isHandled = error instanceof GpuFailed;
+        if (isHandled) emit({ type: 'gpu-failed', reason: (error as Error).message, run });
+        throw error;
+      }),
+    onFailure() {
+      // A worker that started itself again would forget that it has left its GPU.
+      if (!isHandled) onFailure?.();
+      isHandled = false;
+    },
+  };
 }

@@ -92,9 +92,7 @@ export async function openBackend(workerOptions: Options, log: Logger): Promise<
     return { verdict };
   });
   const identify = (): Identity => identityOf(loaded, processes);
-  const yieldOnCpu = (): void =>
-    void (runsOn(loaded.backend, 'cpu') && !loaded.isOnGpu && takeBatchPolicy());
-  yieldOnCpu();
+  yieldOnCpu(loaded);
   const follows = workerOptions.backend === 'auto';
   const gpu = loaded.isOnGpu && (workerOptions.gpu === undefined ? 'found' : 'named');
   const isGpuOptional = follows && gpu === 'found';
@@ -116,7 +114,7 @@ export async function openBackend(workerOptions: Options, log: Logger): Promise<
         async load(name, isOnGpu) {
           if (isOnGpu) checkLoadable(name, skipped);
           loaded = await opened.load(name, isOnGpu);
-          yieldOnCpu();
+          yieldOnCpu(loaded);
           log.info(`Backend ${name} on ${identify().device}, for this run.`);
         },
         async createCompute() {
@@ -144,6 +142,10 @@ export async function openBackend(workerOptions: Options, log: Logger): Promise<
       return own === undefined ? compute : data!.readingSamples(compute, own, recipe, run);
     },
   };
+}
+
+function yieldOnCpu({ backend, isOnGpu }: LoadedFacts): void {
+  if (runsOn(backend, 'cpu') && !isOnGpu) takeBatchPolicy();
 }
 
 function identityOf(

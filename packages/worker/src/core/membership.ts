@@ -182,8 +182,10 @@ function serves({ run: former, built }: NonNullable<State['prepared']>, run: Run
   const [first] = (built.isOnGpu ? run.gpuBackends : run.backends) ?? [];
   if (first === undefined || first !== built.backend || former.backends === undefined)
     return same(former, run);
-  const settled = ({ gpuBackends: _, backends: __, ...others }: Run): Run =>
-    settlePrecision(others, first);
+  const settled = (each: Run): Run => {
+    const { gpuBackends: _, backends: __, ...others } = each;
+    return settlePrecision(others, first);
+  };
   return same(settled(former), settled(run));
 }
 

@@ -7,6 +7,7 @@ import type { PlanRequest } from '@lockstep/data/core';
 import type { GenerateResult } from '@lockstep/outputs';
 import {
   type GenerateRequest,
+  type Logger,
   msg,
   qualityIndex,
   type QualityScores,
@@ -80,14 +81,8 @@ export function createInference(
     request: PlanRequest,
     mostSamples = Infinity,
   ): Promise<EvaluationLine> {
-    const { recipe, plan } = run.prepared;
-    const { seed, batchSize } = plan.run;
-    // What there is to say of the training split was said when the run was read.
-    const log = request === plan.request ? silentLogger : options.log;
-    const reading = { request, recipe, seed, batchSize, recompute: false, log };
-    const alone = await (evaluation === qualityIndex(recipe)
-      ? openHeldOut([], reading, run.options.qualityImages)
-      : openHeldOut([{ ...recipe.evaluations![evaluation]!, split: request.split }], reading));
+    const { batchSize } = run.prepared.plan.run;
+    const alone = await openEvaluation(run, evaluation, request, options.log);
     // The evaluations before it are not opened.
     const source: EvaluationRequest['source'] = {
       ...alone,
@@ -97,9 +92,8 @@ export function createInference(
     try {
       const samples = Math.min(alone.counts[0]!, mostSamples);
       await source.until({ evaluation, start: 0, count: Math.min(batchSize, samples) });
-      return await withPool(run, false, (pool) =>
-        pool.evaluate({ evaluation, samples, source, isReported: false }),
-      );
+      const asked = { evaluation, samples, source, isReported: false };
+      return await withPool(run, false, (pool) => pool.evaluate(asked));
     } finally {
       await alone.close();
     }
@@ -111,12 +105,7 @@ export function createInference(
         request.onToken !== undefined && request.count <= fewTexts
           ? undefined
           : createProgressLog(request.count, options.log, systemClock);
-      const manifests = run.checkpoint.networks.map(({ manifest }) => manifest);
-      const isForGpu =
-        options.backend === 'auto' &&
-        !hasLeftGpus &&
-        isWorthGpu(run.prepared.recipe, manifests, request) &&
-        (await visibleGpus(process.env).catch(() => [])).length > 0;
+      const isForGpu = options.backend === 'auto' && !hasLeftGpus && (await suitsGpu(run, request));
       if (!isForGpu && request.input?.call !== 'describe' && request.input?.call !== 'predict') {
         if (!own.has(run)) own.set(run, openOwnSampling(run, options.backend, closed.signal));
         const generate = await own.get(run);
@@ -137,4 +126,26 @@ export function createInference(
       await open?.pool.close();
     },
   };
+}
+
+function openEvaluation(
+  { prepared: { recipe, plan }, options }: TrainedRun,
+  evaluation: number,
+  request: PlanRequest,
+  ownLog: Logger,
+): ReturnType<typeof openHeldOut> {
+  const { seed, batchSize } = plan.run;
+  // What there is to say of the training split was said when the run was read.
+  const log = request === plan.request ? silentLogger : ownLog;
+  const reading = { request, recipe, seed, batchSize, recompute: false, log };
+  return evaluation === qualityIndex(recipe)
+    ? openHeldOut([], reading, options.qualityImages)
+    : openHeldOut([{ ...recipe.evaluations![evaluation]!, split: request.split }], reading);
+}
+
+/** Whether this machine has a GPU, and the request is long enough for one. */
+async function suitsGpu(run: TrainedRun, request: GenerateRequest): Promise<boolean> {
+  const manifests = run.checkpoint.networks.map(({ manifest }) => manifest);
+  if (!isWorthGpu(run.prepared.recipe, manifests, request)) return false;
+  return (await visibleGpus(process.env).catch(() => [])).length > 0;
 }
