@@ -105,7 +105,7 @@ test('the default GAN keeps its weights at its full size', async (t) => {
   const args = [...recipe, '--workers', '2', '--spawn', '--steps', '3'];
   const run = await startRun(t, { args, timeoutMs });
   assert.deepEqual((await run.completed()).weightsSha256, {
-    generator: '206f993e2aa4c1ec63dd12f28362ffb377629cd424bf9f87b9934133683ac0c8',
-    discriminator: 'd6bc528cece99fc8e09705c3943e856403962b58184ab1a0feee4d34693ee910',
+    generator: '65d3d68b142cc1cda36edf6161f8335747b3b28ede5bada7545ec529a8133ff8',
+    discriminator: 'f3a593ba0075c1235fb437aa85c036ffb179f284703cc9787f1a1a19de0f3ad4',
   });
 });

@@ -18,7 +18,7 @@ export const stored = {
     generator: '8cf856f51092691fd7cafbeb96bb76f431c9272342de4049bf46bc3440529557',
     discriminator: '556531dd66ccbd19153fce81d9d057f547874525598d3096a168b56a9adee886',
   },
-  lossesSha256: '23cd89656a97b36b7aa98f7113ef3850ec7b90a745925dda8c3c2a798e0c234b',
+  lossesSha256: '404e2fb8b6521966e535914b6dee26cec54b63f20bd939aedb2a8de5d12aadc8',
 };
 
 /** The generator's running statistics and moving average, with which samples are drawn. */

@@ -84,7 +84,10 @@ function openRound(gradient: number[], loss: number) {
     random,
   };
   const stages = createFakeStages(gradient, loss);
-  return { drawn, ...openOnGpu(context as never, stages as never, round as never) };
+  return {
+    drawn,
+    ...openOnGpu(context as never, { stages, zeroCopy: undefined } as never, round as never),
+  };
 }
 
 describe('openOnGpu', () => {
