@@ -139,6 +139,13 @@ const lentTo = (effects: Effect[]): string[] =>
   );
 
 describe('training on replicas (a loan)', () => {
+  test('keeps a run on its GPUs after the first round', () => {
+    const state = lent(['a', 'b'], { mayLeaveGpus: true });
+    assert.equal(state.mayLeaveGpus, true);
+    train(state, 1);
+    assert.equal(state.mayLeaveGpus, false);
+  });
+
   test('schedules an eighth of a second of rounds per message if workers hold the data', () => {
     const state = create({ lending, totalSteps: 100, checkpointEverySteps: 20 });
     join(state, ['a', 'b'], 'wasm', { hasSamples: true });

@@ -57,6 +57,7 @@ export function endRound(state: State): void {
 
 export function advanceRound(state: State): void {
   state.cursor = advance(state.plan, state.cursor);
+  state.mayLeaveGpus = false;
   if (isStepBoundary(state.plan, state.cursor))
     state.effects.push({ do: 'complete-step', cursor: state.cursor });
 }

@@ -59,9 +59,7 @@ export function step(state: State, event: Event, nowMs: number): Effect[] {
   state.nowMs = nowMs;
   state.effects = [];
   if (state.stage !== 'ended') {
-    const { round } = state.cursor;
     handle(state, event);
-    if (state.cursor.round !== round) state.mayLeaveGpus = false;
     proceed(state);
   } else if (event.type === 'hello' && !state.isPaused)
     dismiss(state, event.peer, 'The run has ended.', true);
