@@ -182,6 +182,8 @@ function createOwnMemory({ streams, allocator, checks }: GpuRuntime, plan: GpuPl
   ];
   const slots = new Map(regions.map((region, slot) => [region, slot]));
   const table = new BigUint64Array(regions.length);
+  /** The table as numbers, which are compared much faster. */
+  const known = new Float64Array(regions.length);
   const reports = new Int32Array(2 * plan.lookups.length);
   // Constants take whole cache lines, so what follows them is aligned.
   const flat = allocator.take((plan.constantBytes + table.byteLength + reports.byteLength) / 4);
@@ -222,9 +224,11 @@ function createOwnMemory({ streams, allocator, checks }: GpuRuntime, plan: GpuPl
     updateTable(used: ReadonlySet<Region>, addressOf: (region: Region) => number): void {
       let hasMoved = false;
       for (const region of used) {
-        const [slot, address] = [slots.get(region)!, BigInt(addressOf(region))];
-        hasMoved ||= table[slot] !== address;
-        table[slot] = address;
+        const slot = slots.get(region)!;
+        const address = addressOf(region);
+        if (known[slot] === address) continue;
+        table[slot] = BigInt((known[slot] = address));
+        hasMoved = true;
       }
       if (hasMoved) streams.upload(tableAddress, table);
     },

@@ -80,17 +80,21 @@ export function createTableReader(
   };
 }
 
+const wordsOf = ({ buffer, byteOffset, length }: Uint8Array): Int32Array =>
+  new Int32Array(buffer, byteOffset, length / 4);
+
 /** Copies the rows with these ids from a table into `bytes`, and returns that. */
 export function gatherRows(
   { rows, ids }: NonNullable<FieldBytes['inTable']>,
   rowBytes: number,
   bytes: Uint8Array = new Uint8Array(ids.length * rowBytes),
 ): Uint8Array {
-  // A view of a row as short as a label would take far longer than its copy.
-  if (rowBytes <= 16)
+  // A view of a row as short as a one-hot label would take far longer than its copy.
+  if (rowBytes <= 64 && (rowBytes | rows.byteOffset | bytes.byteOffset) % 4 === 0) {
+    const [from, into, length] = [wordsOf(rows), wordsOf(bytes), rowBytes / 4];
     for (let row = 0, end = 0; row < ids.length; row += 1)
-      for (let at = ids[row]! * rowBytes; end < (row + 1) * rowBytes;) bytes[end++] = rows[at++]!;
-  else
+      for (let at = ids[row]! * length; end < (row + 1) * length;) into[end++] = from[at++]!;
+  } else
     ids.forEach((id, row) =>
       bytes.set(rows.subarray(id * rowBytes, (id + 1) * rowBytes), row * rowBytes),
     );

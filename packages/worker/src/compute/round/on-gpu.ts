@@ -191,7 +191,8 @@ function openPasses(
       losses.tensors.push(scalars);
       losses.counts.push(...shards.map(() => scalars.size / shards.length));
       losses.metricNames = metricNames;
-      return shards.length === 1 ? { gradient: sum } : { sum };
+      // The plan has flushed its tiny elements, so only `--wire` has anything left to round.
+      return round.rounded.count > 0 ? { gradient: sum } : { sum };
     },
     close: (): void => begun?.close(),
   };
