@@ -27,7 +27,7 @@ export function make(name: string, ...values: Argument[]): bigint {
 }
 
 call('cuInit', 0);
-export const context = make('cuDevicePrimaryCtxRetain', 0);
+const context = make('cuDevicePrimaryCtxRetain', 0);
 call('cuCtxSetCurrent', context);
 
 export const addressOf = (view: ArrayBufferView): bigint => koffi.address(view);

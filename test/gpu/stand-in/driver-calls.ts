@@ -1,15 +1,12 @@
 /** The driver's calls. driver.test.ts runs this file on both kinds of stand-in, as an RTX 3050. */
 import assert from 'node:assert/strict';
-import { once } from 'node:events';
 import { describe, test } from 'node:test';
-import { Worker } from 'node:worker_threads';
 import {
   addressOf,
   argumentsOf,
   attempt,
   attemptLaunch,
   call,
-  context,
   download,
   kernelOf,
   make,
@@ -21,7 +18,6 @@ import { countsBetween, countsOf } from './stand-in.ts';
 /** Errors of cuda.h. */
 const invalidValue = 1;
 const outOfMemory = 2;
-const invalidContext = 201;
 const invalidPtx = 218;
 const newerPtx = 222;
 const invalidHandle = 400;
@@ -92,7 +88,6 @@ describe('memory', () => {
 
 describe('modules', () => {
   test('PTX that is too new for the card, the driver or its target is refused', () => {
-    const matrix = 'ldmatrix.sync.aligned.m8n8.x1.shared.b16 {%r0}, [%r1];';
     for (const [body, version, target, result] of [
       ['', '8.5', 'sm_86', 0],
       ['', '8.6', 'sm_86', newerPtx],
@@ -101,8 +96,6 @@ describe('modules', () => {
       ['cp.async.commit_group;', '7.0', 'sm_75', invalidPtx],
       ['// cp.async.commit_group;', '7.0', 'sm_75', 0],
       ['cvt.rna.tf32.f32 %r0, %r1;', '7.0', 'sm_75', invalidPtx],
-      [matrix, '7.0', 'sm_70', invalidPtx],
-      [matrix, '7.0', 'sm_75', 0],
     ] as const) {
       const text = moduleWith(body, version, target);
       assert.equal(attempt('cuModuleLoadData', unused, text), result, text);
@@ -133,40 +126,12 @@ describe('modules', () => {
     assert.equal(attemptLaunch(kernel, { sharedBytes: 65 << 10 }), invalidValue);
   });
 
-  test('threads link at once, each after it has set the context', async () => {
-    const script = `
-      const { parentPort, workerData: { context, text } } = require('node:worker_threads');
-      const driver = require('koffi').load('libcuda.so.1');
-      const call = (prototype, ...given) => driver.func('int ' + prototype)(...given);
-      const [link, image, bytes] = [[null], [null], [0]];
-      const create = () => call('cuLinkCreate_v2(int, void *, void *, _Out_ void **)', 0, null, null, link);
-      const refusal = create();
-      call('cuCtxSetCurrent(uint64_t)', context);
-      create();
-      call('cuLinkAddData_v2(void *, int, str, size_t, str, int, void *, void *)', link[0], 1, text, text.length + 1, 'probe', 0, null, null);
-      call('cuLinkComplete(void *, _Out_ void **, _Out_ size_t *)', link[0], image, bytes);
-      const copy = require('koffi').decode(image[0], 'uint8_t', bytes[0]);
-      call('cuLinkDestroy(void *)', link[0]);
-      parentPort.postMessage([refusal, copy]);`;
-    const workerData = { context, text: appending };
-    const threads = [0, 1, 2].map(() => new Worker(script, { eval: true, workerData }));
-    for (const [answer] of await Promise.all(threads.map((thread) => once(thread, 'message')))) {
-      const [refusal, image] = answer as [number, Uint8Array];
-      assert.equal(refusal, invalidContext);
-      const digits = upload(Uint32Array.of(1));
-      assert.equal(attemptLaunch(kernelOf(image), {}, argumentsOf(digits, 2n)), 0);
-      if (computes) assert.equal(download(digits, 1)[0], 0x12);
-    }
-  });
-
-  test('a link writes why it refuses PTX into its log', () => {
-    const [log, link] = [Buffer.alloc(256), new BigUint64Array(1)];
-    call('cuLinkCreate_v2', 2, Int32Array.of(5, 6), BigUint64Array.of(addressOf(log), 256n), link);
+  test('the reason why PTX is refused is written into the log', () => {
+    const log = Buffer.alloc(256);
+    const options = [2, Int32Array.of(5, 6), BigUint64Array.of(addressOf(log), 256n)];
     const text = moduleWith('', '8.5', 'sm_90');
-    const result = attempt('cuLinkAddData_v2', link[0]!, 1, text, text.length + 1, 0, 0, 0, 0);
-    assert.equal(result, invalidPtx);
+    assert.equal(attempt('cuModuleLoadDataEx', unused, text, ...options), invalidPtx);
     assert.match(log.toString(), /^\.target is newer than the GPU/);
-    call('cuLinkDestroy', link[0]!);
   });
 });
 

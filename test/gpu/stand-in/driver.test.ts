@@ -64,7 +64,10 @@ describe('the stand-in for the driver alone', { skip: withoutDriver }, () => {
     ['cp.async.ca.shared.global [tiles+4], [%in], 8;', /misaligned/],
     ['cp.async.ca.shared.global [tiles], [%in+4], 8;', /misaligned/],
     ['cp.async.cg.shared.global [tiles], [%in], 16;', /neither the GPU's nor pinned/],
-    [`ldmatrix.sync.aligned.m8n8.x4.shared.b16 ${quadruple}, [tiles];`, /a part of a warp/],
+    [
+      `mma.sync.aligned.m16n8k8.row.col.f32.tf32.tf32.f32 ${quadruple}, ${quadruple}, {%r0, %r1}, ${quadruple};`,
+      /a part of a warp/,
+    ],
   ] as const)
     test(`the process ends at ${body}`, async (t) => {
       const { code, output } = await probe(t, body);

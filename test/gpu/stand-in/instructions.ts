@@ -55,25 +55,6 @@ describe('asynchronous copies', () => {
 });
 
 describe('tensor cores', () => {
-  for (const count of [1, 2, 4])
-    test(`ldmatrix.x${count} gives each lane its word of the rows that the lanes name`, () => {
-      const registers = range(count).map((at) => `%r${at}`);
-      // The lanes name the rows from the last to the first.
-      const body = `${ownBytes(16, 4)}
-        mov.u32 %r4, tiles;
-        mad.lo.u32 %r5, %t, 16, %r4;
-        ld.global.nc.v4.b32 {%r0, %r1, %r2, %r3}, [%in];
-        st.shared.v4.b32 [%r5], {%r0, %r1, %r2, %r3};
-        bar.sync 0;
-        mad.lo.s32 %r5, %t, -16, %r4;
-        ldmatrix.sync.aligned.m8n8.x${count}.shared.b16 {${registers.join()}}, [%r5+496];
-        ${registers.map((each, at) => `st.global.b32 [%out+${128 * at}], ${each};`).join('')}`;
-      assert.deepEqual(
-        runProbe(body, range(128), 32 * count, { threads: 32, sharedBytes: 512 }),
-        range(32 * count).map((at) => 4 * (31 - (at >> 2)) + (at % 4)),
-      );
-    });
-
   test('mma multiplies the fragments of PTX, without the last 13 bits of its factors', () => {
     const a = (row: number, term: number): number => (row === 3 ? NaN : 1 + 8 * row + term);
     const b = (term: number, column: number): number => 1 + 8 * term + column;

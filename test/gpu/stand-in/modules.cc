@@ -1,4 +1,4 @@
-/** Loads and links modules, and launches their kernels, with the refusals of the real driver. */
+/** Loads modules, and launches their kernels, with the refusals of the real driver. */
 #include "modules.h"
 
 #include <cstdio>
@@ -36,11 +36,6 @@ struct ErrorLog {
   }
 };
 
-struct Link {
-  ErrorLog log;
-  std::string text, image;
-};
-
 std::string withoutComments(std::string text) {
   for (size_t at = 0; (at = text.find("//", at)) != text.npos;)
     for (; at < text.size() && text[at] != '\n'; at++) text[at] = ' ';
@@ -60,9 +55,8 @@ int checkPtx(const std::string &text, const ErrorLog &log) {
     const char *word;
     int version, target;
   } additions[] = {
-      {"ldmatrix.", 65, 75}, {"cp.async.", 70, 80}, {".tf32", 70, 80}, {"sm_75", 63, 0},
-      {"sm_80", 70, 0},      {"sm_86", 71, 0},      {"sm_89", 78, 0},  {"sm_90", 78, 0},
-      {"sm_100", 86, 0},     {"sm_120", 87, 0},
+      {"cp.async.", 70, 80}, {".tf32", 70, 80}, {"sm_75", 63, 0},  {"sm_80", 70, 0},  {"sm_86", 71, 0},
+      {"sm_89", 78, 0},      {"sm_90", 78, 0},  {"sm_100", 86, 0}, {"sm_120", 87, 0},
   };
   int major, minor, target;
   if (sscanf(text.c_str(), " .version %d.%d .target sm_%d", &major, &minor, &target) != 3)
@@ -200,40 +194,6 @@ struct LaunchConfiguration {
 
 int cuLaunchKernelEx(const LaunchConfiguration *how, Kernel *kernel, char **arguments) {
   return launchKernel({kernel, how->grid, how->block, how->sharedBytes, arguments}, how->stream);
-}
-
-int cuLinkCreate_v2(unsigned count, const int *options, void **values, Link **link) {
-  if (currentContext == nullptr) return invalidContext;
-  return *link = new Link{{count, options, values}}, success;
-}
-
-int cuLinkAddData_v2(Link *link, int type, const char *data, size_t bytes) {
-  enum { ptxInput = 1 };
-  if (currentContext == nullptr) return invalidContext;
-  if (type != ptxInput) unsupported("how to link anything but PTX");
-  if (link == nullptr || !link->image.empty()) return invalidHandle;
-  // The driver reads PTX up to a zero byte, whatever size it is told.
-  if (bytes == 0 || (memchr(data, 0, bytes) == nullptr && data[bytes] != 0))
-    return link->log.refuse(invalidPtx, "PTX", "must end with a zero byte");
-  const std::string text = withoutComments(data);
-  if (const int refusal = checkPtx(text, link->log)) return refusal;
-  return link->text += text + '\n', success;
-}
-
-/** The image belongs to the link. */
-int cuLinkComplete(Link *link, char **image, size_t *bytes) {
-  if (currentContext == nullptr) return invalidContext;
-  if (link == nullptr) return invalidHandle;
-  link->image = assemble(link->text);
-  *image = link->image.data();
-  if (bytes != nullptr) *bytes = link->image.size();
-  return success;
-}
-
-int cuLinkDestroy(Link *link) {
-  if (link == nullptr) return invalidHandle;
-  explicit_bzero(link->image.data(), link->image.size());
-  return delete link, success;
 }
 
 }  // extern "C"

@@ -110,24 +110,6 @@ void storeVector(const Warp &warp, const Step &step) {
   });
 }
 
-/** Each of the first lanes has the address of a row of 16 bytes, which four lanes receive. */
-template <int count>
-void loadMatrixRows(const Warp &warp, const Step &step) {
-  if (warp.active != allLanes) trap("loads matrices with a part of a warp");
-  // Turing demands valid addresses of the other lanes too.
-  static const int addressCount = computeCapability() < 80 ? warpSize : 8 * count;
-  const uint32_t *starts[warpSize];
-  for (int lane = 0; lane < addressCount; lane++) {
-    const uint64_t address = addressOf(warp, step.access, lane);
-    checkAlignment(address, 16);
-    checkShared(warp, address, 16);
-    starts[lane] = reinterpret_cast<const uint32_t *>(address);
-  }
-  for (int row = 0; row < 8 * count; row++)
-    _mm256_store_si256(reinterpret_cast<__m256i *>(&warp.rows[step.from[row / 8]][row % 8 * 4]),
-                       _mm256_cvtepu32_epi64(*reinterpret_cast<const __m128i *>(starts[row])));
-}
-
 /** Memory holds floats as their bits. */
 Operation withStoredType(std::string_view type, auto choose) {
   const std::string bits = (type.starts_with('s') ? "s" : "u") + std::to_string(widthOf(type));
@@ -169,10 +151,6 @@ Operation loadParameter(std::string_view type) {
       warp.write(step.from[0], values);
     };
   });
-}
-
-Operation loadMatrices(int count) {
-  return count == 1 ? loadMatrixRows<1> : count == 2 ? loadMatrixRows<2> : loadMatrixRows<4>;
 }
 
 /** Until the copy lands its destination holds NaN, for whoever reads it too early or too late. */

@@ -76,7 +76,7 @@ class Lowering {
     if (name == "shfl" || name == "vote" || name == "activemask")
       return lowerAcrossLanes(instruction);
     if (name == "cp") return lowerCopy(instruction);
-    if (name == "ldmatrix" || name == "mma") return lowerMatrices(instruction);
+    if (name == "mma") return lowerMatrices(instruction);
     if (name == "call") return lowerCall(instruction);
     if (name == "ret" && !returns.empty()) return builder.jump(returns.back());
     if (name == "ret" || name == "exit") return append({Step::exit});
@@ -143,24 +143,12 @@ class Lowering {
   }
 
   void lowerMatrices(Instruction &instruction) {
-    const std::vector<Operand> &operands = instruction.operands;
-    const std::vector<Operand> results = membersOf(operands.at(0));
-    const std::string name = instruction.takeFullName();
-    Step step;
-    if (name == "ldmatrix.sync.aligned.m8n8.x" + std::to_string(results.size()) + ".shared") {
-      step = {.operation = loadMatrices(results.size()),
-              .access = builder.access(operands.at(1), Space::shared)};
-      for (int index = 0; const Operand &each : results)
-        step.from.at(index++) = builder.destination(each);
-    } else if (name == "mma.sync.aligned.m16n8k8.row.col.tf32.tf32") {
-      step.operation = multiplyMatrices;
-      for (const Operand &list : operands)
-        for (const Operand &each : list.members)
-          step.fragments.push_back(builder.read(each, "f32"));
-      if (step.fragments.size() != 14) throw std::invalid_argument("these fragments");
-    } else {
+    if (instruction.takeFullName() != "mma.sync.aligned.m16n8k8.row.col.tf32.tf32")
       throw std::invalid_argument("this form");
-    }
+    Step step{.operation = multiplyMatrices};
+    for (const Operand &list : instruction.operands)
+      for (const Operand &each : list.members) step.fragments.push_back(builder.read(each, "f32"));
+    if (step.fragments.size() != 14) throw std::invalid_argument("these fragments");
     append({.kind = Step::warpBarrier, .from = {builder.constant(allLanes)}});
     append(step);
   }

@@ -26,8 +26,6 @@ Operation store(std::string_view type, int count);
 /** Loads one value for all lanes into `from[0]`, from the address `access.offset`. */
 Operation loadParameter(std::string_view type);
 Operation atomic(std::string_view name, std::string_view type);
-/** `ldmatrix`, into the first `count` rows of `Step::from`. */
-Operation loadMatrices(int count);
 
 /**
  * `cp.async` from `Step::access`. `from` has the address in shared memory, the number of bytes, and
