@@ -17,6 +17,8 @@ after(() => rm(folder, { recursive: true }));
 
 interface Circumstances {
   readonly gpus?: 'auto' | number[];
+  readonly minWorkers?: number;
+  readonly audit?: number;
   readonly gpuBackends?: readonly ('cuda' | 'jit')[];
   /** By the backend: why it does not work. */
   readonly faults?: Readonly<Record<string, string>>;
@@ -28,7 +30,13 @@ async function gpusOf(
   script: string,
   backend: 'auto' | 'cuda' | 'jit' | 'wasm' | 'webgpu',
   workers: number | undefined,
-  { gpus: wanted, gpuBackends = ['cuda', 'jit'], faults = {}, cuda = 'store' }: Circumstances = {},
+  {
+    gpus: wanted,
+    gpuBackends = ['cuda', 'jit'],
+    faults = {},
+    cuda = 'store',
+    ...flags
+  }: Circumstances = {},
 ) {
   await writeFile(join(folder, 'nvidia-smi'), `#!/bin/sh\n${script}\n`);
   await chmod(join(folder, 'nvidia-smi'), 0o755);
@@ -42,7 +50,7 @@ async function gpusOf(
     error: logLine('error'),
   };
   const { gpus, gpuBackend } = await gpusForWorkers(
-    { backend, workers, gpus: wanted },
+    { backend, workers, gpus: wanted, ...flags },
     gpuBackends,
     { PATH: folder },
     log,
@@ -95,6 +103,22 @@ describe(
         said.join(),
         /^warn: Workers run on the CPU: .*--precision .*lockstep-native --cuda/,
       );
+    });
+
+    test('auto uses the CPU if --min-workers or --audit need more GPUs than there are', async () => {
+      assert.deepEqual(
+        await gpusOf(two, 'auto', undefined, { minWorkers: 2, audit: 1 }),
+        on('cuda'),
+      );
+      assert.deepEqual(await gpusOf(two, 'auto', undefined, { minWorkers: 3 }), {
+        count: 0,
+        said: ['warn: Workers run on the CPU: there are 2 GPUs for --min-workers 3.'],
+      });
+      const one = "echo 'GPU 0: L4 (UUID: GPU-0a)'";
+      assert.deepEqual(await gpusOf(one, 'auto', undefined, { audit: 0.5 }), {
+        count: 0,
+        said: ['warn: Workers run on the CPU: there is 1 GPU, and --audit needs two workers.'],
+      });
     });
 
     test('jit takes GPUs only with --gpus', async () => {

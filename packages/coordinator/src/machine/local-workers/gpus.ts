@@ -29,6 +29,9 @@ export interface WorkerGpus {
   readonly gpuBackend?: BackendOn<'nvidia-gpu'>;
 }
 
+/** The options that need several workers. */
+type CountFlags = Pick<Options, 'workers'> & Partial<Pick<Options, 'minWorkers' | 'audit'>>;
+
 const thisMachine = { whyNot, findCuda };
 
 /**
@@ -39,9 +42,9 @@ const thisMachine = { whyNot, findCuda };
 export async function gpusForWorkers(
   {
     backend,
-    workers,
     gpus: wanted,
-  }: Pick<Options, 'backend' | 'workers'> & Partial<Pick<Options, 'gpus'>>,
+    ...counts
+  }: Pick<Options, 'backend'> & Partial<Pick<Options, 'gpus'>> & CountFlags,
   gpuBackends: BackendLists['gpuBackends'],
   environment: NodeJS.ProcessEnv,
   log: Logger,
@@ -63,7 +66,7 @@ export async function gpusForWorkers(
   const source = machine.findCuda();
   // Its workers say what is wrong with it.
   if (isNamed && (source === 'store' || tried.length === 1)) return { gpus, gpuBackend: tried[0]! };
-  const shortage = isNamed ? undefined : tooFew(gpus.length, workers);
+  const shortage = isNamed ? undefined : tooFew(gpus.length, counts);
   const reasons: (UserMessage | string)[] = shortage === undefined ? [] : [shortage];
   for (const name of shortage === undefined ? tried : []) {
     const isMissing = needsGpu(name) && source === undefined;
@@ -180,8 +183,13 @@ async function gpusIfListed(environment: NodeJS.ProcessEnv, log: Logger): Promis
   }
 }
 
-function tooFew(gpus: number, workers: number | undefined): UserMessage | undefined {
-  if (workers === undefined || gpus >= workers) return undefined;
+function tooFew(
+  gpus: number,
+  { workers, minWorkers = 1, audit = 0 }: CountFlags,
+): UserMessage | undefined {
   const [there, them] = gpus === 1 ? ['is 1 GPU', 'it'] : [`are ${gpus} GPUs`, 'them'];
+  if (gpus < minWorkers) return msg`there ${there} for ${option({ minWorkers })}.`;
+  if (gpus < 2 && audit > 0) return msg`there ${there}, and ${option('audit')} needs two workers.`;
+  if (workers === undefined || gpus >= workers) return undefined;
   return msg`there ${there} for ${workers} workers (${option({ workers: gpus })} would use ${them}).`;
 }
