@@ -62,7 +62,7 @@ export function createOutsideJudge(recipeFile: string | undefined): (run: Run) =
     timer?.cancel();
     timer = systemClock.after(delayMs, end);
   };
-  return async (run) => {
+  async function prove(run: Run): Promise<Split> {
     endAfter(proofTimeoutMs);
     child ??= startTeamProcess(await findLauncher());
     try {
@@ -77,5 +77,12 @@ export function createOutsideJudge(recipeFile: string | undefined): (run: Run) =
         `The process that checks whether batches may be split has ended (${error.message}). Give the worker more memory.`,
       );
     }
+  }
+  // One at a time: a worker that leaves its GPU asks again before the first answer, which ends the process.
+  let last: Promise<unknown> = Promise.resolve();
+  return (run) => {
+    const verdict = last.then(() => prove(run));
+    last = verdict.catch(() => {});
+    return verdict;
   };
 }
