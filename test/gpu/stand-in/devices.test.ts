@@ -130,6 +130,15 @@ describe('jit on the GPUs of the stand-in', { skip: withoutDriver }, () => {
     assert.equal((await named.exited).code, 12);
     assert.match(named.output(), /compute mode.*lockstep-native --cuda' installs it/);
   });
+
+  test('a worker without flags leaves a card that is too small for the weights', async (t) => {
+    const environment = await machineWith(t, { memoryMebibytes: 1 });
+    const run = await startRun(t, { args: [...gan, '--steps', '1'], environment });
+    start(t, 'worker', ['--connect', await run.endpoint()], environment);
+    await run.completed();
+    assert.match(run.output(), /memory is full.*Smaller shards would not help/);
+    assert.deepEqual(await joinedOn(run), ['jit on CPU']);
+  });
 });
 
 test(
