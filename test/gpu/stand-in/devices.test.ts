@@ -128,7 +128,8 @@ describe('jit on the GPUs of the stand-in', { skip: withoutDriver }, () => {
 
     const named = await startRun(t, { args: [...args, '--gpus', '0'], environment });
     assert.equal((await named.exited).code, 12);
-    assert.match(named.output(), /compute mode.*lockstep-native --cuda' installs it/);
+    assert.match(named.output(), /compute mode.*End those processes/);
+    assert.doesNotMatch(named.output(), /lockstep-native/);
   });
 
   test('a worker without flags leaves a card that is too small for the weights', async (t) => {

@@ -176,12 +176,16 @@ describe('loadBackend with --gpu', () => {
   });
 
   it(
-    'refuses a card on which jit fails, and advises cuda',
+    'refuses a card on which jit fails, and advises cuda unless the card is at fault',
     { skip: !system.hasCudaBackend && 'needs a system with cuda' },
     async () => {
-      const { tried, all } = loaders(oldCard, gpus, 'missing');
-      await assert.rejects(loadBackend('auto', '1', all), /Too old\. .*lockstep-native --cuda/);
+      const { tried, all } = loaders({ 'jit on a GPU': missing('AVX2') }, gpus, 'missing');
+      await assert.rejects(loadBackend('auto', '1', all), /missing .*lockstep-native --cuda/);
       assert.deepEqual(tried, ['jit 1']);
+      await assert.rejects(
+        loadBackend('auto', '1', loaders(oldCard, gpus, 'missing').all),
+        /old\.$/,
+      );
     },
   );
 

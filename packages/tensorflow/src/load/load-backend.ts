@@ -109,7 +109,9 @@ const takeGpu = ({ gpus, problem }: GpuListing, wanted: string | undefined): Gpu
 
 function loadOnGpu(name: BackendOn<'nvidia-gpu'>, gpu: Gpu, loaders: Loaders): Promise<Backend> {
   return loaders.onGpu[name](gpu).catch((error: unknown) => {
-    throw needsGpu(name) ? error : adviseCuda(error, loaders.findCuda());
+    // A busy card or an old driver would stop `cuda` too, and has its own remedy.
+    const isOfCard = error instanceof LockstepError && error.code === 'gpu-unavailable';
+    throw needsGpu(name) || isOfCard ? error : adviseCuda(error, loaders.findCuda());
   });
 }
 

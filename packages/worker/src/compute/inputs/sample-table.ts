@@ -90,8 +90,10 @@ export function gatherRows(
   bytes: Uint8Array = new Uint8Array(ids.length * rowBytes),
 ): Uint8Array {
   // A view of a row as short as a one-hot label would take far longer than its copy.
-  if (rowBytes <= 64 && (rowBytes | rows.byteOffset | bytes.byteOffset) % 4 === 0) {
-    const [from, into, length] = [wordsOf(rows), wordsOf(bytes), rowBytes / 4];
+  const isAligned = (rowBytes | rows.byteOffset | bytes.byteOffset) % 4 === 0;
+  const [from, into] = isAligned ? [wordsOf(rows), wordsOf(bytes)] : [rows, bytes];
+  const length = rowBytes / from.BYTES_PER_ELEMENT;
+  if (length <= 16) {
     for (let row = 0, end = 0; row < ids.length; row += 1)
       for (let at = ids[row]! * length; end < (row + 1) * length;) into[end++] = from[at++]!;
   } else
