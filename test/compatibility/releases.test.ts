@@ -141,7 +141,7 @@ async function assertWorkerIsRefused(t: TestContext, bin: string, other: string)
   const program = join(other, '../../../worker/bin/worker.js');
   const worker = launch(t, [process.execPath, program, ...flags]);
   assert.equal((await within(worker, 'its end', worker.exited)).code, 16, worker.output());
-  assert.match(worker.output(), /protocol|release|version/);
+  assert.match(worker.output(), /The worker has Lockstep .*, and the coordinator has Lockstep/);
   assert.deepEqual(await eventsNamed(run, 'worker-joined'), []);
   assert.equal(run.child.exitCode, null);
 }

@@ -33,7 +33,7 @@ export const storedOnWasm = {
     generator: 'c360f4327ef8f585f61840ba98334c9966bf350ab98e423ef3dbfe0ebb22fcbc',
     discriminator: '88f40781fb5cfaecf666b53e0dfc386a1e11485aaf1d744947854f91a0e525b8',
   },
-  lossesSha256: '21aded55891c2987c15230db916e392ecefd353fad6696f67f705a442473d4f7',
+  lossesSha256: '2996f6084b5e8ce69baac6389bc1dbc31a66e2f57ecc366dfdcab71f29942928',
 };
 export const storedOfGeneratorOnWasm = {
   state: '7b53a9635a3f65f102f7e68eaf6087b2ffd4a8b08e0c47619b7fb0886991db29',
