@@ -95,7 +95,7 @@ describe('GPU machines on the stand-in', { skip: withoutCuda }, () => {
         await eventually(run, 'a step', async () => (await run.losses()).length > 0, timeoutMs);
         assert.match(
           run.output(),
-          /computes with cuda, so the run takes the defaults for GPUs\.[^]*batch size 8192 in 4 shards.* --set width=32,/,
+          /computes with cuda on a GPU, so the run takes the defaults for GPUs\.[^]*batch size 8192 in 4 shards.* --set width=32,/,
         );
         const config = JSON.parse(
           await readFile(join(run.directory, 'config.json'), 'utf8'),
