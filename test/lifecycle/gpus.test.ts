@@ -38,13 +38,13 @@ describe('--backend auto with an NVIDIA driver', { concurrency: 2 }, () => {
     assert.deepEqual(new Set(backends), new Set(['jit']));
   });
 
-  test('workers that cannot open their GPUs use the CPU, and name the other backend', async (t) => {
+  test('workers that cannot open their GPUs use the CPU, and say what is wrong with the driver', async (t) => {
     const run = await spawnAuto(t, await machine(t, gpus(2)));
     await run.completed();
     const [line, ...others] = linesOf(run, 'WARN');
     assert.match(
       line ?? '',
-      /Workers run on the CPU: Backend jit cannot use GPU .*npx --yes=false lockstep-native --cuda/,
+      /Workers run on the CPU: Backend jit cannot use GPU .*Install or repair NVIDIA's driver/,
     );
     assert.deepEqual(others, []);
   });

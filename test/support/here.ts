@@ -201,6 +201,7 @@ async function work(
       pid: process.pid,
       backend: backend.name,
       device: backend.device,
+      ...(backend.accelerator && { isOnGpu: true as const }),
       startedMs: performance.timeOrigin,
     },
     reconnectTimeoutMs: 600_000,
