@@ -1,7 +1,7 @@
 /** Who can join a run, and read the pages of a private one, if no flag says so. */
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
-import { chmod, copyFile, mkdir, readdir, rename, symlink, writeFile } from 'node:fs/promises';
+import { chmod, copyFile, mkdir, readdir, rename, rm, symlink, writeFile } from 'node:fs/promises';
 import { connect } from 'node:net';
 import { join } from 'node:path';
 import { describe, test, type TestContext } from 'node:test';
@@ -123,6 +123,23 @@ describe('access to a run', { concurrency: false }, () => {
       await run.completed();
       if (flags === ordinary) assert.doesNotMatch(run.output(), /was refused/);
     }
+  });
+
+  test("stays with its user's worker when the keys are deleted and made anew", async (t) => {
+    const { environment, keys, work } = await account(t);
+    const bind = `tcp://127.0.0.1:${await freePort()}`;
+    const args = [...ordinary, '--steps', '1000000'];
+    const first = await startRun(t, { args, bind, environment });
+    const worker = work(bind, '--persistent');
+    await eventually(first, 'the worker', () => /joined/.test(first.output()));
+    await rm(keys, { recursive: true });
+    await (await startRun(t, { args: [...ordinary, '--spawn'], environment })).completed();
+    await eventually(first, 'a note', () => /were deleted or made anew/.test(first.output()));
+    assert.doesNotMatch(first.output(), /Revoked/);
+    first.child.kill('SIGKILL');
+    await first.exited;
+    await (await startRun(t, { args: ordinary, bind, environment })).completed();
+    assert.doesNotMatch(worker.output(), /refused/);
   });
 
   test('is open with --insecure', async (t) => {

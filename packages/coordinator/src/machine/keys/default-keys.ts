@@ -29,7 +29,7 @@ export async function openDefaultKeys(spawns: boolean, log: Logger): Promise<Run
       log.debug(`Keys are kept in ${temporary}. ${error.message}`);
       return prepareFolder(temporary).catch(() => Promise.reject(error));
     });
-    return { ...(await openRunKeys(folder, log)), isDefault: true };
+    return await openRunKeys(folder, log, true);
   } catch (cause) {
     if (!(cause instanceof LockstepError)) throw cause;
     if (!spawns)

@@ -77,7 +77,14 @@ export function createTemporaryKeys(): RunKeys {
  */
 const lookEveryMs = 1000;
 
-export async function openRunKeys(directory: string, log: Logger): Promise<RunKeys> {
+const hasCoordinatorKey = async (file: string, publicKey: string): Promise<boolean> =>
+  (await readCoordinatorKey(file).catch(() => undefined))?.publicKey === publicKey;
+
+export async function openRunKeys(
+  directory: string,
+  log: Logger,
+  isDefault = false,
+): Promise<RunKeys> {
   await refuseKeyFile(directory);
   const files = keyFilesIn(directory);
   const { publicKey, secretKey } = await readCoordinatorKey(files.coordinator);
@@ -86,6 +93,11 @@ export async function openRunKeys(directory: string, log: Logger): Promise<RunKe
   let onChange = (): void => {};
 
   async function readAgain(revoked: () => void): Promise<void> {
+    // Any other run makes deleted default keys anew. Its list revokes nothing.
+    if (isDefault && !(await hasCoordinatorKey(files.coordinator, publicKey)))
+      return log.info(
+        `The keys in ${directory} were deleted or made anew. This run keeps its own, so no further worker can join it unless it is stopped and resumed.`,
+      );
     const before = authorized;
     try {
       authorized = await readAuthorizedWorkers(files.authorized);
@@ -112,6 +124,7 @@ export async function openRunKeys(directory: string, log: Logger): Promise<RunKe
     },
     spawned: workerKeyText(spawned),
     directory,
+    isDefault,
     watch(revoked: () => void) {
       onChange = () => void readAgain(revoked);
       watchFile(files.authorized, { interval: lookEveryMs, persistent: false }, onChange);

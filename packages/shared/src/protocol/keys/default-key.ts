@@ -33,11 +33,13 @@ async function isOwnFolder(path: string): Promise<boolean> {
   return stats?.isDirectory() === true && stats.uid === process.getuid() && !(stats.mode & 0o022);
 }
 
-/** Undefined if no run of this user has made one. */
-export async function readDefaultKey(): Promise<ClientKeys | undefined> {
+/** Undefined if no run of this user has made one, apart from those with the public keys in `except`. */
+export async function readDefaultKey(
+  except: ReadonlySet<string> = new Set(),
+): Promise<ClientKeys | undefined> {
   for (const folder of defaultKeyFolders()) {
     const key = await readDefaultKeyIn(folder).catch(() => undefined);
-    if (key !== undefined) return key;
+    if (key !== undefined && !except.has(key.publicKey)) return key;
   }
   return undefined;
 }

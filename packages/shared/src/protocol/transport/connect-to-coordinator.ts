@@ -1,7 +1,7 @@
 /**
  * A worker's connection to its coordinator. Without `--key`, it shows the user's default key to a
  * coordinator that wants a key, and none to one that does not. The key is read only then, so the
- * worker may start before the coordinator that makes it.
+ * worker may start before the coordinator that makes it, and is read again if it no longer fits.
  */
 import { readDefaultKey } from '../keys/default-key.ts';
 import { connectWithKey, type Encryption, type KeyedClient } from './channels.ts';
@@ -33,6 +33,8 @@ export function connectToCoordinator(
    * guess, and if that fails, none again.
    */
   let guessesLeft = given === undefined ? 2 : 0;
+  /** The default keys that have not fitted since the worker was last let in. */
+  const unfit = new Set<string>();
   let changing: Promise<void> | undefined;
   let isClosed = false;
   let client = open();
@@ -45,17 +47,13 @@ export function connectToCoordinator(
       up() {
         refusal = undefined;
         guessesLeft = 0;
+        unfit.clear();
         if (isCurrent()) events.up();
       },
       down: () => void (isCurrent() && events.down()),
       // A coordinator with other keys cannot even say so.
       cutOff() {
-        if (!isCurrent()) return;
-        if (refusal !== undefined && key !== undefined) events.refused?.(refusal);
-        else if (refusal === undefined && guessesLeft > 0) {
-          guessesLeft -= 1;
-          changing = change(undefined);
-        }
+        if (isCurrent()) changing = tryOtherKey(isCurrent);
       },
       refused(reason, why) {
         if (!isCurrent()) return;
@@ -67,6 +65,23 @@ export function connectToCoordinator(
     return key === undefined
       ? connect(endpoint, peer, watched)
       : connectWithKey(endpoint, peer, watched, key, warn);
+  }
+
+  /** The default keys may have been made anew, or lie in the other folder. */
+  async function tryOtherKey(isCurrent: () => boolean): Promise<void> {
+    const isDefault = given === undefined && key !== undefined;
+    const other = isDefault ? await readDefaultKey(unfit.add(key!.publicKey)) : undefined;
+    if (!isCurrent() || isClosed) return;
+    if (other !== undefined) {
+      changes += 1;
+      await client.close(0);
+      key = other;
+      if (!isClosed) client = open();
+    } else if (refusal !== undefined && key !== undefined) events.refused?.(refusal);
+    else if (refusal === undefined && guessesLeft > 0) {
+      guessesLeft -= 1;
+      await change(undefined);
+    }
   }
 
   async function change(reason: string | undefined): Promise<void> {
