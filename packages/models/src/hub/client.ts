@@ -12,7 +12,7 @@ import {
   type Logger,
 } from '@lockstep/shared';
 import type { Headers, Response } from 'undici';
-import { type Settings, timeoutVariables } from './settings.ts';
+import { adviseToken, type Settings, timeoutVariables } from './settings.ts';
 import { cannotFetch, isCommit } from './source.ts';
 
 /**
@@ -182,7 +182,7 @@ function overload(hub: Hub, response: Response, attempt: number): Setback {
   const isAnonymous = response.status === 429 && hub.token === undefined;
   return {
     problem: answerOf(hub, response),
-    advice: `Try again later${isAnonymous ? ', or set HF_TOKEN: accounts have higher rate limits' : ''}`,
+    advice: `Try again later${isAnonymous ? `, or ${adviseToken()}: accounts have higher rate limits` : ''}`,
     waitMs:
       attempt < backoffsMs.length ? (waitMsIn(response.headers) ?? backoffsMs[attempt]) : undefined,
   };
@@ -256,7 +256,7 @@ export function refuseAccess(hub: Hub, reason: string | undefined): never {
   const { source, name, endpoint, token } = hub;
   const withToken =
     token === undefined
-      ? 'set HF_TOKEN to a token that may read it'
+      ? `${adviseToken()} to a token that may read it`
       : `see ${endpoint}/${name} with the account of the token in ${token.origin}, which may have to accept conditions`;
   const access = hub.hasLogin ? 'and the user and the password in HF_ENDPOINT' : withToken;
   return cannotFetch(
@@ -280,7 +280,7 @@ function refuseAnswer(hub: Hub, response: Response, revision: string, file: stri
     cannotFetch(
       hub.source,
       isClosed
-        ? `${hub.origin} redirects to another host, which gets no token, and ${answerOf(hub, response)}. Check the name. For a private or gated model, set HF_TOKEN, and HF_ENDPOINT to ${host}`
+        ? `${hub.origin} redirects to another host, which gets no token, and ${answerOf(hub, response)}. Check the name. For a private or gated model, ${adviseToken()}, and HF_ENDPOINT to ${host}`
         : `${hub.origin} keeps ${file} at another host, and ${answerOf(hub, response)}. Have your network allow ${host}, or set HF_ENDPOINT to a mirror`,
     );
   if (isClosed) refuseAccess(hub, reason);

@@ -535,7 +535,12 @@ describe('Hugging Face token', () => {
     const { hub, atCdn } = await closed(t);
     write(hub.environment.HF_HOME, { token: 'hf_secret\n' });
     process.env['HF_HUB_DISABLE_IMPLICIT_TOKEN'] = '1';
-    await refused(/set HF_TOKEN/);
+    await refused(/unset HF_HUB_DISABLE_IMPLICIT_TOKEN/);
+    for (const name of ['HF_TOKEN', 'HUGGING_FACE_HUB_TOKEN']) {
+      process.env[name] = 'hf_secret';
+      await refused(/unset HF_HUB_DISABLE_IMPLICIT_TOKEN/);
+      delete process.env[name];
+    }
     delete process.env['HF_HUB_DISABLE_IMPLICIT_TOKEN'];
     await fetchModel(
       source,

@@ -50,10 +50,16 @@ export async function readSettings(): Promise<Settings> {
   };
 }
 
+const noToken = 'HF_HUB_DISABLE_IMPLICIT_TOKEN';
+
+/** How to have a token sent, as the beginning of an advice. */
+export const adviseToken = (): string =>
+  isSet(noToken) ? `unset ${noToken} and set HF_TOKEN` : 'set HF_TOKEN';
+
 /** The token in HF_TOKEN, or else in the file that `hf auth login` writes. */
 async function readToken(file: string): Promise<Settings['token']> {
+  if (isSet(noToken)) return undefined;
   const name = ['HF_TOKEN', 'HUGGING_FACE_HUB_TOKEN'].find((each) => variable(each) !== undefined);
-  if (name === undefined && isSet('HF_HUB_DISABLE_IMPLICIT_TOKEN')) return undefined;
   const value =
     name === undefined ? (await readFile(file, 'utf8').catch(() => '')).trim() : variable(name)!;
   const origin = name ?? file;
