@@ -80,10 +80,10 @@ export function createUnpack(logLine?: (sentence: string) => void): Unpack {
   };
 }
 
-const destinationOf = ({ path, size, mtimeMs }: ListedFile): string =>
+const destinationOf = ({ path, stamp }: ListedFile): string =>
   join(
     cacheFolder('unpacked'),
-    sha256([unpackingOf(path), resolve(path), size, mtimeMs].join('\n')).slice(0, 16),
+    sha256([unpackingOf(path), resolve(path), stamp].join('\n')).slice(0, 16),
   );
 
 interface Budget {

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { readdir, readFile, utimes, writeFile } from 'node:fs/promises';
+import { readdir, readFile, stat, utimes, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { describe, test } from 'node:test';
 import { cacheFolder, LockstepError } from '@lockstep/shared';
@@ -96,21 +96,24 @@ describe('the cache of chats', () => {
     };
     await write(content);
     const first = await read();
-    // A change that keeps the size and the time shows which readings come from the cache.
-    await write(content.replace('turn 1', 'turn 7'));
-    assert.deepEqual(await read(), first);
-    const changed = await read({ isPrivate: true });
-    assert.notDeepEqual(changed, first);
+    assert.deepEqual(await read({ isPrivate: true }), first);
     const [name, ...others] = await readdir(cacheFolder('tokens'));
     assert.deepEqual(others, []);
     const cached = join(cacheFolder('tokens'), name!);
+    /** An entry that is computed again is a new file. */
+    const isServed = async (recompute = false): Promise<boolean> => {
+      const { ino } = await stat(cached);
+      assert.deepEqual(await read({}, recompute), first);
+      return (await stat(cached)).ino === ino;
+    };
+    assert.deepEqual([await isServed(), await isServed(true)], [true, false]);
     const whole = await readFile(cached);
     for (const damaged of [whole.subarray(0, -1), whole.with(100, ~whole[100]!), '']) {
       await writeFile(cached, damaged);
-      assert.deepEqual(await read(), changed);
+      assert.equal(await isServed(), false);
     }
-    await writeFile(cached, whole);
-    assert.deepEqual(await read({}, true), changed);
+    await write(content.replace('turn 1', 'turn 7'));
+    assert.notDeepEqual(await read(), first, 'a change that keeps the size and the time');
   });
 });
 

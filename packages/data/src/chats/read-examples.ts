@@ -1,6 +1,6 @@
 /** Reads files of chats and of plain text, and turns them into tokens. */
 import { resolve } from 'node:path';
-import { NestingError } from '@lockstep/shared';
+import { NestingError, stampOf } from '@lockstep/shared';
 import { hasRecords } from '../common/file-kinds.ts';
 import { checkPath, refuseData } from '../common/refuse-data.ts';
 import { readText } from '../common/text-reader.ts';
@@ -83,9 +83,8 @@ export async function readExamples(
   const stored = await readTokenizer(tokenizer);
   const facts = await Promise.all(files.map(({ path }) => checkPath(path)));
   const stamps = files.map((file, index) => {
-    const { size, mtimeMs } = facts[index]!;
     // The fields of a format have another order once it is stored.
-    return [file.path, resolve(file.path), size, mtimeMs, tableFormat.parse(file)];
+    return [file.path, resolve(file.path), stampOf(facts[index]!), tableFormat.parse(file)];
   });
   const key = JSON.stringify([stamps, stored.sha256, await readTokenizerConfig(stored), reading]);
   const bytes = facts.reduce((sum, { size }) => sum + size, 0);

@@ -7,7 +7,7 @@ import { closeSync, openSync, readFileSync, readSync, type Stats } from 'node:fs
 import { readFile } from 'node:fs/promises';
 import { promisify } from 'node:util';
 import { gunzip } from 'node:zlib';
-import { shellWord, unixAdvice } from '@lockstep/shared';
+import { shellWord, stampOf, unixAdvice } from '@lockstep/shared';
 import { checkPath, readingFrom, refuseData, unreadable } from './refuse-data.ts';
 
 /**
@@ -28,7 +28,7 @@ export interface DataFile {
   /** Length of the file in bytes; for gzip, that of the unpacked data. */
   readonly size: number;
   readonly isResident: boolean;
-  /** Path, size and time of the file, to notice changes. */
+  /** The path and `stampOf` the file, to notice changes. */
   readonly stamp: string;
   /**
    * Fills `out` with the file's bytes from `position` on. Throws `data-invalid` if the file ends
@@ -68,7 +68,7 @@ export async function openDataFile(
   residentBytes = maximumResidentBytes,
 ): Promise<DataFile> {
   const facts = await statFile(path);
-  const stamp = `${path} ${facts.size} ${facts.mtimeMs}`;
+  const stamp = `${path} ${stampOf(facts)}`;
   if (facts.size <= residentBytes) {
     const stored = await readFile(path).catch((cause: unknown) => unreadable(path, cause));
     return residentFile(

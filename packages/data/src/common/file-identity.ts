@@ -1,3 +1,4 @@
+import { stampOf } from '@lockstep/shared';
 import { openByPosition, sha256Of } from './data-file.ts';
 import { checkPath } from './refuse-data.ts';
 
@@ -6,9 +7,7 @@ export async function identityOf(
   paths: readonly string[],
 ): Promise<{ readonly stamp: string; readonly computeSha256: () => string }> {
   const facts = await Promise.all(paths.map((path) => checkPath(path)));
-  const stamp = paths
-    .map((path, index) => `${path} ${facts[index]!.size} ${facts[index]!.mtimeMs}`)
-    .join('\n');
+  const stamp = paths.map((path, index) => `${path} ${stampOf(facts[index]!)}`).join('\n');
   /**
    * Each file is open only while it is hashed: a table may have more shards than a process may have
    * open files.

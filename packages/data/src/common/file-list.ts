@@ -4,6 +4,7 @@
  */
 import { realpathSync, statSync } from 'node:fs';
 import { join } from 'node:path';
+import { stampOf } from '@lockstep/shared';
 import { type Folder, type ReadFolder, readFolder } from './folder.ts';
 import { refuseData } from './refuse-data.ts';
 
@@ -16,7 +17,8 @@ export interface ListedFile {
   /** Where the file is on the disk. */
   readonly path: string;
   readonly size: number;
-  readonly mtimeMs: number;
+  /** See `stampOf`. */
+  readonly stamp: string;
   /**
    * For a sample of several files, such as the frames of a folder. Then name and path may be the
    * folder's, and `size` is their sum.
@@ -83,11 +85,11 @@ const isRun = ({ files, folders }: Folder): boolean =>
 
 export function listedFile(name: string, path: string): ListedFile {
   try {
-    const { size, mtimeMs } = statSync(path);
-    return { name, path, size, mtimeMs };
+    const stats = statSync(path);
+    return { name, path, size: stats.size, stamp: stampOf(stats) };
   } catch {
     // Opening the file tells the reason.
-    return { name, path, size: 0, mtimeMs: 0 };
+    return { name, path, size: 0, stamp: '' };
   }
 }
 

@@ -107,7 +107,7 @@ export async function openImages(
       directory,
       image.shape.join(),
       ...variant,
-      ...files.map((file) => `${file.name} ${file.size} ${file.mtimeMs}`),
+      ...files.map((file) => `${file.name} ${file.stamp}`),
     ].join('\n'),
     computeSha256: (logLine) =>
       hashImages(set, [image.shape.join(), ...variant].join(' '), decodeAnew, excluded, logLine),

@@ -44,11 +44,9 @@ export function openSampleArrays(set: SampleSet): Dataset {
     fields: [field],
     isResident: false,
     nameOf: (id) => set.prefix + files[id]!.name,
-    stamp: [
-      'sample arrays',
-      directory,
-      ...files.map(({ name, size, mtimeMs }) => `${name} ${size} ${mtimeMs}`),
-    ].join('\n'),
+    stamp: ['sample arrays', directory, ...files.map(({ name, stamp }) => `${name} ${stamp}`)].join(
+      '\n',
+    ),
     computeSha256() {
       const hash = createHash('sha256');
       for (const file of files) {

@@ -52,7 +52,7 @@ const progressMs = 10_000;
 /** Throws `data-invalid` if a file cannot be read at all, or `disk`. */
 export async function openRecords(set: SampleSet, decoding: Decoding): Promise<Records> {
   const files = set.files.flatMap((source: Source) => [source, ...(source.parts ?? [])]);
-  const stamps = files.map(({ path, size, mtimeMs }) => `${path} ${size} ${mtimeMs}`);
+  const stamps = files.map((file) => `${file.path} ${file.stamp}`);
   const stamp = sha256(
     [indexing, decoding.reader.version, JSON.stringify(decoding.format), ...stamps].join('\n'),
   );

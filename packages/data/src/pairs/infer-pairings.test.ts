@@ -10,7 +10,7 @@ function countPairs(inputs: readonly number[], targets: readonly number[]): numb
   const files = [
     ...inputs.map((number) => `input/${number}.png`),
     ...targets.map((number) => `target/${number}.png`),
-  ].map((name) => ({ name, path: name, size: 1, mtimeMs: 0 }));
+  ].map((name) => ({ name, path: name, size: 1, stamp: '' }));
   const pairing = createPairingTrial(files)([{ folder: 'input' }, { folder: 'target' }]);
   return pairing && countOf(pairing);
 }

@@ -50,11 +50,7 @@ export async function openPairs(spec: PairsSpec, source: PairSource): Promise<Da
     ...(!set.isPaired && { isUnpaired: true }),
     paths: files.map((file) => file.path),
     nameOf: (id) => [...new Set(set.files.map((own) => own[id % own.length]!.name))].join(' and '),
-    stamp: [
-      path,
-      reading,
-      ...files.map((file) => `${file.name} ${file.size} ${file.mtimeMs}`),
-    ].join('\n'),
+    stamp: [path, reading, ...files.map((file) => `${file.name} ${file.stamp}`)].join('\n'),
     computeSha256: (logLine) => hashImages(reading, source, readImage, logLine),
     ...(spec.takesCrops && {
       readWhole: (name, id) => readImage(sideOf(name), id % counts[sideOf(name)]).read(),

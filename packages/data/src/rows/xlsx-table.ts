@@ -2,7 +2,7 @@
  * Tables in workbooks of Excel. Formulas are read as their stored results, and errors such as
  * #DIV/0! as empty cells.
  */
-import { LockstepError } from '@lockstep/shared';
+import { LockstepError, stampOf } from '@lockstep/shared';
 import { statFile } from '../common/data-file.ts';
 import { identityOf } from '../common/file-identity.ts';
 import { cacheLatest } from '../common/latest.ts';
@@ -16,8 +16,8 @@ const latestSheets = cacheLatest<Sheet[]>();
 
 /** Loads the sheets of a workbook into memory. Throws `data-invalid`. */
 export async function loadWorkbook(path: string): Promise<Sheet[]> {
-  const { size, mtimeMs } = await statFile(path);
-  return latestSheets([path, size, mtimeMs], () => sheetsOf(path)).catch((cause: unknown) => {
+  const stamp = stampOf(await statFile(path));
+  return latestSheets([path, stamp], () => sheetsOf(path)).catch((cause: unknown) => {
     if (cause instanceof LockstepError) throw cause;
     const advice = 'If it has a password or an older format, save it again as .xlsx or CSV';
     refuseData(

@@ -7,7 +7,7 @@ import { stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
 import { deserialize, serialize } from 'node:v8';
-import { cacheFolder, sha256, version } from '@lockstep/shared';
+import { cacheFolder, sha256, stampOf, version } from '@lockstep/shared';
 import { roomInCache } from '../common/cache.ts';
 import { openCached, tidyCacheFolder, writeCached } from '../common/cached-file.ts';
 import { maximumResidentBytes } from '../common/data-file.ts';
@@ -63,7 +63,7 @@ async function contentsOfLarge(paths: readonly string[]): Promise<string[] | und
   if (facts.reduce((sum, each) => sum + each!.size, 0) < fewestBytes) return undefined;
   const hashes = new Map<string, string>();
   for (const [index, path] of paths.entries()) {
-    const stamp = `${path} ${facts[index]!.size} ${facts[index]!.ctimeMs}`;
+    const stamp = `${path} ${stampOf(facts[index]!)}`;
     const content =
       latest.get(stamp) ??
       (await identityOf([path])

@@ -4,7 +4,14 @@
  */
 import { stat } from 'node:fs/promises';
 import { join } from 'node:path';
-import { byteTokenizer, cacheFolder, sha256, sizeText, type Tokenizer } from '@lockstep/shared';
+import {
+  byteTokenizer,
+  cacheFolder,
+  sha256,
+  sizeText,
+  stampOf,
+  type Tokenizer,
+} from '@lockstep/shared';
 import { createWriter, openCached } from '../common/cached-file.ts';
 import { type DataFile, openByPosition, residentFile } from '../common/data-file.ts';
 import { checkPath } from '../common/refuse-data.ts';
@@ -61,7 +68,7 @@ export async function openTokens(
 ): Promise<DataFile> {
   const facts = await Promise.all(texts.files.map(({ path }) => checkPath(path)));
   const files = facts.map(
-    ({ size, mtimeMs }, index) => `${JSON.stringify(texts.files[index])} ${size} ${mtimeMs}`,
+    (each, index) => `${JSON.stringify(texts.files[index])} ${stampOf(each)}`,
   );
   const stamp = [conversion, texts.field, texts.tokenizerSha256, ...files].join('\n');
   const path = join(cacheFolder('tokens'), sha256(stamp));

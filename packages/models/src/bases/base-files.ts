@@ -7,13 +7,14 @@ import {
   type BaseSpec,
   cacheFolderOfUser,
   exists,
-  type PretrainedBase,
   isDirectory,
+  type Logger,
   makeDirectory,
   portablePath,
+  type PretrainedBase,
   type RunBase,
-  type Logger,
   sha256,
+  stampOf,
   withFile,
   writeFileAtomically,
 } from '@lockstep/shared';
@@ -185,16 +186,16 @@ export async function findBaseFile(file: BaseFile, log: Logger): Promise<string 
  * a machine read a base once for it.
  */
 async function sha256OfFile(path: string, log: Logger): Promise<string> {
-  const { dev, ino, size, mtimeNs, ctimeNs } = await stat(path, { bigint: true });
+  const stats = await stat(path);
   const note = join(
     cacheFolderOfUser(),
     'lockstep',
     'base-sha256',
-    sha256([resolve(path), dev, ino, size, mtimeNs, ctimeNs].join(' ')),
+    sha256(`${resolve(path)} ${stampOf(stats)}`),
   );
   const known = await readFile(note, 'utf8').catch(() => '');
   if (/^[0-9a-f]{64}$/.test(known)) return known;
-  if (size > announcedBytes) log.info(`Reading all of ${path} once, for its SHA-256.`);
+  if (stats.size > announcedBytes) log.info(`Reading all of ${path} once, for its SHA-256.`);
   const hash = createHash('sha256');
   const piece = Buffer.allocUnsafe(2 ** 20);
   await withFile(path, 'r', async (file) => {

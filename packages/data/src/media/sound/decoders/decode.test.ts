@@ -181,7 +181,7 @@ describe('audio decoders', () => {
     );
     await refused(decoded(fixture('tones.flac').subarray(0, 100)), /FLAC data is damaged/);
     await refused(decoded(wav.subarray(0, wav.indexOf('data') + 8)), /no samples/);
-    const huge = { name: 'huge.wav', path: join(folder, 'never opened'), size: 3e9, mtimeMs: 0 };
+    const huge = { name: 'huge.wav', path: join(folder, 'never opened'), size: 3e9, stamp: '' };
     await refused(all(decodeSound(huge, assert.fail)), /^it has 3 GB, and the limit is 2 GB/);
   });
 
