@@ -33,7 +33,7 @@ const ratesOf = async (run: Finished): Promise<number[]> =>
   (await run.losses()).map((line) => (line['learningRate'] as { classifier: number }).classifier);
 
 describe('learning rate schedules', () => {
-  test('a schedule keeps its original length when the run is extended', async (t) => {
+  test('a schedule follows a run that is extended, from that step on', async (t) => {
     const recipe = await recipeWith(t, "schedule: { kind: 'linear', to: 0.1 }");
     const short = await trainHere(t, { args: [...recipe, ...steps(3)] });
     assert.deepEqual(await ratesOf(short), [
@@ -46,10 +46,12 @@ describe('learning rate schedules', () => {
 
     const longer = await trainHere(t, {
       directory: short.directory,
-      args: ['--resume', '--steps', '5'],
+      args: ['--resume', '--steps', '5', '--checkpoint-every', '1'],
     });
     assert.ok((await readFile(join(short.directory, 'losses.jsonl'), 'utf8')).startsWith(losses));
-    assert.deepEqual((await ratesOf(longer)).slice(3), [0.1 * 0.1, 0.1 * 0.1]);
+    const longerRates = [3, 4].map((step) => 0.1 * (0.1 + 0.9 * (1 - step / 5)));
+    assert.deepEqual((await ratesOf(longer)).slice(3), longerRates);
+    assert.match(longer.output(), /Resuming after step 3\. The learning rate is now 0\.046\./);
     assert.notDeepEqual((await longer.completed()).weightsSha256, weightsSha256, 'it trains on');
 
     // `--config` repeats the run with its schedule; with other `--steps`, a new run has a schedule of
@@ -60,8 +62,29 @@ describe('learning rate schedules', () => {
       (await repeated.completed()).weightsSha256,
       (await longer.completed()).weightsSha256,
     );
-    const other = await trainHere(t, { args: ['--config', config, '--steps', '2'] });
-    assert.deepEqual(await ratesOf(other), [0.1, 0.1 * (0.1 + 0.9 / 2)]);
+    const other = await trainHere(t, { args: ['--config', config, '--steps', '6'] });
+    assert.deepEqual(
+      await ratesOf(other),
+      [0, 1, 2, 3, 4, 5].map((step) => 0.1 * (0.1 + 0.9 * (1 - step / 6))),
+    );
+
+    // Replicas, and a resume behind the change, have the same rates.
+    const expected = (await longer.completed()).weightsSha256;
+    const lent = await trainHere(t, { args: ['--config', config, '--topology', 'mesh'] });
+    assert.deepEqual((await lent.completed()).weightsSha256, expected);
+    const again = await trainHere(t, {
+      directory: short.directory,
+      args: ['--resume', '--step', '4'],
+    });
+    assert.deepEqual((await again.completed()).weightsSha256, expected);
+  });
+
+  test('a schedule with its own length keeps that when the run is extended', async (t) => {
+    const recipe = await recipeWith(t, "schedule: { kind: 'linear', to: 0.5, steps: 2 }");
+    const { directory } = await trainHere(t, { args: [...recipe, ...steps(2)] });
+    const longer = await trainHere(t, { directory, args: ['--resume', '--steps', '4'] });
+    assert.deepEqual((await ratesOf(longer)).slice(2), [0.05, 0.05]);
+    assert.match(longer.output(), /The learning rate is now 0\.05\./);
   });
 
   test('warns of a rate that reaches 0 early, and reports the rate everywhere', async (t) => {

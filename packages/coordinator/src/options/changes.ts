@@ -8,17 +8,20 @@ import { z } from 'zod';
 
 /** Options that decide a run's numbers, and that --resume can change from its step on. */
 export const steerableOptions = ['learningRate', 'learningRateFactor', 'onNonfinite'] as const;
-type Steerable = (typeof steerableOptions)[number];
+/** Nobody types the length of the schedules: it follows a run that is made longer. */
+const changingOptions = [...steerableOptions, 'scheduleSteps'] as const;
+type Steerable = (typeof changingOptions)[number];
 
 /** A change replaces the earlier ones of its group, so a factor always applies to the initial rates. */
 type Group = readonly Steerable[];
 const rateGroup: Group = ['learningRate', 'learningRateFactor'];
-const groups: readonly Group[] = [rateGroup, ['onNonfinite']];
+const groups: readonly Group[] = [rateGroup, ['onNonfinite'], ['scheduleSteps']];
 
 export const steeredSchema = z.strictObject({
   learningRate: z.number().min(1e-12).max(1e3).exactOptional(),
   learningRateFactor: z.number().min(1e-9).max(1e3).exactOptional(),
   onNonfinite: z.enum(nonfinitePolicies).exactOptional(),
+  scheduleSteps: z.int().min(1).exactOptional(),
 });
 export type Steered = z.infer<typeof steeredSchema>;
 
@@ -54,7 +57,9 @@ export function changesRateAfter(
   changes: readonly OptionChange[] | undefined,
   step: number,
 ): boolean {
-  return changes?.some((each) => each.afterStep === step && setsAny(each, rateGroup)) === true;
+  const isOfRate = (change: OptionChange): boolean =>
+    setsAny(change, [...rateGroup, 'scheduleSteps']);
+  return changes?.some((each) => each.afterStep === step && isOfRate(each)) === true;
 }
 
 /** Removes the changes that `values` replace, from the change after step `afterStep` on. */
@@ -70,15 +75,19 @@ export function withoutChanges(
         ? change
         : { afterStep: change.afterStep, ...pickSteered(change, others) },
     )
-    .filter((change) => setsAny(change, steerableOptions));
+    .filter((change) => setsAny(change, changingOptions));
 }
 
 export const sortChanges = (changes: readonly OptionChange[]): OptionChange[] =>
   changes.toSorted((one, other) => one.afterStep - other.afterStep);
 
 const formatValues = (values: Values): string =>
-  Object.entries(pickSteered(values))
-    .map(([name, value]) => `${flagOf(name)} ${value}`)
+  Object.entries(pickSteered(values, changingOptions))
+    .map(([name, value]) =>
+      name === 'scheduleSteps'
+        ? `a learning rate schedule of ${value} steps`
+        : `${flagOf(name)} ${value}`,
+    )
     .join(' ');
 
 /** Such as `--learning-rate 0.001 after step 900`. */
@@ -98,6 +107,8 @@ export interface Resumption {
   readonly trained: readonly OptionChange[];
   /** Whether this command goes back, by `--step`. */
   readonly goesBack: boolean;
+  /** The new length, if this command makes the run longer than its learning rate schedules. */
+  readonly scheduleSteps?: number | undefined;
 }
 
 export interface Steering {
@@ -149,6 +160,12 @@ export function steerRun(resumption: Resumption): Steering {
     if (isTyped(valuesAfter(changes, afterStep))) continue;
     made.push({ afterStep, ...values });
     changes = sortChanges([...changes, made.at(-1)!]);
+  }
+  const { scheduleSteps } = resumption;
+  if (scheduleSteps !== undefined) {
+    made.push({ afterStep: firstUntrained, scheduleSteps });
+    const others = withoutChanges(changes, { scheduleSteps }, firstUntrained);
+    changes = sortChanges([...others, made.at(-1)!]);
   }
   const again = changes.filter(
     (each) => !isPast(each) && each.afterStep > 0 && setsAny(each, rateGroup),

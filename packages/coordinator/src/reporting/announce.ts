@@ -5,22 +5,26 @@
 import { defaultRecipes } from '@lockstep/models/core';
 import {
   commandFor,
-  leavesHost,
-  type Logger,
-  msg,
-  option,
   conditionOf,
   generatedClasses,
   type ImageStatistics,
+  leavesHost,
+  type Logger,
   mostCountedClasses,
+  msg,
+  option,
   type Recipe,
+  scheduleFactor,
   splitEndpoint,
+  withScheduleSteps,
 } from '@lockstep/shared';
 import type { DatasetInfo } from '@lockstep/data/core';
+import { type Steering, valuesAfter } from '../options/changes.ts';
 import { type Options, optionTable } from '../options/option-table.ts';
 import { shortPath } from '../options/short-path.ts';
 import type { OpenRun } from '../planning/start/open-run.ts';
 import type { PreparedRun } from '../planning/plan.ts';
+import type { Checkpoint } from '../storage/checkpoint/header.ts';
 import { type Invitation, inviteMachines } from './invite-machines.ts';
 import { summarizePlan } from './plan-table.ts';
 
@@ -47,7 +51,7 @@ export interface Announcement {
     Invitation['options'];
   readonly devices: Invitation['devices'];
   readonly prepared: PreparedRun;
-  readonly run: Pick<OpenRun, 'checkpoint' | 'directory'>;
+  readonly run: Pick<OpenRun, 'checkpoint' | 'directory' | 'steering'>;
   readonly log: Logger;
 }
 
@@ -58,7 +62,9 @@ export function announce(announcement: Announcement): void {
   const { run } = plan;
   const { checkpoint, directory } = opened;
   const resuming =
-    checkpoint === undefined ? '' : ` Resuming after step ${checkpoint.cursor.step}.`;
+    checkpoint === undefined
+      ? ''
+      : ` Resuming after step ${checkpoint.cursor.step}.${describeRates(prepared, checkpoint, opened.steering)}`;
   log.info(`${describePlan(prepared, data === undefined)}${resuming}`);
   log.debug(summarizePlan(plan.values));
   if (data !== undefined) {
@@ -97,6 +103,26 @@ function describePlan({ recipe, dataset, plan }: PreparedRun, isMnist: boolean):
     `seed ${run.seed}`,
   ];
   return `Recipe ${recipe.name}: ${parts.join(', ')}.`;
+}
+
+/** Names the learning rates with which a resumed run goes on, unless they are the initial ones. */
+function describeRates(
+  { recipe, ownOptimizers, plan }: PreparedRun,
+  { cursor: { step }, networks }: Checkpoint,
+  { changes }: Steering,
+): string {
+  const { scheduleSteps = plan.scheduleSteps ?? 1, ...changed } = valuesAfter(changes, step);
+  const { optimizers } = withScheduleSteps({ ...recipe, optimizers: ownOptimizers }, scheduleSteps);
+  const rates = Object.entries(optimizers).map(([name, { schedule, learningRate }]) => {
+    const initial = plan.resolvedFlags.learningRate ?? learningRate;
+    const { plateauFactor = 1 } = networks.find((each) => each.name === name)!.optimizer.scalars;
+    const factor = (schedule === undefined ? 1 : scheduleFactor(schedule, step)) * plateauFactor;
+    const now = (changed.learningRate ?? initial) * (changed.learningRateFactor ?? 1) * factor;
+    return { initial, now };
+  });
+  if (step >= plan.totalSteps || rates.every(({ initial, now }) => initial === now)) return '';
+  const numbers = new Set(rates.map(({ now }) => Number(now.toPrecision(3))));
+  return ` The learning rate is now ${[...numbers].join(' and ')}.`;
 }
 
 /** Says what has become of the labels, for a recipe that uses them if they are classes. */

@@ -6,6 +6,7 @@ import {
   evaluationName,
   exists,
   type Logger,
+  networksSpanningRun,
   qualityIndex,
   version,
 } from '@lockstep/shared';
@@ -56,6 +57,7 @@ export function createTrainJob(
         term,
         isOneJob,
         changes,
+        networksSpanningRun: networksSpanningRun(planned.ownOptimizers),
         ...planCore(planned, run, placement, endpoint, previewer),
         ...planSplitCheck(planned, checkpoint),
       };

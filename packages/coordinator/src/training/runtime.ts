@@ -524,7 +524,7 @@ export class Runtime {
     const { plan, carriers } = this.options;
     switch (effect.do) {
       case 'lend':
-        changeRates(trainer.model()!, plan.changes, this.state.cursor.step);
+        changeRates(trainer.model()!, plan, this.state.cursor.step);
         this.send(loanMessage(effect, plan, trainer.model()!), effect.to);
         break;
       case 'send-model': {

@@ -6,7 +6,7 @@
 import { prepareUpdate, type UpdateKernel } from '../numbers/kernels/updates.ts';
 import type { UpdateTask } from '../numbers/share.ts';
 import { LockstepError } from '../program/errors.ts';
-import type { OptimizerKind, OptimizerSpec } from '../recipe/optimizers.ts';
+import type { OptimizerKind, OptimizerSpec, Schedule } from '../recipe/optimizers.ts';
 import { createPlateau, type Plateau } from './plateau.ts';
 import { scheduleFactor } from './schedule.ts';
 
@@ -31,6 +31,8 @@ export interface Optimizer {
   readonly plateau?: Plateau;
   /** Replaces the learning rate in `spec`, from the next update on. */
   setLearningRate(rate: number): void;
+  /** The same for the length of a linear or cosine schedule. */
+  setScheduleSteps(steps: number): void;
   /**
    * Begins an update of `weights`, in place, along `gradient`, which stays as it is. Nothing
    * changes before `part` is called.
@@ -105,7 +107,7 @@ export function optimizerFrom(
   const plateau = reduceOnPlateau && createPlateau(reduceOnPlateau, scalars);
   const rateAt = (step: number): number =>
     settings.learningRate *
-    (schedule === undefined ? 1 : scheduleFactor(schedule, step)) *
+    (settings.schedule === undefined ? 1 : scheduleFactor(settings.schedule, step)) *
     (plateau?.factor() ?? 1);
   const complete = (): void => {
     rule.complete?.();
@@ -115,6 +117,7 @@ export function optimizerFrom(
     kind,
     spec: settings,
     setLearningRate: (rate) => void (settings.learningRate = rate),
+    setScheduleSteps: (steps) => void (settings.schedule = { ...schedule, steps } as Schedule),
     complete,
     ...(schedule === undefined && plateau === undefined ? {} : { rateAt }),
     ...(plateau === undefined ? {} : { plateau }),

@@ -11,13 +11,9 @@ const isOpen = (schedule: Schedule | undefined): boolean =>
   (schedule.kind === 'linear' || schedule.kind === 'cosine') &&
   schedule.steps === undefined;
 
-/**
- * Whether a learning rate schedule of the recipe has no length of its own, and spans the run,
- * however long that is.
- */
-export function spansRun({ optimizers }: Pick<Recipe, 'optimizers'>): boolean {
-  return Object.values(optimizers).some(({ schedule }) => isOpen(schedule));
-}
+/** The networks whose learning rate schedule has no length of its own, and spans the run, however long that is. */
+export const networksSpanningRun = (optimizers: Recipe['optimizers']): string[] =>
+  Object.keys(optimizers).filter((name) => isOpen(optimizers[name]!.schedule));
 
 /** The recipe with `steps` as the length of each learning rate schedule that spans the run. */
 export function withScheduleSteps(recipe: Recipe, steps: number): Recipe {

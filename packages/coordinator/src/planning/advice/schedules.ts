@@ -48,7 +48,7 @@ export function findUnreachedDecays(
   });
 }
 
-/** Finds learning rates that are 0 before the run ends, as when `--resume` has made it longer. */
+/** Finds learning rates that are 0 before the run ends, as when `--resume` has made a private run longer. */
 export function findSpentSchedules(
   optimizers: Optimizers,
   plan: Pick<RunPlan, 'scheduleSteps' | 'totalSteps' | 'resolvedFlags'>,

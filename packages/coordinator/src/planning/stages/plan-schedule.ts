@@ -6,8 +6,8 @@ import {
   groupByBatch,
   LockstepError,
   mostStepsWithin,
+  networksSpanningRun,
   type Recipe,
-  spansRun,
   updatedNetworks,
 } from '@lockstep/shared';
 import { type Options, defaultPreviews } from '../../options/option-table.ts';
@@ -64,6 +64,7 @@ export function planSchedule(
       ? Math.max(fewestSteps, Math.min(mostStepsBetweenScores, Math.ceil(plannedSteps / 10)))
       : defaultInterval(dataset, epochSteps, plannedSteps);
   const interval = withholdsScores ? undefined : (flags.evaluateEvery ?? standardInterval);
+  const spansRun = networksSpanningRun(recipe.optimizers).length > 0;
   const schedule = {
     phases,
     totalSteps,
@@ -72,7 +73,7 @@ export function planSchedule(
     withholdsScores,
     qualityImages,
     evaluateEvery: interval === 'epoch' ? epochSteps : (interval ?? 0),
-    scheduleSteps: spansRun(recipe) ? (flags.scheduleSteps ?? totalSteps) : undefined,
+    scheduleSteps: spansRun ? (flags.scheduleSteps ?? totalSteps) : undefined,
   };
   const scores = qualityImages > 0 ? 'fid and coverage are computed' : 'fid and coverage are off';
   const origins = {

@@ -17,6 +17,7 @@ import { wishOfInitFrom } from '../initial-weights/read.ts';
 import { parseRecord, type RunRecord } from '../../storage/lifecycle/record.ts';
 import { readEarlierRun } from '../fine-tuning/earlier-run.ts';
 import type { InitSource } from '../initial-weights/source.ts';
+import type { RunPlan } from '../plan.ts';
 import type { RunRequest } from '../request.ts';
 import { readRunMetadata } from '../run-metadata.ts';
 
@@ -26,11 +27,28 @@ export function typedChanges({ commandLine: { typed } }: RunRequest): Steered {
   return pickSteered(checkOptionValues(optionTable, flags));
 }
 
+/**
+ * The length of the schedules that span a run, as it is `atEnd`. They follow a resume that makes the run
+ * `longer`, but not a private run's: after a crash, its steps would be repeated at another rate with the
+ * same noise.
+ */
+export function planScheduleSteps(
+  { scheduleSteps, totalSteps, run }: Pick<RunPlan, 'scheduleSteps' | 'totalSteps' | 'run'>,
+  { base, resumes }: RunRequest['origin'],
+): { readonly atEnd: number | undefined; readonly longer?: number } {
+  if (scheduleSteps === undefined || base === undefined) return { atEnd: scheduleSteps };
+  const stored = valuesAfter(fileChanges(base), Infinity).scheduleSteps ?? scheduleSteps;
+  const isLonger = totalSteps > Math.max(stored, Number(base.file.steps));
+  return resumes !== undefined && isLonger && run.privacy === undefined
+    ? { atEnd: totalSteps, longer: totalSteps }
+    : { atEnd: Math.max(stored, scheduleSteps) };
+}
+
 /** The record with which a new run begins. A repeat makes its changes and evaluations at the same steps. */
 export function planRecord(request: RunRequest): RunRecord {
   const {
     origin: { base },
-    options: { learningRateFactor, steps },
+    options: { learningRateFactor, steps, scheduleSteps },
   } = request;
   const first: OptionChange[] =
     learningRateFactor === undefined ? [] : [{ afterStep: 0, learningRateFactor }];
@@ -38,8 +56,11 @@ export function planRecord(request: RunRequest): RunRecord {
   // A flag that overrides the file of --config holds for the whole run.
   const typed = typedChanges(request);
   const overridden = steerableOptions.filter((name) => typed[name] !== fileOptions(base)[name]);
+  // With a length of its own, the new run has a schedule of its own.
+  const ownSchedule = scheduleSteps === undefined ? { scheduleSteps: 1 } : {};
+  const own = { ...pickSteered(typed, overridden), ...ownSchedule };
   return {
-    changes: [...first, ...withoutChanges(fileChanges(base), pickSteered(typed, overridden))],
+    changes: [...first, ...withoutChanges(fileChanges(base), own)],
     formerEnds: steps === base.file.steps ? parseRecord(base).formerEnds : [],
     rollbacks: [],
   };
@@ -63,10 +84,10 @@ export async function withOptionsInForce(
   const position =
     parseCheckpointName(basename(source.nameOrPath)) ??
     parseCheckpointName((await chooseCheckpoint(source.directory, wish))?.name ?? '');
-  const { plannedSteps: _, ...others } = file;
+  const { plannedSteps: _, scheduleSteps: _first, ...others } = file;
   const inForce = {
     ...others,
-    ...valuesAfter(fileChanges(earlier.base), position?.step ?? 0),
+    ...pickSteered(valuesAfter(fileChanges(earlier.base), position?.step ?? 0)),
     changes: [],
     about: { ...(file.about as object), formerEnds: [] },
   };
@@ -81,6 +102,7 @@ export async function withOptionsInForce(
     learningRateFactor,
     onNonfinite,
     plannedSteps,
+    scheduleSteps: undefined,
   };
   return { commandLine, origin: { ...origin, base }, options };
 }

@@ -27,7 +27,7 @@ import {
   readNewWeights,
   readResumedWeights,
 } from '../initial-weights/starting-weights.ts';
-import { planRecord, typedChanges } from './plan-changes.ts';
+import { planRecord, planScheduleSteps, typedChanges } from './plan-changes.ts';
 import { readRunMetadata } from '../run-metadata.ts';
 
 export interface PlannedStart {
@@ -85,6 +85,7 @@ export async function planResumedStart(
     step,
     attempt,
     totalSteps: plan.totalSteps,
+    scheduleSteps: planScheduleSteps(plan, planned.origin).longer,
     evaluateEvery: plan.evaluates ? plan.evaluateEvery : undefined,
     first: pickSteered(options),
     typed: typedChanges(planned),

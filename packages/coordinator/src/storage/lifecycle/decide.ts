@@ -28,6 +28,8 @@ export interface ResumeRequest {
   readonly step: number | undefined;
   readonly attempt: number;
   readonly totalSteps: number;
+  /** As in `Resumption`. */
+  readonly scheduleSteps?: number | undefined;
   /** The steps between evaluations: 0 for only at the end, and undefined for none. */
   readonly evaluateEvery: number | undefined;
   /** The values with which the run began. */
@@ -95,6 +97,7 @@ export function decideResume(
     isWithinStep: isPast(start?.name, step),
     trained,
     goesBack,
+    scheduleSteps: request.scheduleSteps,
   });
   const rollback = start && planRollback(holdings, request, start.name, made.length > 0);
   checkOwnFolders(directory.path, directory.linkedFolders, rollback?.setAside !== undefined);

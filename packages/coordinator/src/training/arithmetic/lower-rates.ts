@@ -1,6 +1,7 @@
 /** Learning rates that follow an evaluation (`reduceOnPlateau`), or a change by the user. */
 import type { Failure, Recipe, RunSettings } from '@lockstep/shared';
-import { type OptionChange, valuesAfter } from '../../options/changes.ts';
+import { valuesAfter } from '../../options/changes.ts';
+import type { Plan } from '../core/plan.ts';
 import type { EvaluationLine } from './evaluation.ts';
 import type { Model } from './model.ts';
 
@@ -42,11 +43,15 @@ export function lowerRates(
 /** Gives the optimizers the learning rate that the run's changes have set after so many steps. */
 export function changeRates(
   model: Model,
-  changes: readonly OptionChange[] | undefined,
+  { changes, networksSpanningRun = [] }: Pick<Plan, 'changes' | 'networksSpanningRun'>,
   completedSteps: number,
 ): void {
   if (changes === undefined || changes.length === 0) return;
-  const { learningRate, learningRateFactor = 1 } = valuesAfter(changes, completedSteps);
+  const values = valuesAfter(changes, completedSteps);
+  const { learningRate, learningRateFactor = 1, scheduleSteps } = values;
+  if (scheduleSteps !== undefined)
+    for (const name of networksSpanningRun)
+      model.get(name)!.optimizer.setScheduleSteps(scheduleSteps);
   for (const { optimizer, initialRate } of model.values())
     optimizer.setLearningRate((learningRate ?? initialRate) * learningRateFactor);
 }

@@ -89,7 +89,7 @@ export function createTrainer(options: TrainerOptions) {
       if (effect.evaluation !== undefined) evaluation!.begin(effect.evaluation);
       if (effect.task === 'gradient') firstSize ??= sizeOfWeights(model!);
       if ((effect.task !== 'gradient' && effect.task !== 'replay') || effect.isLent) return;
-      changeRates(model!, plan.changes, effect.cursor.step);
+      changeRates(model!, plan, effect.cursor.step);
       pool ??= createSumPool(plan, model!);
       const memory = { sampleMemory, pool, makeDense };
       const parts = { recipe, batches, run: plan.run, model: model!, threads, nowMs: clock.nowMs };

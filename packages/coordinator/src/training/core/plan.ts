@@ -86,6 +86,8 @@ export interface Plan extends PrivacyPast {
   readonly checkpointEveryMs: number | undefined;
   /** Options that change during the run. `run.onNonfinite` holds until the first such change. */
   readonly changes?: readonly OptionChange[];
+  /** The networks whose schedules follow a change of `scheduleSteps`. */
+  readonly networksSpanningRun?: readonly string[];
   /** After how many steps each grid of images is drawn. 0: only at the end. */
   readonly gridEverySteps: number;
   /** From this step on, the steps between grids double whenever the run's age does. */
