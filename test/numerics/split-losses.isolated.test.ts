@@ -61,6 +61,10 @@ const quotients: Record<string, Loss> = {
   'a floor above the count of the batch': (c) => masked(c).div(tf.maximum(100, c.mask.sum())),
   'a count with an epsilon, and a penalty': (c) =>
     masked(c).div(c.mask.sum().add(1e-8)).add(c.kernel.square().sum()),
+  'a count far below its epsilon, and a penalty': (c) =>
+    masked(c).mul(1e-7).div(c.mask.mul(1e-7).sum().add(1e-5)).add(c.kernel.square().sum()),
+  'a mean far below its epsilon': ({ errors, mask }) =>
+    errors().mul(mask).mul(1e-6).mean().div(mask.mul(1e-6).mean().add(1e-5)),
   'a count of other samples than those in the sum': ({ errors, mask }) =>
     errors().sum().div(mask.sum().maximum(1)),
   'a count of integers, made in a scope': (c) =>

@@ -38,6 +38,9 @@ export function mostShards(
   return isShuffled ? Math.max(1, Math.floor(batchSize / normalizedSamples)) : 1;
 }
 
+const adviseConsent = (consent: string): string =>
+  `To split it anyway, ${consent}. That changes the loss: each shard then has one of its own.`;
+
 /** Says why a model has fewer shards than usual. `consent`: how to declare `isPerShard`. */
 export function explainFewerShards(
   { obstacle }: Split,
@@ -45,7 +48,7 @@ export function explainFewerShards(
   consent: string,
 ): UserMessage {
   if (obstacle !== undefined)
-    return msg`${obstacle} So one worker computes each batch. To use more, return a mean of each sample's own loss. If each shard may have a loss of its own, ${consent}.`;
+    return msg`${obstacle} So one worker computes each batch. To use more, return a mean of each sample's own loss. ${adviseConsent(consent)}`;
   const result =
     shards === 1 ? 'one worker computes each batch' : `each batch has only ${shards} shards`;
   return msg`Batch normalization needs ${normalizedSamples} shuffled samples in a shard, so ${result}. To use more workers, shuffle larger batches, as with ${option({ batchSize: 4 * normalizedSamples })}.`;
@@ -53,7 +56,7 @@ export function explainFewerShards(
 
 /** The refusal of several shards for a loss that is not known to be a mean. */
 export function explainUnproved(obstacle: string, shards: number, consent: string): UserMessage {
-  return msg`${obstacle} So ${option({ shards })} could change the result. Give ${option({ shards: 1 })}. To save memory, lower ${option('batchSize')}. If each shard may have a loss of its own, ${consent}.`;
+  return msg`${obstacle} So ${option({ shards })} could change the result. Give ${option({ shards: 1 })}. To save memory, lower ${option('batchSize')}. ${adviseConsent(consent)}`;
 }
 
 /** Says which metrics a run leaves out, and how to get them. */

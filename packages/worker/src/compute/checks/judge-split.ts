@@ -155,6 +155,10 @@ async function findUnreported(
   return unreported;
 }
 
+/** Whether a result is no mean only because it is a sum, or a function of a mean. */
+const isOfTotals = (cause: Proof['causes'][string]): boolean =>
+  cause === 'functionOfMean' || cause === 'sum';
+
 /** Names the metrics that their trace, or else a counterexample, shows to be no means. */
 async function findNoMeans(
   { recipe, compute }: Judged,
@@ -163,9 +167,7 @@ async function findNoMeans(
   meansOf: (runner: RecipeRunner, weights: WeightsByNetwork) => MeansOf,
 ): Promise<string[]> {
   const unproved = Object.keys(obstacles).filter((name) => obstacles[name] !== undefined);
-  const shown = unproved.filter(
-    (name) => causes[name] === 'functionOfMean' || causes[name] === 'sum',
-  );
+  const shown = unproved.filter((name) => isOfTotals(causes[name]));
   if (shown.length === unproved.length) return shown;
   const found = await compute((runner, weights) =>
     findFunctionsOfMeans(recipe, inputs, halfSamples, meansOf(runner, weights)),
@@ -179,26 +181,31 @@ async function findNoMeans(
 /** Refuses an evaluation whose average over shards and batches would not be its value for all samples. */
 async function checkEvaluations(judged: Judged, split: Split): Promise<void> {
   const { recipe, prove } = judged;
-  // A loss that compares samples is evaluated in the same way, which no mean could express.
-  if (recipe.isFromScript || recipe.phases.some(({ isPerShard }) => isPerShard === true)) return;
-  for (const [index, { name, inputs }] of (recipe.evaluations ?? []).entries()) {
+  if (recipe.isFromScript || recipe.evaluations === undefined) return;
+  const perShard = recipe.phases.flatMap(({ isPerShard }, phase) =>
+    isPerShard === true ? [prove({ phase }).causes['loss']] : [],
+  );
+  // Beside a loss that compares samples, metrics may do that too, which no mean could express.
+  const mayCompare =
+    split.obstacle !== undefined ||
+    perShard.some((cause) => cause !== undefined && !isOfTotals(cause));
+  for (const [index, { name, inputs }] of recipe.evaluations.entries()) {
     const proof = prove({ evaluation: index });
     const { obstacles, causes } = proof;
     const subject = subjectOf(recipe, `evaluation '${name}'`);
     const unproved = Object.keys(obstacles).filter((metric) => obstacles[metric] !== undefined);
     const pairing = unproved.find((metric) => causes[metric] === 'broadcast');
-    if (pairing !== undefined) refuseBroadcast(subject, obstacles[pairing]!);
-    // Beside a loss that needs the whole batch, metrics may compare the samples of a batch too.
-    const [metric] =
-      split.obstacle === undefined
-        ? await findNoMeans(judged, proof, inputs, (runner, weights) =>
-            runner.evaluation(index, weights),
-          )
-        : unproved.filter((each) => causes[each] === 'functionOfMean');
+    if (pairing !== undefined && !perShard.includes('broadcast'))
+      refuseBroadcast(subject, obstacles[pairing]!);
+    const [metric] = mayCompare
+      ? unproved.filter((each) => causes[each] === 'functionOfMean')
+      : await findNoMeans(judged, proof, inputs, (runner, weights) =>
+          runner.evaluation(index, weights),
+        );
     if (metric !== undefined)
       throw new LockstepError(
         'recipe-invalid',
-        `${subject}: metric '${metric}' is not a mean over samples, so its average over batches would be wrong. Return means, and take their root, logarithm or ratio in summarize, as in summarize: ({ mse }) => ({ rmse: Math.sqrt(mse) }). For a mean over only some samples, give their number as weight. If it compares samples, as a contrastive loss does, give the phase isPerShard: true: docs/reference/recipes.md.`,
+        `${subject}: metric '${metric}' is not a mean over samples, so its average over batches would be wrong. Return means, and take their root, logarithm or ratio in summarize, as in summarize: ({ mse }) => ({ rmse: Math.sqrt(mse) }). For a mean over only some samples, give their number as weight. A metric may compare samples only beside a loss that does, such as a contrastive one: docs/reference/recipes.md.`,
       );
   }
 }
@@ -206,6 +213,6 @@ async function checkEvaluations(judged: Judged, split: Split): Promise<void> {
 function refuseBroadcast(subject: string, obstacle: string): never {
   throw new LockstepError(
     'recipe-invalid',
-    `${subject}: ${obstacle}. Make both [n], with tf.squeeze(x, [1]). If pairs are meant, give the phase isPerShard: true.`,
+    `${subject}: ${obstacle}. Make both [n], with tf.squeeze(x, [1]). If pairs are meant, make the [n] a row of [1, n], with tf.expandDims(x, 0).`,
   );
 }

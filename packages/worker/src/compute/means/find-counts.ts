@@ -10,6 +10,7 @@ import { type KernelCall, watchKernels } from '../privacy/watch-kernels.ts';
 interface Count {
   /** Its factor as a weight, which makes that the number of samples if all their elements count. */
   readonly scale: number;
+  readonly isSum: boolean;
   /** What keeps it from zero, as in max(count, amount) or count + amount. */
   readonly guard?: { readonly isFloor: boolean; readonly count: Tensor; readonly amount: Tensor };
 }
@@ -43,6 +44,8 @@ export interface Counted {
   readonly weights?: readonly Tensor[];
   /** Leaves the divisions as they are written, for a proof. */
   readonly onlyWatches?: boolean;
+  /** The part of an epsilon beside a sum that this shard adds. Those of a batch add up to 1, the default. */
+  readonly share?: number;
 }
 
 export interface CountFinder {
@@ -63,7 +66,7 @@ const weightedLossScope = 'computeWeightedLoss__op';
 const unchanging: ReadonlySet<string> = new Set(['Cast', 'ExpandDims', 'Identity', 'Reshape']);
 
 export function createCountFinder(tf: Tf, counted: Counted): CountFinder {
-  const { inputs, weights, onlyWatches = false } = counted;
+  const { inputs, weights, onlyWatches = false, share = 1 } = counted;
   const origins = new WeakMap<object, Origin>();
   const originOf = ({ dataId }: Tensor): Origin | undefined => origins.get(dataId);
   const samples = Object.entries(inputs).flatMap(([name, each]) => (name === stepName ? [] : each));
@@ -81,7 +84,7 @@ export function createCountFinder(tf: Tf, counted: Counted): CountFinder {
     const count = name === 'RealDiv' && !isInNetwork ? originOf(given['b']!)?.count : undefined;
     if (count === undefined) return given;
     const written = keep(given['b']!);
-    const { made, used } = divide(tf, written, count, keep);
+    const { made, used } = divide(tf, written, count, keep, share);
     const b = onlyWatches ? given['b']! : used();
     division = made;
     return { ...given, b };
@@ -147,8 +150,9 @@ function countOf(
   if (outputs[0]!.size !== 1) return undefined;
   if (unchanging.has(name)) return originOf(x ?? inputs['input']!)?.count;
   // A result of shape [1] may be that of the only sample in a shard.
-  if (name === 'Sum' && outputs[0]!.rank === 0) return { scale: sampleCount / x!.size };
-  if (name === 'Mean' && outputs[0]!.rank === 0) return { scale: sampleCount };
+  if (name === 'Sum' && outputs[0]!.rank === 0)
+    return { scale: sampleCount / x!.size, isSum: true };
+  if (name === 'Mean' && outputs[0]!.rank === 0) return { scale: sampleCount, isSum: false };
   if (a === undefined || b === undefined) return undefined;
   const [tensor, constant] = originOf(a) === undefined && name !== 'RealDiv' ? [b, a] : [a, b];
   const count = originOf(tensor)?.count;
@@ -164,9 +168,16 @@ function countOf(
 
 /**
  * Describes a division by a count, and what a shard divides by in its place. A floor holds for the
- * count of the whole batch, so a shard leaves it out. An epsilon stays in every shard's count.
+ * count of the whole batch, so a shard leaves it out. An epsilon is added to that count once, so a
+ * shard adds its `share`. Beside a mean, the shard's weight does that.
  */
-function divide(tf: Tf, divisor: Tensor, { scale, guard }: Count, keep: Keep) {
+function divide(
+  tf: Tf,
+  divisor: Tensor,
+  { scale, isSum, guard }: Count,
+  keep: Keep,
+  share: number,
+) {
   const count = guard?.count ?? divisor;
   const asWeight = (tensor: Tensor): Tensor =>
     tf.mul(tf.reshape(tf.cast(tensor, 'float32'), []), scale);
@@ -179,8 +190,10 @@ function divide(tf: Tf, divisor: Tensor, { scale, guard }: Count, keep: Keep) {
     floor: () => (guard?.isFloor ? asWeight(guard.amount) : undefined),
   };
   function used(): Tensor {
-    if (guard === undefined || guard.isFloor)
-      replacement = keep(tf.reshape(tf.add(tf.cast(count, 'float32'), leastCount), divisor.shape));
+    const hasEpsilon = guard !== undefined && !guard.isFloor;
+    if (hasEpsilon && (!isSum || share === 1)) return replacement;
+    const added = hasEpsilon ? tf.mul(guard.amount, share) : leastCount;
+    replacement = keep(tf.reshape(tf.add(tf.cast(count, 'float32'), added), divisor.shape));
     return replacement;
   }
   return { made, used };

@@ -60,7 +60,10 @@ export function eagerPhase(
           return [name, [...trained, ...weights[name]!.slice(trained.length)]] as const;
         });
         const all = { ...weights, ...Object.fromEntries(own) };
-        const { loss, stats, predictions } = callWeighedLoss(model, phase, all, pass, inputs);
+        const { loss, stats, predictions } = callWeighedLoss(model, phase, all, pass, {
+          inputs,
+          share,
+        });
         // The tape's own tidy would dispose metrics before they can be returned.
         for (const [name, metric] of Object.entries(stats)) kept[name] = tf.keep(metric.clone());
         if (recipe.isFromScript && predictions)
@@ -112,7 +115,7 @@ function callWeighedLoss(
   phase: Phase,
   weights: WeightsByNetwork,
   pass: ForwardPass,
-  inputs: Readonly<Record<string, Tensor>>,
+  { inputs, share }: { readonly inputs: Readonly<Record<string, Tensor>>; readonly share: number },
 ): { loss: Tensor; stats: Record<string, Tensor>; predictions: Tensor | undefined } {
   const networks = applyAll(model.networks, weights, pass);
   if (!weighsPhase(model, phase)) {
@@ -126,6 +129,7 @@ function callWeighedLoss(
       Object.entries(inputs).filter(([name]) => phase.inputs.includes(name)),
     ),
     weights: Object.values(weights).flat(),
+    share,
   });
   try {
     const { loss, metrics, weight, predictions } = finder.run((watched) =>

@@ -83,7 +83,7 @@ export function createRecipeRunner(
       const meansOf = means(
         `evaluation ${index}`,
         weights,
-        (networks, inputs) => callWeighedMetrics(model, index, networks, inputs),
+        (networks, inputs) => callWeighedMetrics(batchSize, model, index, networks, inputs),
         isRepeated,
       );
       return async (count, rows) => {
@@ -102,10 +102,16 @@ export function createRecipeRunner(
 }
 
 /** Calls an evaluation, and adds the counts by which its metrics divide. */
-function callWeighedMetrics(...given: Parameters<typeof callMetrics>): Record<string, Tensor> {
+function callWeighedMetrics(
+  batchSize: number,
+  ...given: Parameters<typeof callMetrics>
+): Record<string, Tensor> {
   const [model, index, networks, inputs] = given;
   if (!weighsEvaluation(model)) return callMetrics(...given);
-  const finder = createCountFinder(model.tf, { networks, inputs });
+  const count = Object.values(inputs).find(({ rank }) => rank > 0)!.shape[0];
+  // A shard of a script's evaluation may be a whole batch of any size.
+  const share = model.recipe.isFromScript ? 1 : count / batchSize;
+  const finder = createCountFinder(model.tf, { networks, inputs, share });
   try {
     const { [weightName]: weight, ...metrics } = finder.run((watched) =>
       callMetrics(model, index, watched, inputs),

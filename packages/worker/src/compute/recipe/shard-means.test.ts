@@ -210,7 +210,7 @@ describe('check that losses are batch means', () => {
     for (const shardCount of [4, 1])
       await assert.rejects(
         judge(recipe, shardCount),
-        /phase 'fit': its Sub broadcasts \[n\] against \[n, 1\].*squeeze.*isPerShard/,
+        /phase 'fit': its Sub broadcasts \[n\] against \[n, 1\].*squeeze.*expandDims/,
       );
     const phases = recipe.phases.map((phase) => ({ ...phase, isPerShard: true }));
     assert.ok(await isSplit({ ...recipe, phases }));
@@ -262,6 +262,8 @@ describe('check that losses are batch means', () => {
       },
     ],
   });
+  const perShardPhases = ({ phases }: Recipe): Recipe['phases'] =>
+    phases.map((phase) => ({ ...phase, isPerShard: true }));
   const functionsOfMeans: Record<string, Parameters<typeof evaluating>[0]> = {
     root: (tf, values) => tf.sqrt(tf.mean(values)),
     logarithm: (tf, values) => tf.log1p(tf.mean(values)),
@@ -271,19 +273,36 @@ describe('check that losses are batch means', () => {
     maximum: (tf, values) => tf.max(values),
   };
   for (const [what, metric] of Object.entries(functionsOfMeans))
-    test(`refuses an evaluation of a ${what}, also with one shard`, async () => {
-      for (const shardCount of [4, 1])
+    test(`refuses an evaluation of a ${what}, also with one shard or isPerShard`, async () => {
+      const recipe = evaluating(metric);
+      const rootLoss = recipeWith(({ tf, losses }) => ({ loss: tf.sqrt(tf.mean(losses)) }));
+      const perShard = [recipe, rootLoss].map((each) => ({
+        ...recipe,
+        phases: perShardPhases(each),
+      }));
+      for (const [each, shardCount] of [
+        [recipe, 4],
+        [recipe, 1],
+        [perShard[0]!, 4],
+        [perShard[1]!, 4],
+      ] as const)
         await assert.rejects(
-          judge(evaluating(metric), shardCount),
+          judge(each, shardCount),
           /evaluation 'test': metric 'other' is not a mean over samples.*summarize/,
         );
     });
 
-  test('accepts an evaluation that compares samples if a phase has isPerShard', async () => {
+  test('accepts an evaluation that compares samples only beside a loss that does', async () => {
     const recipe = evaluating((tf, values) => tf.logSumExp(values));
-    await assert.rejects(judge(recipe, 1), /metric 'other'.*isPerShard/);
-    const phases = recipe.phases.map((phase) => ({ ...phase, isPerShard: true }));
-    assert.ok(await isSplit({ ...recipe, phases }, 1));
+    await assert.rejects(judge(recipe, 1), /metric 'other'.*only beside a loss that does/);
+    const comparing = recipeWith(({ tf, losses }) => ({ loss: tf.logSumExp(losses) }));
+    assert.ok(await isSplit({ ...recipe, phases: perShardPhases(comparing) }));
+    await judge({ ...recipe, phases: comparing.phases }, 1);
+  });
+
+  test('refuses a broadcast in an evaluation beside a loss with isPerShard that has none', async () => {
+    const recipe = evaluating((tf, values) => tf.mean(tf.sub(values, tf.expandDims(values, 1))));
+    await assert.rejects(judge({ ...recipe, phases: perShardPhases(recipe) }), /broadcasts/);
   });
 
   test('accepts an evaluation of a mean of roots, scaled and shifted', async () => {
