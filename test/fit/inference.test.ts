@@ -175,6 +175,23 @@ describe('predict and evaluate', () => {
     await assert.rejects(predict(noisy, x), /random numbers/);
   });
 
+  test("predict has model.predict's numbers if only a later batch shows that samples are combined", async () => {
+    const limits = [
+      (input: Tfjs.Tensor) => tf.div(input, tf.maximum(tf.max(tf.abs(input)), 50)),
+      (input: Tfjs.Tensor) => tf.sub(input, tf.relu(tf.sub(tf.mean(input, 0), 50))),
+      (input: Tfjs.Tensor) => tf.sub(input, tf.relu(tf.sub(tf.slice(input, 0, 1), 50))),
+    ];
+    for (const [index, limit] of limits.entries()) {
+      const model = withLayer(limit);
+      const late = tf.concat([
+        tf.slice(x, 0, 4),
+        tf.add(tf.mul(tf.slice(x, 0, 2 + index), 30), 200),
+      ]);
+      const args = { batchSize: 4 };
+      assertClose(plain(await predict(model, late, args)), plain(model.predict(late, args)));
+    }
+  });
+
   test('refuse arguments as TensorFlow.js does', async () => {
     const model = dense(adam);
     await assert.rejects(predict(model, y), /expected .* to have shape/);

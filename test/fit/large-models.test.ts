@@ -1,7 +1,7 @@
 /** The script checks a large model without computing it in JavaScript, and still finds what is wrong. */
 import assert from 'node:assert/strict';
 import { describe, test, type TestContext } from 'node:test';
-import type { LayersModel, Tensor } from '@tensorflow/tfjs';
+import type { LayersModel, Tensor, Tensor4D } from '@tensorflow/tfjs';
 import { fit, trainOnBatch } from '@lockstep/coordinator';
 import { withCompiledKernels } from '@lockstep/tensorflow';
 import { assertClose, normal, quiet, tf, warningsOf } from './models.ts';
@@ -49,6 +49,17 @@ function countCalls(t: TestContext, ...names: string[]): () => number {
 }
 
 describe('fit with a large model', () => {
+  test('counts exactly in the convolutions of its check', () => {
+    const mask = tf.pad(tf.ones([4, 3, 3, 64]), [
+      [0, 0],
+      [0, 13],
+      [0, 13],
+      [0, 0],
+    ]);
+    const count = () => tf.conv2d(mask as Tensor4D, tf.ones([3, 3, 64, 64]), 1, 'same').dataSync();
+    assert.deepEqual(withCompiledKernels(tf, count), count());
+  });
+
   test('computes no convolution in JavaScript, and leaves the backend as it was', async (t) => {
     const calls = countCalls(t, 'Conv2D', 'FusedConv2D');
     const model = convolutional();

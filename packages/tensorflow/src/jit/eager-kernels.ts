@@ -121,11 +121,9 @@ function translateCall(
     node: scalars[index] === undefined ? input(index, shape) : filled(scalars[index]),
     dtype,
   }));
-  return translate(
-    name,
-    { names: entries.map(([key]) => key), attributes: given.attrs ?? {} },
-    nodes,
-  );
+  // A single call does not show whether a convolution counts (`counting.ts`).
+  const attributes = { ...given.attrs, isCount: true };
+  return translate(name, { names: entries.map(([key]) => key), attributes }, nodes);
 }
 
 const isLarge = (inputs: readonly TensorInfo[], results: readonly Typed[]): boolean =>

@@ -14,7 +14,7 @@ import { type Heap, openHeap } from './heap.ts';
 import { createKernelTranslator } from './kernels/index.ts';
 import { type Engine, openFunction } from './program.ts';
 import { findProcessor } from './runtime/processor.ts';
-import { haveSameSteps } from './same-steps.ts';
+import { aggregatesSamples, haveSameSteps } from './same-steps.ts';
 import { joiningSlices } from './slice-sums.ts';
 import { createTracer, type TracedCall } from './trace.ts';
 import { translate, type Translation } from './translate.ts';
@@ -25,7 +25,10 @@ export type BatchFunction = (inputs: Readonly<Record<string, Tensor>>) => readon
 export interface TracedSample {
   /** Takes any number of samples like the traced one, and weights like the traced ones. */
   readonly run: (inputs: Parameters<BatchFunction>[0], weights: readonly Tensor[]) => Tensor[];
-  /** Whether the function does the same for `count` samples as for two. Each count takes a trace. */
+  /**
+   * Whether the function does the same for `count` samples as for two, and takes no statistic of them.
+   * Each count takes a trace.
+   */
   readonly holdsFor: (count: number, weights: readonly Tensor[]) => boolean;
   readonly close: () => void;
 }
@@ -85,13 +88,15 @@ export function openSampleTracer(tf: Tf, threads: number) {
         return true;
       }
       try {
-        return haveSameSteps([ofTwo, 2], [recordOnce(count, current), count]);
+        const other = recordOnce(count, current);
+        return haveSameSteps([ofTwo, 2], [other, count]) && !aggregatesSamples(ofTwo, other);
       } catch {
         return false;
       }
     }
     function holdsFor(count: number, current: readonly Tensor[]): boolean {
-      if (count > 2 && !verdicts.has(count)) verdicts.set(count, compareWithTwo(count, current));
+      if (count > 1 && !verdicts.has(count))
+        verdicts.set(count, compareWithTwo(Math.max(3, count), current));
       return verdicts.get(count) ?? true;
     }
     return { run: (inputs, current) => run(inOrder(inputs), current), holdsFor, close };

@@ -1,6 +1,27 @@
-/** Finds out, without computing, whether a function does other things for another size of batch. */
+/** Finds out, without computing, whether a function does other things for another size of batch, or aggregates it. */
 import type { Recording } from '../recording/recording.ts';
 import type { TracedCall } from './trace.ts';
+
+/**
+ * Whether an operation makes a tensor of a fixed size from one that grows with the batch, as its mean or
+ * its maximum is. The traces are of two sizes, and `haveSameSteps`.
+ */
+export function aggregatesSamples(
+  first: Recording<TracedCall>,
+  second: Recording<TracedCall>,
+): boolean {
+  const [shapes, otherShapes] = [first, second].map(({ steps, outputs }) => {
+    const uses = [...steps.flatMap((step) => ('call' in step ? step.inputs : [])), ...outputs];
+    return new Map(uses.flatMap((use) => (use ? [[use.slot, use.shape.join()] as const] : [])));
+  });
+  const grows = (slot: number): boolean => shapes!.get(slot) !== otherShapes!.get(slot);
+  return first.steps.some(
+    (step) =>
+      'call' in step &&
+      step.inputs.some((use) => use !== undefined && grows(use.slot)) &&
+      step.results.some((slot) => shapes!.has(slot) && !grows(slot)),
+  );
+}
 
 /**
  * Whether two traces have the same operations and constants, in sizes that are equal or grow with the

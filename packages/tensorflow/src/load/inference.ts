@@ -21,7 +21,7 @@ interface InferenceOptions {
    * the statistics of a batch. A trace of one sample would miss that, so such a function runs eagerly.
    */
   readonly mayMixSamples?: boolean;
-  /** For a user's code, which may branch on the size of its batch. Such a batch runs eagerly. */
+  /** For a user's code, which may branch on the size of its batch, or take a statistic of it. Such a batch runs eagerly. */
   readonly mayBranch?: boolean;
 }
 
