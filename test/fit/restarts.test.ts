@@ -61,6 +61,47 @@ describe('a restarted script', () => {
       assert.deepEqual(await resume(script), await script(4, lockstep));
     });
 
+  test('is refused if a callback has kept the best weights in tensors', async (t) => {
+    const script: Script = async (epochs, lockstep) => {
+      const model = build('meanSquaredError');
+      let best: Tensor[] = [];
+      const keep = (): void => {
+        tf.dispose(best);
+        best = model.getWeights().map((weight) => weight.clone());
+      };
+      const callbacks = [{ onEpochEnd() {} }, { onEpochEnd: keep }];
+      await fit(model, x, y, { ...quiet, epochs, lockstep, callbacks });
+    };
+    const resume = await interrupt(t, script);
+    await assert.rejects(resume(script), {
+      code: 'resume-invalid',
+      message: /^Callback 2 .* keeps/,
+    });
+  });
+
+  test('names a target network as the cause of other samples, and its remedy works', async (t) => {
+    const learning =
+      (more: FitOptions): Script =>
+      async (length, lockstep) => {
+        const online = build('meanSquaredError');
+        const target = tf.variable(tf.zeros([3, 1]), false, 'target');
+        try {
+          for (let step = 0; step < 3 * length; step += 1) {
+            if (step % 4 === 0) target.assign(online.getWeights()[0]!);
+            const wanted = tf.add(tf.matMul(x, target), 1);
+            await fit(online, x, wanted, { ...quiet, lockstep: { ...lockstep, ...more } });
+          }
+          return weightsOf(online);
+        } finally {
+          target.dispose();
+        }
+      };
+    const resume = await interrupt(t, learning({}));
+    await assert.rejects(resume(learning({})), /target network, cannot be restored/);
+    const resumed = await resume(learning({ resumeOnOtherSamples: true }));
+    assert.deepEqual(resumed, await learning({})(4, lockstep));
+  });
+
   test('is refused if a skipped callback has annealed a value, and goes on with two', async (t) => {
     const annealing =
       (isOneCallback: boolean): Script =>

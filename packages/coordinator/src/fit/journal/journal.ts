@@ -30,6 +30,8 @@ export interface EpochRecord {
   readonly samples?: string;
   /** Whether the script has stopped the training within the epoch. */
   readonly isStopped?: true;
+  /** The position of a callback that has kept a copy of the weights, as of the best epoch. */
+  readonly weightKeeper?: number;
 }
 
 interface Entry {
@@ -231,6 +233,14 @@ export class Journal {
         if (comparesSamples && samples !== undefined && samples !== (await hash()))
           this.refuseSamples();
       },
+      /** Throws if a callback would lack what it has kept in a recorded epoch. */
+      checkCallbacks: ({ weightKeeper }: EpochRecord): void => {
+        if (weightKeeper === undefined) return;
+        throw new LockstepError(
+          'resume-invalid',
+          `Callback ${weightKeeper + 1} of the script keeps a copy of the weights in tensors, as of the best epoch, and a restart cannot restore that. Remove ${this.directory} to train anew. To make the script resumable, have the callback write the weights and their score to files, and read these at its start.`,
+        );
+      },
       isEndRecorded: async (): Promise<boolean> =>
         (await this.next(identity, undefined)) !== undefined,
       /** Gives the model its newest weights, for the code that follows a recorded call. */
@@ -285,6 +295,11 @@ export class Journal {
   }
 
   private refuseSamples(): never {
+    if (this.withWeights.size > 0)
+      throw new LockstepError(
+        'resume-invalid',
+        `${this.directory} holds a training on other samples. The script has seen the newest weights in place of earlier ones, so samples that it computes from them, as with a target network, cannot be restored. If it keeps none of them, as in a replay buffer, resume it with lockstep: { resumeOnOtherSamples: true }, which also suits samples that are drawn anew. Otherwise give another lockstep.runDir.`,
+      );
     throw new LockstepError(
       'resume-invalid',
       `${this.directory} holds a training on other samples. To train on these, give another lockstep.runDir. If the script draws its samples anew at each start, as by a random split, augmentation, noise, or a shuffle of which an epoch takes only a part, resume it with lockstep: { resumeOnOtherSamples: true }.`,

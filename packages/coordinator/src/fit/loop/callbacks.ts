@@ -51,11 +51,14 @@ export function createCallbacks(
     callback.setModel(model);
   }
   const usingWeights = new Set<number>();
+  const keepingWeights = new Set<number>();
   return {
     count: all.length,
     needsBatches: all.some((callback) => needsBatches(tf, callback)),
     /** The positions of the callbacks that have used the weights. */
     usingWeights,
+    /** Those of them that have kept a clone of a weight. */
+    keepingWeights,
     /** Calls a hook of every callback but those at the positions `skipped`. */
     async call(
       hook: Hook,
@@ -65,8 +68,11 @@ export function createCallbacks(
       for (const [index, callback] of all.entries()) {
         if (skipped?.has(index) === true) continue;
         const before = watch.uses();
+        const clones = hook === 'onEpochEnd' ? watch.countClones() : Infinity;
         await (callback[hook] as (...args: unknown[]) => Promise<void>)(...args);
-        if (watch.uses() > before) usingWeights.add(index);
+        if (watch.uses() === before) continue;
+        usingWeights.add(index);
+        if (clones < Infinity && watch.countClones() > clones) keepingWeights.add(index);
       }
     },
   };

@@ -35,7 +35,7 @@ export async function runEpochs(
   data: EpochData,
   args: EpochArgs,
 ): Promise<History> {
-  const watch = watchWeights(context.call.model);
+  const watch = watchWeights(context.tf, context.call.model);
   const loop = new EpochLoop(context, data, args, watch);
   try {
     return await loop.run();
@@ -120,7 +120,9 @@ class EpochLoop {
       if (recorded === undefined) this.bar.endEpoch(logs);
       await callbacks.call('onEpochEnd', [epoch, logs], skipped);
       await history.onEpochEnd(epoch, logs);
-      await journal?.completeEpoch(epoch, record, callbacks.usingWeights);
+      const [keeper] = callbacks.keepingWeights;
+      const kept = keeper !== undefined && { weightKeeper: keeper };
+      await journal?.completeEpoch(epoch, { ...record, ...kept }, callbacks.usingWeights);
     }
     this.learning.conclude();
     const wasEnded = await journal?.isEndRecorded();
@@ -136,7 +138,8 @@ class EpochLoop {
 
   /** Goes through an epoch that was trained before the script was started again. */
   private async replay(record: EpochRecord): Promise<EpochRecord> {
-    const { usingWeights, checkSamples } = this.journal!;
+    const { usingWeights, checkSamples, checkCallbacks } = this.journal!;
+    checkCallbacks(record);
     let isRead = false;
     await checkSamples(record, () => {
       isRead = true;

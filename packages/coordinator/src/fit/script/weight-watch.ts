@@ -1,6 +1,6 @@
 /** Notices when code of the script uses the weights of a model, as `predict` and `save` do. */
 import { weightsInOrder } from '@lockstep/models/core';
-import type { LayersModel } from '@lockstep/shared';
+import type { LayersModel, Tf } from '@lockstep/shared';
 
 let isPaused = false;
 
@@ -29,7 +29,7 @@ const isOfScript = (weight: object, name: string): boolean =>
 
 export type WeightWatch = ReturnType<typeof watchWeights>;
 
-export function watchWeights(model: LayersModel) {
+export function watchWeights(tf: Tf, model: LayersModel) {
   const weights = weightsInOrder(model);
   const methods = ['read', 'write'] as const;
   let uses = 0;
@@ -48,6 +48,14 @@ export function watchWeights(model: LayersModel) {
   return {
     /** How often the weights were read or written so far. */
     uses: (): number => uses,
+    /** Counts the tensors that share the present weights' memory, as clones do, and are no variables. */
+    countClones(): number {
+      const data = new Set(weights.map(({ val }) => val.dataId));
+      const { registeredVariables, state } = tf.engine();
+      const variables = Object.values(registeredVariables).filter(({ dataId }) => data.has(dataId));
+      const counts = [...data].map((id) => state.tensorInfo.get(id)?.backend.refCount(id) ?? 0);
+      return counts.reduce((sum, count) => sum + count, 0) - variables.length;
+    },
     close(): void {
       for (const weight of weights)
         for (const name of methods)
