@@ -29,3 +29,21 @@ test(
     }
   },
 );
+
+test(
+  'a private run is refused in a directory that it cannot close',
+  { skip: process.platform === 'win32' && 'needs modes' },
+  async (t) => {
+    const directory = await temporaryDirectory(t);
+    // A sticky folder is everybody's.
+    await chmod(directory, 0o1777);
+    await assert.rejects(trainBare(t, { directory, args: ['--epsilon', '3', '--steps', '2'] }), {
+      code: 'config-invalid',
+      message: /cannot be closed to other users.*--run-dir/,
+    });
+    await trainBare(t, {
+      directory: join(directory, 'own'),
+      args: ['--epsilon', '3', '--steps', '2'],
+    });
+  },
+);

@@ -4,7 +4,7 @@ import { join, resolve } from 'node:path';
 import {
   closeCache,
   closeToOthers,
-  type LockstepError,
+  LockstepError,
   type Logger,
   makeDirectory,
   systemClock,
@@ -186,13 +186,18 @@ async function lockDirectory(
 
 /**
  * Keeps other users out of a private run's directory, since the guarantee does not hold against its
- * readers. A resumed run stays shared with a group: its owner has done that.
+ * readers, or throws `config-invalid`. A resumed run stays shared with a group: its owner has done that.
  */
-function closeIfPrivate(path: string, { options, origin }: PlannedRun, log: Logger): void {
+function closeIfPrivate(path: string, { options, origin }: PlannedRun): void {
   if (options.epsilon === undefined) return;
   if (closeToOthers(path, origin.resumes === undefined ? 0o077 : 0o007)) return;
-  log.warn(
-    `${path} cannot be closed to other users: it is not yours alone, or its disk ignores modes. The privacy guarantee does not hold against those who can read it. Choose a --run-dir in your home folder.`,
+  const remedy =
+    origin.resumes === undefined
+      ? 'Give --run-dir a new folder on a disk with modes, such as that of your home folder'
+      : 'Move it into your home folder, and resume it there';
+  throw new LockstepError(
+    'config-invalid',
+    `${path} cannot be closed to other users: it is not yours alone, or its disk ignores modes. The privacy guarantee would not hold against those who can read it. ${remedy}.`,
   );
 }
 
@@ -219,11 +224,11 @@ async function openNew(
     log.info(`The run in ${path} has not trained a step, so this one replaces it.`);
     await removeUntrained(path);
   }
-  closeIfPrivate(path, planned, log);
   const before = await listRunFiles(path);
   cleanups.defer(() =>
     hasBegun() ? undefined : removeUnused(path, before, claimed?.firstMade ?? firstMade),
   );
+  closeIfPrivate(path, planned);
   if (mirrorTo !== undefined) start = { ...start, bucket: await openEmptyBucket(mirrorTo) };
   const directory = await createRunDirectory(
     path,
@@ -240,7 +245,7 @@ async function openResumed(
   cleanups: Cleanups,
 ): Promise<OpenedDirectory> {
   const { lost } = await lockDirectory(path, log, cleanups);
-  closeIfPrivate(path, planned, log);
+  closeIfPrivate(path, planned);
   await recoverTemporaries(path);
   const start = await planResumedStart(path, planned, log);
   const directory = await resumeRunDirectory(
