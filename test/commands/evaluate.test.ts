@@ -143,6 +143,76 @@ describe('evaluate, for the evaluations of a recipe', () => {
     assert.deepEqual(await score('--data', join(folder, 'short')), [2, 1.5]);
   });
 
+  /** Trains on cats and dogs. `others`: the further images, by their folders. */
+  async function trainOnPets(t: TestContext, others: Record<string, readonly number[]>) {
+    const folder = await temporaryDirectory(t);
+    const sets = { 'pets/train/cat': [16, 17, 18], 'pets/train/dog': [19, 20, 21], ...others };
+    const images = Object.entries(sets).flatMap(([name, sides]) =>
+      sides.map((side, index) => [`${name}/${index}.png`, png(side)]),
+    );
+    // Its loss is 1 for a known class, and 0 for the one-hot row of another.
+    const metrics = `({ tf, label }) => ({
+      loss: tf.oneHot(label, 2).sum(1).toFloat(), accuracy: label.equal(0).toFloat(), index: label })`;
+    const recipe = recipeOn('label').replace('({ label }) => ({ index: label })', metrics);
+    await writeFiles(folder, { 'recipe.mjs': recipe, ...Object.fromEntries(images) });
+    const data = ['--recipe', join(folder, 'recipe.mjs'), '--data', join(folder, 'pets')];
+    const { directory } = await trainHere(t, {
+      args: [...data, '--steps', '2', '--evaluate-every', '0'],
+    });
+    const score = async (name: string, ...flags: string[]): Promise<Scored> =>
+      (await scoresOf(t, directory, '--data', join(folder, name), ...flags))[0]!;
+    return { directory, score };
+  }
+
+  test('counts a class that the model lacks as wrong, and lets it lower no loss', async (t) => {
+    const { directory, score } = await trainOnPets(t, {
+      'pets/test/ant': [30, 31, 32, 33, 34],
+      'pets/test/cat': [35, 36, 37],
+      'later/ant': [40, 41, 42, 43, 44],
+      'later/cat': [45, 46, 47],
+    });
+    const own = JSON.parse(await readFile(join(directory, 'evaluations.jsonl'), 'utf8')) as Scored;
+    for (const { samples, metrics } of [
+      own,
+      ...(await scoresOf(t, directory)),
+      await score('later'),
+    ])
+      assert.deepEqual([samples, metrics['loss'], metrics['accuracy']], [8, 1, 3 / 8]);
+  });
+
+  test('leaves out copies of training images, and scores a random part with --count', async (t) => {
+    const sides = Array.from({ length: 64 }, (_, index) => 22 + (index % 4));
+    const { score } = await trainOnPets(t, {
+      'pets/test/cat': [30],
+      'mixed/cat': [17, 30, 16],
+      'mixed/dog': [31, 21],
+      'copied/dog': [16, 19],
+      'many/cat': sides,
+      'many/dog': sides,
+    });
+    const mixed = await score('mixed');
+    assert.deepEqual([mixed.samples, mixed.metrics['index']], [2, 0.5]);
+    await assert.rejects(score('copied'), /only copies of files that the run has trained on/);
+    const part = await score('many', '--count', '64');
+    assert.equal(part.samples, 64);
+    assert.ok(Math.abs(part.metrics['index']! - 0.5) < 0.2, 'both classes');
+    assert.deepEqual(await score('many', '--count', '64'), part);
+  });
+
+  test('says that a recipe without evaluations scores no other data', async (t) => {
+    const { folder } = await trainOnTowns(t);
+    await writeFiles(folder, { 'plain.mjs': recipeOn('town').replace(/^ *evaluations:.*$/m, '') });
+    const data = ['--recipe', join(folder, 'plain.mjs'), '--data', join(folder, 'towns.csv')];
+    const { directory } = await trainHere(t, { args: [...data, '--steps', '2'] });
+    await writeFiles(folder, {
+      'more.csv': `${await readFile(join(folder, 'towns.csv'), 'utf8')}\nOslo,7.5`,
+    });
+    await assert.rejects(
+      scoresOf(t, directory, '--data', join(folder, 'more.csv')),
+      /has no evaluations/,
+    );
+  });
+
   test('says what to do without a test split, or with data of another kind', async (t) => {
     const { run } = await trainOnTowns(t);
     await assert.rejects(scoresOf(t, run.directory), /no test split .* Give --data other samples/);

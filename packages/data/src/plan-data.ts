@@ -5,6 +5,7 @@
 import type { Dataset } from './common/dataset.ts';
 import type { DataRequest } from './common/data-request.ts';
 import { createListings, type Listings } from './common/listings.ts';
+import { withScoredSamples } from './common/scored-samples.ts';
 import { findFiles, planOf } from './loading/find-files.ts';
 import type { DataPlan } from './loading/found.ts';
 import { inferAgain } from './loading/infer-again.ts';
@@ -27,6 +28,8 @@ import type { OpenOptions } from './text/token-file.ts';
 export interface PlanRequest extends DataRequest {
   /** What a run that has begun has stored about its data. */
   readonly stored?: StoredData | undefined;
+  /** For an evaluation: the samples of the split that `loadDataset` opens, in their order. */
+  readonly scoredIds?: Uint32Array | undefined;
 }
 
 /**
@@ -101,8 +104,10 @@ async function relocate(
 
 /** Plans a data set, and opens the request's split. */
 export async function loadDataset(
-  request: PlanRequest,
+  { scoredIds, ...request }: PlanRequest,
   opening: OpenOptions = {},
 ): Promise<Dataset> {
-  return openDataset(await planData(request, createListings(opening.logLine)), opening);
+  const plan = await planData(request, createListings(opening.logLine));
+  const dataset = await openDataset(plan, opening);
+  return scoredIds === undefined ? dataset : withScoredSamples(dataset, scoredIds);
 }

@@ -138,6 +138,7 @@ function planCore(
   const evaluations = heldOut?.counts.map((samples, index) => ({
     name: evaluationName(recipe, index),
     samples,
+    knownSamples: heldOut.knownCounts?.[index],
   }));
   return {
     run,

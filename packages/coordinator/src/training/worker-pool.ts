@@ -29,6 +29,8 @@ export interface EvaluationRequest {
   /** The index of the evaluation in the run's plan. */
   readonly evaluation: number;
   readonly samples: number;
+  /** See `HeldOut.knownCounts`. */
+  readonly knownSamples?: number | undefined;
   /** The source of the samples. Those of the first batch must already be in memory. */
   readonly source: Driver['heldOut'];
   /** Whether the results go to the run's log, files and metrics too. */
@@ -132,7 +134,7 @@ export class WorkerPool {
   }
 
   async evaluate(
-    { evaluation, samples, source, isReported, isOnce = false, wholeBatches }: EvaluationRequest,
+    { source, isReported, isOnce = false, ...request }: EvaluationRequest,
     changes: PoolChanges = {},
   ): Promise<EvaluationLine> {
     let found!: EvaluationLine;
@@ -140,10 +142,7 @@ export class WorkerPool {
       found = line;
       return isReported;
     };
-    await this.execute(
-      { task: 'evaluate', evaluation, samples, isOnce, wholeBatches, ...changes },
-      { source, evaluated },
-    );
+    await this.execute({ task: 'evaluate', ...request, isOnce, ...changes }, { source, evaluated });
     return found;
   }
 

@@ -7,6 +7,7 @@ import {
   type NumberFormat,
   sha256,
 } from '@lockstep/shared';
+import type { ListedFile } from './file-list.ts';
 import type { Decision } from './understanding.ts';
 
 export interface Field {
@@ -136,7 +137,7 @@ export interface Dataset extends Omit<DatasetInfo, 'sha256'> {
    */
   readonly isResident: boolean;
   /**
-   * Paths, sizes and times of the data's files, to notice changes. Undefined for data modules,
+   * The paths and stamps of the data's files, to notice changes. Undefined for data modules,
    * which cannot tell when their data changes.
    */
   readonly stamp: string | undefined;
@@ -165,6 +166,8 @@ export interface Dataset extends Omit<DatasetInfo, 'sha256'> {
   readonly isUnpaired?: true;
   /** The file of a sample, if each has its own. */
   readonly nameOf?: (id: number) => string;
+  /** The file that holds a sample and nothing else. */
+  readonly fileOf?: (id: number) => ListedFile;
   /** The key of each sample's group, if groups are held out whole, and the class of each. */
   readonly groups?:
     | { readonly keys: readonly string[]; readonly classes?: ArrayLike<number> | undefined }

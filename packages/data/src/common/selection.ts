@@ -113,11 +113,12 @@ export function withHeldOut(
 export const heldOutVariant = (share: number): string => `without ${share}`;
 
 /** Returns a data set of the samples with the ids `chosen`. */
-function selectSamples(dataset: Dataset, chosen: Uint32Array): Dataset {
+export function selectSamples(dataset: Dataset, chosen: Uint32Array): Dataset {
   return {
     ...dataset,
     count: chosen.length,
     ...(dataset.nameOf && { nameOf: (id) => dataset.nameOf!(chosen[id]!) }),
+    ...(dataset.fileOf && { fileOf: (id) => dataset.fileOf!(chosen[id]!) }),
     read(name, ids, out, random) {
       checkedField({ fields: dataset.fields, count: chosen.length }, name, ids, out);
       const stored = ids.map((id) => chosen[id]!);

@@ -102,6 +102,7 @@ export async function openImages(
     fields: [image],
     isResident: false,
     nameOf: (id) => set.prefix + files[id]!.name,
+    fileOf: (id) => files[id]!,
     stamp: [
       decoding,
       directory,

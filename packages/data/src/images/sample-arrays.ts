@@ -44,6 +44,7 @@ export function openSampleArrays(set: SampleSet): Dataset {
     fields: [field],
     isResident: false,
     nameOf: (id) => set.prefix + files[id]!.name,
+    fileOf: (id) => files[id]!,
     stamp: ['sample arrays', directory, ...files.map(({ name, stamp }) => `${name} ${stamp}`)].join(
       '\n',
     ),

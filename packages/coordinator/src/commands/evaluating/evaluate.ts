@@ -66,7 +66,8 @@ const evaluateTable = {
   ...tileTable,
   count: {
     defaultDescription: '10000, or 1000 without a test split, and fewer of media',
-    describe: 'Number of samples to generate and compare, and the most that an evaluation reads',
+    describe:
+      'Number of samples to generate and compare, and the most that an evaluation reads, as a random part',
     check: whole(64, 50_000),
   },
 } as const satisfies OptionTable;

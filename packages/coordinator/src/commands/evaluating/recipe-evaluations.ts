@@ -2,6 +2,8 @@
 import {
   counted,
   type DataPlan,
+  type Dataset,
+  findCopies,
   hasTestSplit,
   learnedTestRefusal,
   loadDataset,
@@ -14,6 +16,7 @@ import {
 } from '@lockstep/data/core';
 import { describeModel, type Evaluation, refuseOtherFlags } from '@lockstep/outputs';
 import { LockstepError, type Logger, silentLogger } from '@lockstep/shared';
+import { ResumeRefusal } from '../../options/resume-refusal.ts';
 import { hasRows, sharesRows } from '../../planning/fine-tuning/shared-rows.ts';
 import type { EvaluationLine } from '../../training/arithmetic/evaluation.ts';
 import { fileMarksOf } from '../../training/data/file-marks.ts';
@@ -25,13 +28,21 @@ interface Scored extends Pick<EvaluationLine, 'evaluation' | 'samples' | 'metric
   readonly dataset: string;
 }
 
-/** Returns `--data` if it is not the run's own data in a new place, and evaluations can score it. */
+/** Returns `--data` if it is not the run's own data in a new place. Throws `usage` if nothing can score it. */
 export async function findOtherData(request: TrainedRunRequest): Promise<string | undefined> {
   if (request.data === undefined) return undefined;
   const withoutData = { ...request, data: undefined, ignoresData: true };
   const { recipe } = (await readTrainedRun(withoutData, silentLogger)).prepared;
-  if (!recipe.evaluations?.length) return undefined;
-  return (await readWithData(request)) === undefined ? request.data : undefined;
+  if (recipe.evaluations?.length)
+    return (await readWithData(request)) === undefined ? request.data : undefined;
+  await readTrainedRun({ ...request, readsData: true }, silentLogger).catch((error: unknown) => {
+    if (!(error instanceof ResumeRefusal)) throw error;
+    throw new LockstepError(
+      'usage',
+      `${request.data} is not the data that the run has trained on, and the recipe '${recipe.name}' has no evaluations that could score other samples. Drop --data, or give it the place to which the run's data has moved.`,
+    );
+  });
+  return undefined;
 }
 
 /** Undefined unless the data is that of the run, unchanged. The run itself must have been read before. */
@@ -69,7 +80,9 @@ export async function withRecipeEvaluations(
   for (const [index, request] of splits) {
     const dataset = await loadDataset(request);
     dataset.close();
-    const line = await task.inference.evaluate(task.trained, index, request, flags.count);
+    const leftOut = otherData && (await findLearnedFiles(dataset, otherData.path, task));
+    const scoring = { mostSamples: flags.count, leftOut };
+    const line = await task.inference.evaluate(task.trained, index, request, scoring);
     const { evaluation, samples, metrics } = line;
     scored.push({ evaluation, dataset: dataset.source, samples, metrics });
   }
@@ -163,6 +176,35 @@ async function checkNoCopy(request: DataPlan, path: string, own: TrainedRunReque
       'data-invalid',
       `${path} has rows of ${learned}, which the run has trained on, so scores on it would be too good. Remove those rows, or drop --data to score the run's held-out samples.`,
     );
+}
+
+/** Finds the copies of the run's training files among other samples. Throws `data-invalid` if all are. */
+async function findLearnedFiles(
+  scored: Dataset,
+  path: string,
+  { trained, context }: CommandTask,
+): Promise<Set<number> | undefined> {
+  if (scored.fileOf === undefined) return undefined;
+  const learned = await loadDataset(trained.prepared.plan.request).catch((error: unknown) => {
+    if (!(error instanceof LockstepError)) throw error;
+    context.log.warn(
+      `The run's own data cannot be read, so copies of it in ${path} are scored too.`,
+    );
+  });
+  if (learned === undefined) return undefined;
+  learned.close();
+  const copies = findCopies(scored, learned);
+  if (copies.size === scored.count)
+    throw new LockstepError(
+      'data-invalid',
+      `${path} has only copies of files that the run has trained on, so scores on it would be too good. Give --data other samples, or drop it to score the run's held-out samples.`,
+    );
+  const [first] = copies;
+  if (first !== undefined)
+    context.log.warn(
+      `The scores leave out ${counted(copies.size, 'file')} of ${path} that the run has trained on, such as ${scored.fileOf(first).name}.`,
+    );
+  return copies;
 }
 
 /** Throws `data-invalid` if a run that the model began from has trained on the files to score. */

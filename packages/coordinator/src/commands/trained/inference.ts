@@ -3,7 +3,7 @@
  * which serves one call after the other. Only one model has a worker at a time, since two would share
  * a GPU's memory.
  */
-import type { PlanRequest } from '@lockstep/data/core';
+import type { PlanRequest, Scoring } from '@lockstep/data/core';
 import type { GenerateResult } from '@lockstep/outputs';
 import {
   type GenerateRequest,
@@ -31,7 +31,7 @@ export interface Inference {
     run: TrainedRun,
     evaluation: number,
     request: PlanRequest,
-    mostSamples?: number,
+    scoring?: Scoring,
   ): Promise<EvaluationLine>;
   /** Computes the evaluation `quality` of a checkpoint, as its run does. */
   scoreQuality(run: TrainedRun): Promise<QualityScores>;
@@ -79,10 +79,10 @@ export function createInference(
     run: TrainedRun,
     evaluation: number,
     request: PlanRequest,
-    mostSamples = Infinity,
+    scoring: Scoring = {},
   ): Promise<EvaluationLine> {
     const { batchSize } = run.prepared.plan.run;
-    const alone = await openEvaluation(run, evaluation, request, options.log);
+    const alone = await openEvaluation(run, evaluation, request, options.log, scoring);
     // The evaluations before it are not opened.
     const source: EvaluationRequest['source'] = {
       ...alone,
@@ -90,9 +90,10 @@ export function createInference(
       at: (batch) => alone.at({ ...batch, evaluation: 0 }),
     };
     try {
-      const samples = Math.min(alone.counts[0]!, mostSamples);
-      await source.until({ evaluation, start: 0, count: Math.min(batchSize, samples) });
-      const asked = { evaluation, samples, source, isReported: false };
+      const [samples, knownSamples] = [alone.counts[0]!, alone.knownCounts![0]!];
+      const count = Math.min(batchSize, knownSamples || samples);
+      await source.until({ evaluation, start: 0, count });
+      const asked = { evaluation, samples, knownSamples, source, isReported: false };
       return await withPool(run, false, (pool) => pool.evaluate(asked));
     } finally {
       await alone.close();
@@ -133,11 +134,12 @@ function openEvaluation(
   evaluation: number,
   request: PlanRequest,
   ownLog: Logger,
+  scoring: Scoring,
 ): ReturnType<typeof openHeldOut> {
   const { seed, batchSize } = plan.run;
   // What there is to say of the training split was said when the run was read.
   const log = request === plan.request ? silentLogger : ownLog;
-  const reading = { request, recipe, seed, batchSize, recompute: false, log };
+  const reading = { request, recipe, seed, batchSize, recompute: false, log, ...scoring };
   return evaluation === qualityIndex(recipe)
     ? openHeldOut([], reading, options.qualityImages)
     : openHeldOut([{ ...recipe.evaluations![evaluation]!, split: request.split }], reading);

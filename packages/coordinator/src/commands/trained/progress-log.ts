@@ -17,11 +17,13 @@ export function createProgressLog(
   return (percent) => {
     const nowMs = clock.nowMs();
     first ??= { percent, atMs: nowMs };
-    if (nowMs - loggedMs < intervalMs || percent >= 100 || percent <= first.percent) return;
+    // The first samples wait for the compiler, and would predict far too much time.
+    if (nowMs - loggedMs < intervalMs || percent >= 100 || percent <= first.percent || percent < 1)
+      return;
     loggedMs = nowMs;
     const leftMs = ((nowMs - first.atMs) * (100 - percent)) / (percent - first.percent);
     log.info(
-      `${percent}% of ${typeof count === 'number' ? `${count} samples` : count} are done, about ${formatDuration(leftMs / 1000)} left.`,
+      `${Math.floor(percent)}% of ${typeof count === 'number' ? `${count} samples` : count} are done, about ${formatDuration(leftMs / 1000)} left.`,
     );
   };
 }

@@ -9,13 +9,14 @@ import {
   evaluationShardSizes,
   type EvaluationSpec,
   LockstepError,
+  orderOfMetric,
   qualityFeatures,
   qualityIndex,
   qualityName,
   type Recipe,
   type ShardOutcome,
-  type Total,
   startsOf,
+  type Total,
 } from '@lockstep/shared';
 import { type Cursor, type EvaluationBatch, firstEvaluation } from '../core/cursor.ts';
 import type { Plan } from '../core/plan.ts';
@@ -78,6 +79,8 @@ export function createEvaluation(
   let batch: EvaluationBatch;
   let outcomes: (ShardOutcome | undefined)[] = [];
   let totals: Record<string, Total> = {};
+  /** The totals before the samples of classes that the model lacks, if there are such samples. */
+  let totalsOfKnown: Record<string, Total> | undefined;
   /** The features of the real and of the generated images, while `quality` is under way. */
   let features: readonly [Float32Array, Float32Array] | undefined;
   let sizes: number[] = [];
@@ -90,8 +93,9 @@ export function createEvaluation(
       outcomes = [];
       sizes = evaluationShardSizes(batch, plan.run);
       starts = startsOf(sizes);
+      if (batch.beginsUnknownClasses) totalsOfKnown = { ...totals };
       if (batch.start > 0) return;
-      [totals, features] = [{}, undefined];
+      [totals, totalsOfKnown, features] = [{}, undefined, undefined];
       if (batch.evaluation !== qualityIndex(recipe)) return;
       const length = plan.evaluate!.evaluations[batch.evaluation]!.samples * qualityFeatures;
       features = [new Float32Array(length), new Float32Array(length)];
@@ -142,17 +146,11 @@ export function createEvaluation(
         const metrics = heldOut.scoreQuality!(...features);
         return { step, evaluation: qualityName, split: 'train', samples, metrics };
       }
-      const { name, split = 'test' } = recipe.evaluations![batch.evaluation]!;
-      const means = Object.fromEntries(
-        Object.entries(totals).map(([metric, total]) => [metric, total.sum / divisorOf(total)]),
-      );
-      return {
-        step,
-        evaluation: name,
-        split,
-        samples,
-        metrics: summaryOf(recipe.evaluations![batch.evaluation]!, means),
-      };
+      const spec = recipe.evaluations![batch.evaluation]!;
+      const { name, split = 'test' } = spec;
+      const metrics = summaryOf(spec, meansOf(totals));
+      const ofKnown = totalsOfKnown && summaryOf(spec, meansOf(totalsOfKnown));
+      return { step, evaluation: name, split, samples, metrics: noBetterThan(ofKnown, metrics) };
     },
     /**
      * Resolves when the samples of the first evaluation batch due at this point are in memory;
@@ -161,6 +159,26 @@ export function createEvaluation(
     untilFirst: (cursor: Cursor): Promise<void> | undefined => until(firstEvaluation(plan, cursor)),
     until,
   };
+}
+
+type Metrics = EvaluationLine['metrics'];
+
+const meansOf = (totals: Readonly<Record<string, Total>>): Metrics =>
+  Object.fromEntries(
+    Object.entries(totals).map(([metric, total]) => [metric, total.sum / divisorOf(total)]),
+  );
+
+/**
+ * Samples of a class that the model lacks must not make a metric better, as they would a cross-entropy,
+ * for which their one-hot row is all zeros. Such a metric is that of the other samples.
+ */
+function noBetterThan(ofKnown: Metrics | undefined, ofAll: Metrics): Metrics {
+  const worse = Object.entries(ofAll).map(([name, value]) => {
+    const [known = value, order] = [ofKnown?.[name], orderOfMetric(name)];
+    const isBetter = order === 'min' ? value < known : order === 'max' && value > known;
+    return [name, isBetter ? known : value] as const;
+  });
+  return Object.fromEntries(worse);
 }
 
 /** The metrics that an evaluation reports. Throws `recipe-invalid` if its `summarize` fails. */

@@ -114,6 +114,8 @@ export function countSamples(
 /** A batch of an evaluation: samples [start, start + count) of the split that it goes through. */
 export interface EvaluationBatch {
   readonly evaluation: number;
+  /** The samples from here on have classes that the model lacks. */
+  readonly beginsUnknownClasses?: true;
   readonly start: number;
   readonly count: number;
   /** As in WORK. */
@@ -171,15 +173,21 @@ export function isLastOfEvaluation(
 
 /**
  * The batch of an evaluation that begins at sample `start`: as large as those of training, or the
- * smaller rest of the split. With `wholeBatches`, it is so many of those.
+ * smaller rest of the split, or of its samples of known classes. With `wholeBatches`, it is so many of those.
  */
 function batchAt(
   { run, evaluate }: EvaluationPlan,
   evaluation: number,
   start: number,
 ): EvaluationBatch | undefined {
-  const { samples, wholeBatches } = evaluate!.evaluations[evaluation] ?? {};
+  const { samples, knownSamples = 0, wholeBatches } = evaluate!.evaluations[evaluation] ?? {};
   if (samples === undefined) return undefined;
-  const count = Math.min(run.batchSize * (wholeBatches ?? 1), samples - start);
-  return { evaluation, start, count, ...(wholeBatches !== undefined && { hasWholeBatches: true }) };
+  const end = start < knownSamples ? knownSamples : samples;
+  return {
+    evaluation,
+    start,
+    count: Math.min(run.batchSize * (wholeBatches ?? 1), end - start),
+    ...(wholeBatches !== undefined && { hasWholeBatches: true }),
+    ...(start > 0 && start === knownSamples && { beginsUnknownClasses: true }),
+  };
 }

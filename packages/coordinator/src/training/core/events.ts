@@ -76,6 +76,7 @@ export type RequestedWork =
       readonly task: 'evaluate';
       readonly evaluation: number;
       readonly samples: number;
+      readonly knownSamples?: number | undefined;
       readonly isOnce?: boolean;
       readonly wholeBatches?: number | undefined;
     }

@@ -113,6 +113,8 @@ export interface Plan extends PrivacyPast {
     readonly evaluations: readonly {
       readonly name: string;
       readonly samples: number;
+      /** See `HeldOut.knownCounts`. */
+      readonly knownSamples?: number | undefined;
       /** How many batches are evaluated at a time, each as one shard. Default: one, in shards. */
       readonly wholeBatches?: number | undefined;
     }[];

@@ -29,6 +29,7 @@ export function takeRequest(state: State, request: PoolRequest): void {
       {
         ...planned[request.evaluation]!,
         samples: request.samples,
+        knownSamples: request.knownSamples,
         wholeBatches: request.wholeBatches,
       },
     ];

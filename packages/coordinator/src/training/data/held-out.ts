@@ -1,6 +1,6 @@
 /**
- * The splits that a recipe's evaluations go through, in the order of their samples: in memory, or
- * read by a thread for each evaluation. `quality` reads a random part of the training split.
+ * The splits that a recipe's evaluations go through, in the order of `chooseScoredSamples`: in memory,
+ * or read by a thread for each evaluation. `quality` reads a random part of the training split.
  */
 import {
   type DataInput,
@@ -16,10 +16,13 @@ import {
   batchBytes,
   checkFields,
   checkValues,
+  chooseScoredSamples,
   createIdStream,
   createSampleReader,
   type Dataset,
   loadDataset,
+  type Scoring,
+  withScoredSamples,
 } from '@lockstep/data/core';
 import { loadQualityScores } from '@lockstep/outputs/core';
 import type { EvaluationBatch } from '../core/cursor.ts';
@@ -41,6 +44,8 @@ export interface HeldOut extends Batches<EvaluationBatch, Batch> {
   readonly takeOutputs?: (shard: ShardOutputs) => void;
   /** Number of samples in the split of each evaluation. */
   readonly counts: readonly number[];
+  /** So many of them come first, and the others have a class that the model lacks. Default: all. */
+  readonly knownCounts?: readonly number[];
   /** Computes the scores of `quality` from the features of its images, if the run has it. */
   readonly scoreQuality?: (real: Float32Array, generated: Float32Array) => QualityScores;
   close(): Promise<void>;
@@ -51,7 +56,10 @@ const qualitySeed = 0;
 
 type Readable = Pick<Dataset, 'count' | 'fields' | 'read'>;
 
-type Source = Omit<HeldOut, 'counts' | 'bytes'> & { readonly count: number };
+type Source = Omit<HeldOut, 'counts' | 'bytes'> & {
+  readonly count: number;
+  readonly knownCount?: number;
+};
 
 /**
  * Opens and checks the data that evaluations read. Throws `data-invalid`: nothing stays open then.
@@ -59,7 +67,7 @@ type Source = Omit<HeldOut, 'counts' | 'bytes'> & { readonly count: number };
  */
 export async function openHeldOut(
   evaluations: readonly EvaluationSpec[],
-  reading: ReadOptions,
+  reading: ReadOptions & Scoring,
   qualityImages = 0,
 ): Promise<HeldOut> {
   const inputs = evaluations.map((evaluation) => dataInputsOf(reading.recipe, evaluation));
@@ -95,6 +103,7 @@ async function createScoreQuality(): Promise<NonNullable<HeldOut['scoreQuality']
 function joined(sources: readonly Source[]): Omit<HeldOut, 'bytes' | 'close'> {
   return {
     counts: sources.map(({ count }) => count),
+    knownCounts: sources.map(({ count, knownCount = count }) => knownCount),
     until: (batch) => sources[batch.evaluation]!.until(batch),
     at: (batch) => sources[batch.evaluation]!.at(batch),
   };
@@ -106,19 +115,28 @@ function joined(sources: readonly Source[]): Omit<HeldOut, 'bytes' | 'close'> {
  */
 async function openSource(
   inputs: readonly DataInput[],
-  reading: ReadOptions,
+  reading: ReadOptions & Scoring,
   isShuffled = false,
 ): Promise<Source> {
-  const dataset = await loadDataset(reading.request);
+  const split = await loadDataset(reading.request);
   try {
-    for (const note of dataset.notes ?? []) reading.log.info(note);
-    checkFields(reading.recipe, dataset, inputs);
-    if (!dataset.isResident) return await openInThread(dataset, inputs, reading, isShuffled);
+    for (const note of split.notes ?? []) reading.log.info(note);
+    checkFields(reading.recipe, split, inputs);
+    const scored = isShuffled ? undefined : chooseScoredSamples(split, inputs, reading);
+    const dataset = scored === undefined ? split : withScoredSamples(split, scored.ids);
+    const known = scored && { knownCount: scored.knownCount };
+    if (!dataset.isResident) {
+      const request = { ...reading.request, scoredIds: scored?.ids };
+      return {
+        ...(await openInThread(dataset, inputs, { ...reading, request }, isShuffled)),
+        ...known,
+      };
+    }
     checkValues(reading.recipe.name, inputs, dataset, (flaw) => reading.log.warn(flaw));
     const order = isShuffled ? createIdStream(reading.seed, dataset.count).idsAt : undefined;
-    return { ...residentSource(dataset, inputs, order), close: async () => {} };
+    return { ...residentSource(dataset, inputs, order), ...known, close: async () => {} };
   } finally {
-    dataset.close();
+    split.close();
   }
 }
 

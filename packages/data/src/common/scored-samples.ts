@@ -1,0 +1,86 @@
+/** Decides which samples of a split an evaluation scores, and in which order. */
+import { createHash } from 'node:crypto';
+import { type DataInput, permutation, streams } from '@lockstep/shared';
+import { readWhole } from './data-file.ts';
+import type { Dataset } from './dataset.ts';
+import type { ListedFile } from './file-list.ts';
+import { numbersIn } from './reading.ts';
+import { createSampleReader, fieldOf } from './samples.ts';
+import { selectSamples } from './selection.ts';
+
+export interface Scoring {
+  /** Of more samples, a random part is scored, which is always the same. */
+  readonly mostSamples?: number | undefined;
+  readonly leftOut?: ReadonlySet<number> | undefined;
+}
+
+export interface ScoredSamples {
+  readonly ids: Uint32Array;
+  /** So many come first. The others have a class that the model lacks. */
+  readonly knownCount: number;
+}
+
+/** `inputs`: those that the evaluation reads. */
+export function chooseScoredSamples(
+  dataset: Dataset,
+  inputs: readonly DataInput[],
+  { mostSamples = Infinity, leftOut }: Scoring = {},
+): ScoredSamples {
+  // Files are often sorted, as by class, so the first ones would be no fair part.
+  const order =
+    dataset.count > mostSamples
+      ? permutation(0, streams.permutation, 0, dataset.count)
+      : new Uint32Array(dataset.count).map((_, id) => id);
+  const ids = order
+    .filter((id) => leftOut?.has(id) !== true)
+    .slice(0, mostSamples)
+    .toSorted();
+  const isUnknown = new Uint8Array(ids.length);
+  const marked = withUnknownClasses(dataset);
+  for (const input of inputs) {
+    const classes = 'range' in input.spec ? undefined : input.spec.classes;
+    const { hasUnknownClasses, isTarget } = fieldOf(input, marked) ?? {};
+    if (classes === undefined || input.rowBytes !== 4 || !(hasUnknownClasses ?? isTarget)) continue;
+    const bytes = createSampleReader([input], dataset).read([ids], new Uint8Array(4 * ids.length));
+    numbersIn(input.dtype, bytes).forEach((label, at) => {
+      if (label < 0 || label >= classes) isUnknown[at] = 1;
+    });
+  }
+  const [known, unknown] = [0, 1].map((wanted) => ids.filter((_, at) => isUnknown[at] === wanted));
+  const ordered = new Uint32Array(ids.length);
+  ordered.set(known!);
+  ordered.set(unknown!, known!.length);
+  return { ids: ordered, knownCount: known!.length };
+}
+
+/** Returns the data set of the samples that `chooseScoredSamples` has chosen. */
+export const withScoredSamples = (dataset: Dataset, ids: Uint32Array): Dataset =>
+  selectSamples(withUnknownClasses(dataset), ids);
+
+/** Classes that are numbered as the run has them may include others. */
+function withUnknownClasses(dataset: Dataset): Dataset {
+  if (dataset.classOrder === undefined) return dataset;
+  const fields = dataset.fields.map((field) =>
+    field.names === undefined ? field : { ...field, hasUnknownClasses: true as const },
+  );
+  return { ...dataset, fields };
+}
+
+type Files = Pick<Dataset, 'count' | 'fileOf'>;
+
+/** Finds the samples of `scored` whose file has the bytes of one of `learned`. Throws `data-invalid`. */
+export function findCopies(scored: Files, learned: Files): Set<number> {
+  const [files, learnedFiles] = [scored, learned].map(({ count, fileOf }) =>
+    fileOf === undefined ? [] : Array.from({ length: count }, (_, id) => fileOf(id)),
+  ) as [ListedFile[], ListedFile[]];
+  // Only files of equal size are read.
+  const sizesOf = (list: readonly ListedFile[]): Set<number> =>
+    new Set(list.map(({ size }) => size));
+  const [sizes, learnedSizes] = [sizesOf(files), sizesOf(learnedFiles)];
+  const hashOf = ({ path }: ListedFile): string =>
+    createHash('sha256').update(readWhole(path)).digest('hex');
+  const hashes = new Set(learnedFiles.filter(({ size }) => sizes.has(size)).map(hashOf));
+  const isCopy = (file: ListedFile): boolean =>
+    learnedSizes.has(file.size) && hashes.has(hashOf(file));
+  return new Set([...files.keys()].filter((id) => isCopy(files[id]!)));
+}
