@@ -3,8 +3,8 @@ import assert from 'node:assert/strict';
 import { cp } from 'node:fs/promises';
 import { join } from 'node:path';
 import { describe, test, type TestContext } from 'node:test';
-import type { LayersModel, SymbolicTensor, Tensor } from '@tensorflow/tfjs';
-import { fit, type FitOptions, trainOnBatch } from '@lockstep/coordinator';
+import type { LayersModel, SymbolicTensor, Tensor, Variable } from '@tensorflow/tfjs';
+import { fit, type FitOptions, loadTensorFlow, trainOnBatch } from '@lockstep/coordinator';
 import { temporaryDirectory } from '../support/harness.ts';
 import { lockstep, normal, quiet, tf, warningsOf, weightsOf, withSeededWeights } from './models.ts';
 
@@ -61,23 +61,49 @@ describe('a restarted script', () => {
       assert.deepEqual(await resume(script), await script(4, lockstep));
     });
 
-  test('is refused if a callback has kept the best weights in tensors', async (t) => {
-    const script: Script = async (epochs, lockstep) => {
-      const model = build('meanSquaredError');
-      let best: Tensor[] = [];
-      const keep = (): void => {
-        tf.dispose(best);
-        best = model.getWeights().map((weight) => weight.clone());
+  for (const backend of ['cpu', 'wasm'])
+    test(`is refused if a callback has kept the best weights in tensors, on ${backend}`, async (t) => {
+      await loadTensorFlow({ backend: 'wasm' });
+      await tf.setBackend(backend);
+      t.after(() => tf.setBackend('cpu'));
+      const script: Script = async (epochs, lockstep) => {
+        const model = build('meanSquaredError');
+        let best: Tensor[] = [];
+        const keep = (): void => {
+          tf.dispose(best);
+          best = model.getWeights().map((weight) => weight.clone());
+        };
+        const callbacks = [{ onEpochEnd() {} }, { onEpochEnd: keep }];
+        await fit(model, x, y, { ...quiet, epochs, lockstep, callbacks });
       };
-      const callbacks = [{ onEpochEnd() {} }, { onEpochEnd: keep }];
-      await fit(model, x, y, { ...quiet, epochs, lockstep, callbacks });
-    };
-    const resume = await interrupt(t, script);
-    await assert.rejects(resume(script), {
-      code: 'resume-invalid',
-      message: /^Callback 2 .* keeps/,
+      const resume = await interrupt(t, script);
+      await assert.rejects(resume(script), {
+        code: 'resume-invalid',
+        message: /^Callback 2 .* keeps/,
+      });
     });
-  });
+
+  const leaving: Record<string, (model: LayersModel, best: Variable) => void> = {
+    'a flattened weight': (model) => void model.getWeights()[0]!.flatten().dataSync(),
+    'clipped weights': (model) =>
+      model.setWeights(model.getWeights().map((weight) => weight.clipByValue(-0.3, 0.3))),
+    'a clone in a variable': (model, best) => best.assign(model.getWeights()[0]!.clone()),
+  };
+  for (const [what, leave] of Object.entries(leaving))
+    test(`goes on if a callback has left ${what} undisposed`, async (t) => {
+      const script: Script = async (epochs, lockstep) => {
+        const model = build('meanSquaredError');
+        const best = tf.variable(tf.zeros([3, 1]), false, 'best');
+        try {
+          await trainings.callback(model, epochs, lockstep, () => leave(model, best));
+          return [weightsOf(model), best.arraySync()];
+        } finally {
+          best.dispose();
+        }
+      };
+      const resume = await interrupt(t, script);
+      assert.deepEqual(await resume(script), await script(4, lockstep));
+    });
 
   test('names a target network as the cause of other samples, and its remedy works', async (t) => {
     const learning =

@@ -68,11 +68,11 @@ export function createCallbacks(
       for (const [index, callback] of all.entries()) {
         if (skipped?.has(index) === true) continue;
         const before = watch.uses();
-        const clones = hook === 'onEpochEnd' ? watch.countClones() : Infinity;
-        await (callback[hook] as (...args: unknown[]) => Promise<void>)(...args);
+        const run = () => (callback[hook] as (...args: unknown[]) => Promise<void>)(...args);
+        const keeps = hook === 'onEpochEnd' ? await watch.keepsClone(run) : await run();
         if (watch.uses() === before) continue;
         usingWeights.add(index);
-        if (clones < Infinity && watch.countClones() > clones) keepingWeights.add(index);
+        if (keeps === true) keepingWeights.add(index);
       }
     },
   };

@@ -1,6 +1,6 @@
 /** Notices when code of the script uses the weights of a model, as `predict` and `save` do. */
 import { weightsInOrder } from '@lockstep/models/core';
-import type { LayersModel, Tf } from '@lockstep/shared';
+import type { LayersModel, Tensor, Tf } from '@lockstep/shared';
 
 let isPaused = false;
 
@@ -27,6 +27,36 @@ export const isWatcher = (value: unknown): boolean => watchers.has(value as obje
 const isOfScript = (weight: object, name: string): boolean =>
   Object.hasOwn(weight, name) && !isWatcher(Reflect.get(weight, name));
 
+/**
+ * Whether `call` leaves a clone of one of `weights` behind, other than in a variable. Memory does not show
+ * that: a reshaped weight shares it too, and a clone on `wasm` does not.
+ */
+async function keepsClone(
+  tf: Tf,
+  weights: ReadonlySet<object>,
+  call: () => Promise<void>,
+): Promise<boolean> {
+  const engine = tf.engine();
+  const runKernel = Reflect.get(engine, 'runKernel') as (...args: unknown[]) => Tensor;
+  let clones: Tensor[] | undefined = [];
+  function watched(name: string, inputs: { readonly x: object }, attributes: unknown): Tensor {
+    const result = runKernel.call(engine, name, inputs, attributes);
+    if (name === 'Identity' && weights.has(inputs.x)) clones?.push(result);
+    return result;
+  }
+  Reflect.set(engine, 'runKernel', watched);
+  try {
+    await call();
+    const others = Object.values(engine.registeredVariables).filter((each) => !weights.has(each));
+    const inVariables = new Set(others.map(({ dataId }) => dataId));
+    return clones.some(({ isDisposed, dataId }) => !isDisposed && !inVariables.has(dataId));
+  } finally {
+    clones = undefined;
+    // The callback of another model may be watched meanwhile.
+    if (Reflect.get(engine, 'runKernel') === watched) Reflect.set(engine, 'runKernel', runKernel);
+  }
+}
+
 export type WeightWatch = ReturnType<typeof watchWeights>;
 
 export function watchWeights(tf: Tf, model: LayersModel) {
@@ -48,14 +78,8 @@ export function watchWeights(tf: Tf, model: LayersModel) {
   return {
     /** How often the weights were read or written so far. */
     uses: (): number => uses,
-    /** Counts the tensors that share the present weights' memory, as clones do, and are no variables. */
-    countClones(): number {
-      const data = new Set(weights.map(({ val }) => val.dataId));
-      const { registeredVariables, state } = tf.engine();
-      const variables = Object.values(registeredVariables).filter(({ dataId }) => data.has(dataId));
-      const counts = [...data].map((id) => state.tensorInfo.get(id)?.backend.refCount(id) ?? 0);
-      return counts.reduce((sum, count) => sum + count, 0) - variables.length;
-    },
+    keepsClone: (call: () => Promise<void>): Promise<boolean> =>
+      keepsClone(tf, new Set(weights.map(({ val }) => val)), call),
     close(): void {
       for (const weight of weights)
         for (const name of methods)
