@@ -180,6 +180,26 @@ describe('evaluate, for the evaluations of a recipe', () => {
       assert.deepEqual([samples, metrics['loss'], metrics['accuracy']], [8, 1, 3 / 8]);
   });
 
+  test('takes no missing feature for a class that the model lacks, after --init-from', async (t) => {
+    const folder = await temporaryDirectory(t);
+    // The town tells the answer. Where it is unknown, half of all guesses are right.
+    const table = (length: number, ...rows: string[]): string =>
+      ['town,answer', ...Array.from({ length }, (_, row) => rows[row % rows.length])].join('\n');
+    await writeFiles(folder, {
+      'first/train.csv': table(40, 'Oslo,yes', 'Rome,no'),
+      'first/test.csv': table(4, 'Oslo,yes', 'Rome,no'),
+      'second/train.csv': table(60, 'Bonn,no', 'Oslo,yes', 'Rome,no'),
+      'second/test.csv': table(6, 'Oslo,no', 'Rome,yes', ',yes', ',no', 'Lima,yes', 'Lima,no'),
+    });
+    const train = (data: string, ...flags: string[]) => {
+      const own = ['--recipe', 'numbers', '--data', join(folder, data), '--target', 'answer'];
+      return trainHere(t, { args: [...own, '--steps', '60', ...flags] });
+    };
+    const { directory } = await train('second', '--init-from', (await train('first')).directory);
+    const [scored] = await scoresOf(t, directory);
+    assert.equal(scored!.metrics['accuracy']!.toFixed(3), '0.333');
+  });
+
   test('leaves out copies of training images, and scores a random part with --count', async (t) => {
     const sides = Array.from({ length: 64 }, (_, index) => 22 + (index % 4));
     const { score } = await trainOnPets(t, {

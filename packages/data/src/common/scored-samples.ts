@@ -57,11 +57,13 @@ export function chooseScoredSamples(
 export const withScoredSamples = (dataset: Dataset, ids: Uint32Array): Dataset =>
   selectSamples(withUnknownClasses(dataset), ids);
 
-/** Classes that are numbered as the run has them may include others. */
+/** Classes that are numbered as the run has them may include others. A table's missing cells are none. */
 function withUnknownClasses(dataset: Dataset): Dataset {
   if (dataset.classOrder === undefined) return dataset;
   const fields = dataset.fields.map((field) =>
-    field.names === undefined ? field : { ...field, hasUnknownClasses: true as const },
+    field.names === undefined || field.missing !== undefined
+      ? field
+      : { ...field, hasUnknownClasses: true as const },
   );
   return { ...dataset, fields };
 }
