@@ -159,6 +159,9 @@ async function findUnreported(
 const isOfTotals = (cause: Proof['causes'][string]): boolean =>
   cause === 'functionOfMean' || cause === 'sum';
 
+const hasFunctionOfMean = (cause: Proof['causes'][string]): boolean =>
+  cause === 'functionOfMean' || cause === 'mixed';
+
 /** Names the metrics that their trace, or else a counterexample, shows to be no means. */
 async function findNoMeans(
   { recipe, compute }: Judged,
@@ -167,7 +170,9 @@ async function findNoMeans(
   meansOf: (runner: RecipeRunner, weights: WeightsByNetwork) => MeansOf,
 ): Promise<string[]> {
   const unproved = Object.keys(obstacles).filter((name) => obstacles[name] !== undefined);
-  const shown = unproved.filter((name) => isOfTotals(causes[name]));
+  const shown = unproved.filter(
+    (name) => hasFunctionOfMean(causes[name]) || causes[name] === 'sum',
+  );
   if (shown.length === unproved.length) return shown;
   const found = await compute((runner, weights) =>
     findFunctionsOfMeans(recipe, inputs, halfSamples, meansOf(runner, weights)),
@@ -198,7 +203,7 @@ async function checkEvaluations(judged: Judged, split: Split): Promise<void> {
     if (pairing !== undefined && !perShard.includes('broadcast'))
       refuseBroadcast(subject, obstacles[pairing]!);
     const [metric] = mayCompare
-      ? unproved.filter((each) => causes[each] === 'functionOfMean')
+      ? unproved.filter((each) => hasFunctionOfMean(causes[each]))
       : await findNoMeans(judged, proof, inputs, (runner, weights) =>
           runner.evaluation(index, weights),
         );

@@ -39,10 +39,11 @@ export interface Divisor {
 /**
  * - `broadcast`: [n] is broadcast against [n, 1], which is rarely meant;
  * - `functionOfMean`: a root, a product or the like of means, which no average of shards gives;
+ * - `mixed`: such a function, joined with a term that combines samples in another way;
  * - `sum`: a result that grows or shrinks with the number of samples;
  * - `untraceable`: the function reads values, or fails.
  */
-export type Cause = 'broadcast' | 'functionOfMean' | 'sum' | 'untraceable' | 'other';
+export type Cause = 'broadcast' | 'functionOfMean' | 'mixed' | 'sum' | 'untraceable' | 'other';
 
 /** Why nothing is known of a tensor, nor of those that are computed from it. */
 export class Obstacle {

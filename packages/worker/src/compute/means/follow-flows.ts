@@ -58,6 +58,9 @@ function ruleFor(
   }
   const obstacles = given.filter((each) => each instanceof Obstacle);
   const obstacle = obstacles.find(({ cause }) => cause === 'broadcast') ?? obstacles[0];
+  const combines = obstacles.some(({ cause }) => cause === 'other' || cause === 'mixed');
+  if (obstacle?.cause === 'functionOfMean' && combines)
+    return Object.assign(new Obstacle(obstacle.reason, 'mixed'), { step: obstacle.step });
   if (obstacle !== undefined) return obstacle;
   const operands = given as Operand[];
   if (name === 'OutputGradient')

@@ -300,6 +300,13 @@ describe('check that losses are batch means', () => {
     await judge({ ...recipe, phases: comparing.phases }, 1);
   });
 
+  test('finds that a loss compares samples if it begins with a function of a mean', async () => {
+    const mixed = (tf: Tf, values: Tensor) => tf.add(tf.sqrt(tf.mean(values)), tf.max(values));
+    const phases = perShardPhases(recipeWith(({ tf, losses }) => ({ loss: mixed(tf, losses) })));
+    assert.ok(await isSplit({ ...evaluating((tf, values) => tf.logSumExp(values)), phases }));
+    await assert.rejects(judge({ ...evaluating(mixed), phases }), /metric 'other' is not a mean/);
+  });
+
   test('refuses a broadcast in an evaluation beside a loss with isPerShard that has none', async () => {
     const recipe = evaluating((tf, values) => tf.mean(tf.sub(values, tf.expandDims(values, 1))));
     await assert.rejects(judge({ ...recipe, phases: perShardPhases(recipe) }), /broadcasts/);
