@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { chmod, copyFile, mkdir, readdir, rename, rm, symlink, writeFile } from 'node:fs/promises';
-import { connect } from 'node:net';
+import { connect, createServer } from 'node:net';
 import { join } from 'node:path';
 import { describe, test, type TestContext } from 'node:test';
 import { defaultKeyFolders, readToken, silentLogger } from '@lockstep/shared';
@@ -140,6 +140,27 @@ describe('access to a run', { concurrency: false }, () => {
     await first.exited;
     await (await startRun(t, { args: ordinary, bind, environment })).completed();
     assert.doesNotMatch(worker.output(), /refused/);
+  });
+
+  test("stays with its user's worker whose key has not fitted before it was made anew", async (t) => {
+    const { environment, keys, work } = await account(t);
+    const bind = `tcp://127.0.0.1:${await freePort()}`;
+    const worker = work(bind, '--persistent');
+    await (await startRun(t, { args: ordinary, bind, environment })).completed();
+
+    let hangUps = 0;
+    const stranger = createServer((socket) => {
+      hangUps += 1;
+      socket
+        .on('error', () => {})
+        .end()
+        .resume();
+    }).listen(Number(new URL(bind).port), '127.0.0.1');
+    t.after(() => stranger.close());
+    await eventually(worker, 'its attempts', () => hangUps > 6);
+    await once(stranger.close(), 'close');
+    await rm(keys, { recursive: true });
+    await (await startRun(t, { args: ordinary, bind, environment })).completed();
   });
 
   test('is open with --insecure', async (t) => {

@@ -33,7 +33,7 @@ export function connectToCoordinator(
    * guess, and if that fails, none again.
    */
   let guessesLeft = given === undefined ? 2 : 0;
-  /** The default keys that have not fitted since the worker was last let in. */
+  /** The default keys that have not fitted, until all are tried or the worker is let in. */
   const unfit = new Set<string>();
   let changing: Promise<void> | undefined;
   let isClosed = false;
@@ -72,6 +72,8 @@ export function connectToCoordinator(
     const isDefault = given === undefined && key !== undefined;
     const other = isDefault ? await readDefaultKey(unfit.add(key!.publicKey)) : undefined;
     if (!isCurrent() || isClosed) return;
+    // The next coordinator at this address may take any of them.
+    if (other === undefined) unfit.clear();
     if (other !== undefined) {
       changes += 1;
       await client.close(0);

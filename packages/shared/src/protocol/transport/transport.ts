@@ -52,8 +52,8 @@ export interface ClientEvents {
   message(pieces: Pieces): void;
   down(): void;
   /**
-   * Called once if connections keep breaking during the handshake. Another program is at that
-   * address, or a server with another key.
+   * Called again and again while connections keep breaking during the handshake. Another program is
+   * at that address, or a server with another key.
    */
   cutOff?(): void;
   /**

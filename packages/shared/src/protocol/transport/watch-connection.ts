@@ -76,7 +76,7 @@ export function watchConnection(
     lost: (): void => enter('calling'),
     brokenOff(): void {
       cuts += 1;
-      if (cuts === suspiciousCuts) cutOff?.();
+      if (cuts % suspiciousCuts === 0) cutOff?.();
     },
     close: (): void => enter('closed'),
   };
