@@ -68,6 +68,9 @@ describe('learning rate schedules', () => {
       [0, 1, 2, 3, 4, 5].map((step) => 0.1 * (0.1 + 0.9 * (1 - step / 6))),
     );
 
+    // So a private run, whose options cannot change, may begin with that file.
+    await trainHere(t, { args: ['--config', config, '--steps', '2', '--epsilon', '3'] });
+
     // Replicas, and a resume behind the change, have the same rates.
     const expected = (await longer.completed()).weightsSha256;
     const lent = await trainHere(t, { args: ['--config', config, '--topology', 'mesh'] });

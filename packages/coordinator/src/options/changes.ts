@@ -78,6 +78,13 @@ export function withoutChanges(
     .filter((change) => setsAny(change, changingOptions));
 }
 
+/** The changes of `--config` that a new run makes too. With a length of its own, it has its own schedule. */
+export const changesToRepeat = (
+  changes: readonly OptionChange[],
+  { scheduleSteps }: Values,
+): OptionChange[] =>
+  withoutChanges(changes, scheduleSteps === undefined ? { scheduleSteps: 1 } : {});
+
 export const sortChanges = (changes: readonly OptionChange[]): OptionChange[] =>
   changes.toSorted((one, other) => one.afterStep - other.afterStep);
 

@@ -2,6 +2,7 @@
 import { basename } from 'node:path';
 import { checkOptionValues } from '@lockstep/shared';
 import {
+  changesToRepeat,
   type OptionChange,
   pickSteered,
   steerableOptions,
@@ -56,11 +57,9 @@ export function planRecord(request: RunRequest): RunRecord {
   // A flag that overrides the file of --config holds for the whole run.
   const typed = typedChanges(request);
   const overridden = steerableOptions.filter((name) => typed[name] !== fileOptions(base)[name]);
-  // With a length of its own, the new run has a schedule of its own.
-  const ownSchedule = scheduleSteps === undefined ? { scheduleSteps: 1 } : {};
-  const own = { ...pickSteered(typed, overridden), ...ownSchedule };
+  const repeated = changesToRepeat(fileChanges(base), { scheduleSteps });
   return {
-    changes: [...first, ...withoutChanges(fileChanges(base), own)],
+    changes: [...first, ...withoutChanges(repeated, pickSteered(typed, overridden))],
     formerEnds: steps === base.file.steps ? parseRecord(base).formerEnds : [],
     rollbacks: [],
   };
