@@ -2,7 +2,7 @@
 import { createHash } from 'node:crypto';
 import { type DataInput, permutation, streams } from '@lockstep/shared';
 import { readWhole } from './data-file.ts';
-import type { Dataset } from './dataset.ts';
+import { type Dataset, idsInPortions } from './dataset.ts';
 import type { ListedFile } from './file-list.ts';
 import { numbersIn } from './reading.ts';
 import { createSampleReader, fieldOf } from './samples.ts';
@@ -27,14 +27,12 @@ export function chooseScoredSamples(
   { mostSamples = Infinity, leftOut }: Scoring = {},
 ): ScoredSamples {
   // Files are often sorted, as by class, so the first ones would be no fair part.
-  const order =
-    dataset.count > mostSamples
-      ? permutation(0, streams.permutation, 0, dataset.count)
-      : new Uint32Array(dataset.count).map((_, id) => id);
-  const ids = order
-    .filter((id) => leftOut?.has(id) !== true)
-    .slice(0, mostSamples)
-    .toSorted();
+  const isPart = dataset.count > mostSamples;
+  const [order = new Uint32Array()] = isPart
+    ? [permutation(0, streams.permutation, 0, dataset.count)]
+    : idsInPortions(dataset.count, dataset.count);
+  const kept = leftOut === undefined ? order : order.filter((id) => !leftOut.has(id));
+  const ids = isPart ? kept.slice(0, mostSamples).toSorted() : kept;
   const isUnknown = new Uint8Array(ids.length);
   const marked = withUnknownClasses(dataset);
   for (const input of inputs) {
@@ -46,6 +44,7 @@ export function chooseScoredSamples(
       if (label < 0 || label >= classes) isUnknown[at] = 1;
     });
   }
+  if (!isUnknown.includes(1)) return { ids, knownCount: ids.length };
   const [known, unknown] = [0, 1].map((wanted) => ids.filter((_, at) => isUnknown[at] === wanted));
   const ordered = new Uint32Array(ids.length);
   ordered.set(known!);
