@@ -81,7 +81,6 @@ export function createInference(
     request: PlanRequest,
     scoring: Scoring = {},
   ): Promise<EvaluationLine> {
-    const { batchSize } = run.prepared.plan.run;
     const alone = await openEvaluation(run, evaluation, request, options.log, scoring);
     // The evaluations before it are not opened.
     const source: EvaluationRequest['source'] = {
@@ -91,7 +90,7 @@ export function createInference(
     };
     try {
       const [samples, knownSamples] = [alone.counts[0]!, alone.knownCounts![0]!];
-      const count = Math.min(batchSize, knownSamples || samples);
+      const count = Math.min(run.prepared.plan.run.batchSize, knownSamples || samples);
       await source.until({ evaluation, start: 0, count });
       const asked = { evaluation, samples, knownSamples, source, isReported: false };
       return await withPool(run, false, (pool) => pool.evaluate(asked));
