@@ -259,8 +259,9 @@ const trials: Record<(typeof topics)[number], (t: TestContext) => Promise<void>>
     const fixed = await writeRecipe(t, 'w', "schedule: { kind: 'cosine', steps: 3 }");
     await follow(`${fixed} --steps 9`, /train nothing.* With (.*), the run ends/, '--steps 3');
     const recipe = await writeRecipe(t, 'w.sub(1).square()', "schedule: { kind: 'cosine' }");
-    const { directory } = await train(t, `${recipe} --steps 2`);
-    const command = find(await plan(`--resume --run-dir ${directory} --epochs 4`), quotedCommand);
+    // As a private run that was made longer.
+    const { directory } = await train(t, `${recipe} --steps 8 --schedule-steps 2`);
+    const command = find(await plan(`--resume --run-dir ${directory}`), quotedCommand);
     await expectPlan(command, '--steps 6', `--init-from ${directory}`);
   },
   async overfitting(t) {

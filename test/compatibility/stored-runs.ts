@@ -234,9 +234,22 @@ export async function prepareResume(t: TestContext, name: string): Promise<Resum
   const { scratch, directory, recipe, data } = await copyOf(t, name);
   const lastStep = name.startsWith('private/') ? 40 : step + 2;
   const args = ['--resume', ...recipe, ...data, '--steps', String(lastStep)];
-  if (isMirror !== true) return { directory, args, lastStep };
+  if (isMirror !== true) {
+    await keepSchedule(join(directory, 'config.json'), lastStep);
+    return { directory, args, lastStep };
+  }
   const { url, objects } = await useObjectStore(t, dialects[0]!);
   for (const [path, bytes] of await filesIn(directory)) objects.set(`run/${path}`, bytes);
   args.push('--mirror-to', url, '--backend', 'wasm');
   return { directory: join(scratch, 'restored'), args, lastStep, objects };
+}
+
+/**
+ * Makes a run longer than its schedule, as earlier releases did on a resume. So the further steps have the
+ * rates with which those have trained them.
+ */
+async function keepSchedule(path: string, steps: number): Promise<void> {
+  const config = JSON.parse(await readFile(path, 'utf8')) as Record<string, number | undefined>;
+  if (config['scheduleSteps'] === undefined || config['steps']! >= steps) return;
+  await writeFile(path, JSON.stringify({ plannedSteps: config['steps'], ...config, steps }));
 }
