@@ -25,8 +25,10 @@ import { hasOp, requireXla } from '../../packages/tensorflow/src/native/graph/xl
 import type { RecipeRunner } from '../../packages/worker/src/compute/recipe/recipe-runner.ts';
 import { createRecipeRunner } from '../../packages/worker/src/compute/recipe/recipe-runner.ts';
 import { buildNetworks } from '../../packages/worker/src/networks/networks.ts';
-import { loadNative } from '../support/tensorflow.ts';
+import { limitToAvx2, loadNative } from '../support/tensorflow.ts';
 import { longOnly } from '../support/form.ts';
+
+limitToAvx2();
 
 interface NativeCounts {
   getNumOfTensors(): number;

@@ -20,7 +20,9 @@ import type { Backend } from '../../packages/tensorflow/src/backend/backend.ts';
 import { compilePhase } from '../../packages/tensorflow/src/native/graph/backend.ts';
 import { createCompute } from '../../packages/worker/src/compute/compute.ts';
 import type { Compute } from '../../packages/worker/src/compute/compute-interface.ts';
-import { loadNative } from '../support/tensorflow.ts';
+import { limitToAvx2, loadNative } from '../support/tensorflow.ts';
+
+limitToAvx2();
 
 const noisy = defineRecipe({
   name: 'noisy',

@@ -16,8 +16,10 @@ import { eventually, startRun, temporaryDirectory } from '../support/harness.ts'
 import { smallGpt } from '../support/small-gpt.ts';
 import { busyWeights } from '../support/numerics.ts';
 import { sumOfTwo, wholeRound } from '../numerics/two-workers.ts';
-import { loadNative, repository, requireBuild } from '../support/tensorflow.ts';
+import { limitToAvx2, loadNative, repository, requireBuild } from '../support/tensorflow.ts';
 import { isLong, longOnly } from '../support/form.ts';
+
+limitToAvx2();
 
 const file = join(repository, 'test/fixtures/conditional.mjs');
 const gpt = smallGpt();

@@ -43,3 +43,11 @@ export async function loadBuilt(): Promise<Tf> {
   const { tf } = await loadTensorflow();
   return tf;
 }
+
+/**
+ * For tests that compare a graph with eager execution bit for bit. With AVX-512, oneDNN's fused kernels
+ * round otherwise than its single ones. Call it before TensorFlow is loaded.
+ */
+export function limitToAvx2(): void {
+  if (process.arch === 'x64') process.env['ONEDNN_MAX_CPU_ISA'] = 'AVX2';
+}
