@@ -105,7 +105,7 @@ test('the default GAN keeps its weights at its full size', async (t) => {
   const args = [...recipe, '--workers', '2', '--spawn', '--steps', '3'];
   const run = await startRun(t, { args, timeoutMs });
   assert.deepEqual((await run.completed()).weightsSha256, {
-    generator: '65d3d68b142cc1cda36edf6161f8335747b3b28ede5bada7545ec529a8133ff8',
-    discriminator: 'f3a593ba0075c1235fb437aa85c036ffb179f284703cc9787f1a1a19de0f3ad4',
+    generator: '377471113848dad6a0ca5123258f5ed4facaaa68128e2049a6b9e4916988d53d',
+    discriminator: 'f020b0d6a03b4308d6a3c870da3d36c28c486a36a9b530554646626ac12b4ef9',
   });
 });

@@ -25,7 +25,7 @@ describe('long sums', () => {
         sumOf(range(depth).map((row) => a[2 * row + Math.floor(at / 3)]! * b[3 * row + (at % 3)]!)),
       );
       assert.deepEqual([...valuesOf(product)], wanted);
-      assert.ok(Math.max(...chainsOf(product)) <= 256);
+      assert.ok(Math.max(...chainsOf(product)) < 1024);
     });
 
   it("a filter's gradient is cut within an image if there are few", () => {
@@ -43,7 +43,7 @@ describe('long sums', () => {
       [...valuesOf(gradient)],
       [sumOf([...numbers(shape)].map((each) => each ** 2))],
     );
-    assert.ok(Math.max(...chainsOf(gradient)) <= 256);
+    assert.ok(Math.max(...chainsOf(gradient)) < 1024);
   });
 
   for (const shape of [

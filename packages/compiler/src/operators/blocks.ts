@@ -19,11 +19,9 @@ import { longestChain, pieceLength, reduce, reducers } from './reductions.ts';
 
 const leastDepth = 2048;
 
-/** The totals of the blocks go through memory, so there may be more of them if blocks are longer. */
-const limits = [
-  { shortestBlock: 128, mostTotals: 2 ** 19 },
-  { shortestBlock: 512, mostTotals: 2 ** 22 },
-];
+/** The totals of the blocks go through memory. With blocks of 128, that cost a CPU a twentieth of a step. */
+const shortestBlock = 512;
+const mostTotals = 2 ** 22;
 
 export type View = Pick<NodeOf<'view'>, 'axes' | 'start'>;
 
@@ -46,13 +44,7 @@ export function narrowed({ axes, start }: View, axis: number, first: number, siz
 export function inBlocks(product: Node, results = sizeOf(product.shape)): Node {
   const { shape, operands } = product;
   const depth = operands[0]!.shape.slice(shape.length);
-  const wanted = Math.floor(
-    Math.max(
-      ...limits.map((each) =>
-        Math.min(sizeOf(depth) / each.shortestBlock, each.mostTotals / results),
-      ),
-    ),
-  );
+  const wanted = Math.floor(Math.min(sizeOf(depth) / shortestBlock, mostTotals / results));
   if (sizeOf(depth) < leastDepth || wanted < 2) return product;
   // The axes before `cut` have a block for each of their steps.
   const cut = depth.findIndex((_, axis) => 2 * sizeOf(depth.slice(0, axis + 1)) > wanted);
