@@ -19,7 +19,7 @@ import { longestChain, pieceLength, reduce, reducers } from './reductions.ts';
 
 const leastDepth = 2048;
 
-/** The totals of the blocks go through memory. With blocks of 128, that cost a CPU a twentieth of a step. */
+/** The totals of the blocks go through memory, so shorter blocks would slow a CPU down. */
 const shortestBlock = 512;
 const mostTotals = 2 ** 22;
 
