@@ -66,6 +66,38 @@ const forms: readonly (readonly [RegExp, (parts: readonly string[], order: DateO
  */
 export const orderByMark = (cell: string): DateOrder => (/^\d+\./.test(cell) ? 'dmy' : 'mdy');
 
+/** What the dates of a column tell about the order of day and month. */
+export interface DateEvidence {
+  /** The number of dates that can only be read in each order. */
+  readonly only: Record<DateOrder, number>;
+  /** The first date that can be read in both, as two different days. */
+  either?: string;
+}
+
+/** `dayFirst`, `monthFirst`: the `dateOf` the cell in each order. */
+export function noteDate(
+  evidence: DateEvidence,
+  cell: string,
+  dayFirst: number | undefined,
+  monthFirst: number | undefined,
+): void {
+  if (dayFirst === monthFirst) return;
+  if (dayFirst === undefined) evidence.only.mdy += 1;
+  else if (monthFirst === undefined) evidence.only.dmy += 1;
+  else evidence.either ??= cell;
+}
+
+/**
+ * Whether some dates could be other days: the column has both orders, or nothing tells its order.
+ * `trained`: the order of the training rows, if they had one.
+ */
+export function isOrderInDoubt({ only, either }: DateEvidence, trained?: DateOrder): boolean {
+  if (either === undefined) return false;
+  if (only.dmy + only.mdy > 0) return only.dmy > 0 && only.mdy > 0;
+  // Hardly anybody writes the month first with points.
+  return orderByMark(either) === 'dmy' ? trained === 'mdy' : trained === undefined;
+}
+
 /**
  * The milliseconds since 1970 of a date, a date with a time, or a time alone. Undefined if the cell
  * holds none of them.

@@ -76,6 +76,8 @@ const columnTableSpec = tableFormat.extend({
     /** The columns of numbers that lose leading zeros. */
     leadingZeros: z.array(z.string()),
     isMostLeftOut: z.boolean(),
+    /** A column whose dates may have the day or the month first. A new run is refused. */
+    ambiguousDates: z.string().optional(),
   }),
   test: testFormat
     .extend({
@@ -83,7 +85,7 @@ const columnTableSpec = tableFormat.extend({
       columns: z.array(
         columnSchema.pick({ decimal: true, dateOrder: true }).extend({ index: z.int() }),
       ),
-      /** Doubts about the order of dates, which the log shows. */
+      /** Of a stored run whose order of dates was guessed: the doubts, which the log shows. */
       doubts: z.array(z.string()).optional(),
       totalsLine: z.int().optional(),
     })

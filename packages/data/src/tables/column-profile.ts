@@ -3,7 +3,7 @@
  * the column is read.
  */
 import { blocksOf, type Example, type Table } from '../rows/table.ts';
-import { dateOf, type DateOrder } from '../rows/table-dates.ts';
+import { type DateEvidence, dateOf, type DateOrder, noteDate } from '../rows/table-dates.ts';
 import {
   type DecimalMark,
   markIn,
@@ -84,6 +84,7 @@ export class ColumnProfile {
   readonly dateCounts: Record<DateOrder, number> = { dmy: 0, mdy: 0 };
   /** Whether there are dates that differ by the order of day and month. */
   hasDateOrder = false;
+  readonly dateEvidence: DateEvidence = { only: { dmy: 0, mdy: 0 } };
   readonly numbers = new Tally<number>(maximumNumbers);
   /** All cells that are not empty and no plain numbers: also NA, and numbers with units. */
   readonly words = new Tally<string>(maximumClasses);
@@ -179,6 +180,7 @@ export class ColumnProfile {
     if (dayFirst !== undefined) this.dateCounts.dmy += 1;
     if (monthFirst !== undefined) this.dateCounts.mdy += 1;
     this.hasDateOrder ||= dayFirst !== monthFirst;
+    noteDate(this.dateEvidence, text, dayFirst, monthFirst);
   }
 
   #addNumber(number: number, cell: string, line: number): void {

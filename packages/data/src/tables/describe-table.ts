@@ -62,7 +62,7 @@ export function decisionsOnColumns(
   { schema, doubts, totals }: ColumnTableSpec,
   { columns }: TableColumns,
 ): Decision[] {
-  const { rivalTarget, leadingZeros, isMostLeftOut } = doubts;
+  const { rivalTarget, leadingZeros, isMostLeftOut, ambiguousDates } = doubts;
   const { otherSheets = [] } = table;
   const target = columns.find((column) => column.schema.role === 'target');
   const ignored = schema.columns
@@ -87,6 +87,7 @@ export function decisionsOnColumns(
       details: schema.columns.map((column) => aboutColumn(column, read.get(column))),
       option: '--columns NAME=number|category|date|ignore',
     },
+    ambiguousDates !== undefined && aboutDateOrder(table, ambiguousDates),
     leadingZeros.length > 0 && {
       topic: 'leading zeros',
       summary: `These columns are read as numbers, without their leading zeros: ${shortList(leadingZeros.map(quoted))}.`,
@@ -99,6 +100,12 @@ export function decisionsOnColumns(
     },
     totals && decisionOnTotals(table, totals.line, !totals.isLeftOut),
   ]);
+}
+
+function aboutDateOrder({ path }: Table, name: string): Decision {
+  const option = (order: string): string => `--columns ${shellWord(`${name}=date-${order}`)}`;
+  const summary = `${path}: the dates of the column ${quoted(name)} could have the day or the month first. Give ${option('dmy')} for the day, or ${option('mdy')} for the month. If the column has both, write its dates as 2021-11-30.`;
+  return { topic: 'order of dates', summary, isWarning: true, refusal: summary };
 }
 
 function inputsByType({ columns }: TableSchema): string[] {

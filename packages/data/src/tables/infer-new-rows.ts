@@ -15,6 +15,7 @@ import { convertPixels } from '../pixels/read-pixels.ts';
 import { sniffOtherTable, sniffTable } from '../rows/infer-format.ts';
 import { cellOf, type Table } from '../rows/table.ts';
 import type { Row } from '../rows/table-rows.ts';
+import { withDateOrdersOf } from './infer-date-orders.ts';
 import { readOtherRows } from './infer-other-rows.ts';
 import { inferFurtherColumns, inferOtherForm, inferPixelColumns } from './infer-pixels.ts';
 import { type ModelColumn, modelColumns, positionsOf, readNewRows, withNames } from './new-rows.ts';
@@ -35,15 +36,10 @@ export function rowSource(
   { known: { schema, layout }, fields }: TrainingRequest,
 ): SampleSource {
   const stored = modelColumns(inputs, schema, fields);
-  // Programs write numbers with a point. Their dates come one by one, so only the training rows or
-  // their marks can tell the order.
+  // Programs write numbers with a point.
   const ofPrograms = stored.map((column) => ({
     ...column,
-    schema: {
-      ...column.schema,
-      decimal: undefined,
-      ...(column.schema.dateOrder === undefined && { isOrderByMark: true as const }),
-    },
+    schema: { ...column.schema, decimal: undefined },
   }));
   return {
     async open(path, { sheet, encoding } = {}, batchSize = 1) {
@@ -71,7 +67,14 @@ export function rowSource(
         portions: () => [rows],
         locationOf: (index: number) => `the one at index ${index}`,
       };
-      yield* (await readNewRows(table, ofPrograms, [...ofPrograms.keys()])).batches(batchSize);
+      // Their dates come a few at a time, so they keep the order of the training rows, if those had one.
+      const schemas = await withDateOrdersOf(
+        table,
+        ofPrograms.map((column) => column.schema),
+        ofPrograms.map(({ schema: own }, at) => ((own.dateOrder ?? own.isOrderByMark) ? -1 : at)),
+      );
+      const columns = ofPrograms.map((column, at) => ({ ...column, schema: schemas[at]! }));
+      yield* (await readNewRows(table, columns, [...columns.keys()])).batches(batchSize);
     },
   };
 }

@@ -21,11 +21,11 @@ export async function readOtherRows(
     positions,
     separator,
   );
-  const { columns: schemas, warnings } = await withDateOrdersOf(table, marked, positions);
+  const schemas = await withDateOrdersOf(table, marked, positions);
   const columns = stored.map((column, index) => ({ ...column, schema: schemas[index]! }));
   const rows = await readNewRows(table, columns, positions);
   return {
-    warnings: [...warnings, ...rows.warnings],
+    warnings: rows.warnings,
     hasDecimalComma: schemas.some(({ decimal }) => decimal === ','),
     batches: rows.batches,
   };

@@ -97,7 +97,7 @@ export function inferSchema(
 }
 
 /** Parses `--columns` into types by the index of their column. Names may contain commas. */
-function chosenTypes(evidence: Evidence, option = ''): Map<number, ChosenType> {
+export function chosenTypes(evidence: Evidence, option = ''): Map<number, ChosenType> {
   const pairs = [
     ...option.matchAll(/(.+?)=(number|category|date|date-dmy|date-mdy|ignore)(?:,|$)/gs),
   ];

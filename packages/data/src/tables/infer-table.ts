@@ -5,6 +5,7 @@ import { isParquet } from '../common/file-kinds.ts';
 import { asRefusal } from '../common/refuse-data.ts';
 import { sniffTable } from '../rows/infer-format.ts';
 import { readTable } from '../rows/read-table.ts';
+import { isOrderInDoubt } from '../rows/table-dates.ts';
 import { maximumCells, refuseLargeTable, type Table, withoutLine } from '../rows/table.ts';
 import type {
   ColumnTableSpec,
@@ -29,7 +30,7 @@ import {
   inferPixelColumns,
 } from './infer-pixels.ts';
 import { contradictingShare, privateRulesFor } from './infer-private-columns.ts';
-import { inferSchema } from './infer-schema.ts';
+import { chosenTypes, inferSchema } from './infer-schema.ts';
 import { rivalOfTarget } from './infer-target.ts';
 import { inferTimeOrder } from './infer-time-order.ts';
 import { lineOfTotals } from './infer-totals.ts';
@@ -167,8 +168,32 @@ async function examineColumns(
     ...(timeOrder === undefined ? { groupColumn } : { timeOrder }),
     margins: votes?.margins,
     alsoHashed: alsoHashed(evidence, schema, choices, isPrivate),
-    doubts: doubtsAbout(schema, profiles),
+    doubts: {
+      ...doubtsAbout(schema, profiles),
+      ...(known === undefined && findAmbiguousDates(evidence, schema, choices, isPrivate)),
+    },
   };
+}
+
+/** Names the first column whose order of day and month neither its dates nor `--columns` tell. */
+function findAmbiguousDates(
+  evidence: Evidence,
+  { columns }: TableSchema,
+  choices: TableChoices,
+  isPrivate: boolean,
+): { readonly ambiguousDates: string } | undefined {
+  const chosen = chosenTypes(evidence, choices.columns);
+  const found = columns.find(({ type, role }, index) => {
+    if (type !== 'date' || role === 'ignored' || chosen.get(index)?.startsWith('date-'))
+      return false;
+    const { dateEvidence, otherCount } = evidence.profiles[index]!;
+    // In a private run, a single row may not decide whether the others are read.
+    const counted = (count: number): number =>
+      isPrivate && count <= contradictingShare * otherCount ? 0 : count;
+    const { dmy, mdy } = dateEvidence.only;
+    return isOrderInDoubt({ ...dateEvidence, only: { dmy: counted(dmy), mdy: counted(mdy) } });
+  });
+  return found && { ambiguousDates: found.name };
 }
 
 async function profilesOf(table: Table, { decimal }: TableChoices): Promise<ColumnProfile[]> {

@@ -57,15 +57,12 @@ export async function inferTestTable(
     isCertain: true,
   }));
   const read = indexes.map((index, at) => (marked[at]!.role === 'ignored' ? -1 : index));
-  const { columns: dated, warnings } = await withDateOrdersOf(table, marked, read);
+  const dated = await withDateOrdersOf(table, marked, read);
   const columns = dated.map(({ decimal, dateOrder }, at) => ({
     index: indexes[at]!,
     decimal,
     ...(dateOrder !== marked[at]!.dateOrder && { dateOrder }),
   }));
   const totalsLine = lineOfTotals(await profileColumns(table, marks));
-  return {
-    ...spec,
-    test: { ...file, columns, totalsLine, ...(warnings.length > 0 && { doubts: warnings }) },
-  };
+  return { ...spec, test: { ...file, columns, totalsLine } };
 }

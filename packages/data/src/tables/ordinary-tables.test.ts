@@ -66,6 +66,39 @@ async function readers(trained: (row: number) => string, cells: readonly string[
   ];
 }
 
+describe('the order of day and month', () => {
+  const monthly = (row: number): string => `01/${1 + (row % 12)}/${2000 + (row >> 2)}`;
+  const refusalOf = async (date: (row: number) => string, columns?: string) => {
+    const text = `x;y\n${lines(60, (row) => `${date(row)};${row}.5`)}`;
+    const { decisions } = await open(text, { table: { ...table, columns } });
+    return decisions!.find(({ refusal }) => refusal !== undefined)?.refusal;
+  };
+
+  test('is not guessed for a new run, which --columns settles', async () => {
+    assert.match((await refusalOf(monthly))!, /'x' could have the day .* --columns x=date-dmy/);
+    assert.equal(await refusalOf(monthly, 'x=date-dmy'), undefined);
+    assert.equal(await refusalOf((row) => monthly(row).replaceAll('/', '.')), undefined);
+    assert.equal(await refusalOf((row) => (row === 5 ? '30/1/2001' : monthly(row))), undefined);
+    assert.ok(await refusalOf((row) => ['30/1/2001', '1/30/2001'][row] ?? monthly(row)));
+  });
+
+  test('is not guessed for other rows', async () => {
+    const inIso = (row: number): string => `2020-01-${10 + (row % 20)}`;
+    const monthFirst = (row: number): string => `1/${1 + (row % 20)}/2020`;
+    for (const [trained, cells] of [
+      [inIso, ['01/02/2021']],
+      [monthFirst, ['01.02.2021']],
+      [monthFirst, ['13/01/2021', '01/13/2021', '01/02/2021']],
+    ] as const)
+      // A program's dates have the order of the training rows.
+      for (const read of (await readers(trained, cells)).slice(0, trained === inIso ? 3 : 2))
+        await assert.rejects(read(), /could have the day or the month first/, cells.join());
+    const [ofTest, ofFile] = await readers(monthFirst, ['01/02/2021']);
+    const [, written] = await readers(monthFirst, ['2021-01-02']);
+    assert.deepEqual([await ofTest!(), await ofFile!()], [await written!(), await written!()]);
+  });
+});
+
 describe('cells of ordinary tables', () => {
   for (const [gain, losses] of [
     ['#', ['(159)', '( 1,234.5 )']],

@@ -354,13 +354,14 @@ def date_order(column, cells):
     both = [(cell, date_of(cell, "dmy"), date_of(cell, "mdy")) for cell in dict.fromkeys(cells)]
     only = {cell: (month is None) - (day is None) for cell, day, month in both}
     lead = sum(only[cell] for cell in cells)
-    if lead != 0:
-        return "dmy" if lead > 0 else "mdy"
+    orders = set(only.values()) - {0}
     either = next((cell for cell, day, month in both if None not in (day, month) and day != month), "")
     by_mark = "dmy" if re.match(r"\d+\.", either) else "mdy"
     trained = by_mark if column.get("isOrderByMark") else column.get("dateOrder")
-    order = by_mark if by_mark == "dmy" else trained or by_mark
-    if either and order != trained:
-        print(f"The column {column['name']!r} holds dates such as '{either}', which are read with the"
-              f" {'day' if order == 'dmy' else 'month'} first. If that is wrong, write them as 2021-11-30.", file=sys.stderr)
-    return order
+    in_doubt = len(orders) > 1 if orders else trained == "mdy" if by_mark == "dmy" else trained is None
+    if either and in_doubt:
+        sys.exit(f"The column {column['name']!r} holds dates such as '{either}', which could have the day or the month first."
+                 " Write them as 2021-11-30.")
+    if lead != 0:
+        return "dmy" if lead > 0 else "mdy"
+    return by_mark if by_mark == "dmy" else trained or by_mark
