@@ -40,6 +40,25 @@ const small = ['--set', 'context=32', '--grid-every', '0'];
 const firstLoss = (losses: readonly Line[]): number =>
   Object.values(losses[0]!['loss'] as Record<string, number>)[0]!;
 
+describe('a recipe of its own on a base with untrained tokens', () => {
+  test('is refused until it trains their rows', async (t) => {
+    const { folder, chats } = await setUp(t);
+    const model = await writeTinyLlama(join(folder, 'model'), {
+      config: { tie_word_embeddings: false },
+      sameRows: 4,
+    });
+    const printed = start(t, 'coordinator', ['recipe', 'llama']);
+    await printed.exited;
+    const text = printed.output().replace(/, untrainedTokens: 'tokens'/, '');
+    await writeFile(join(folder, 'own.ts'), text);
+    const args = ['--recipe', join(folder, 'own.ts'), '--init-from', model, '--data', chats];
+    const train = (...more: string[]) =>
+      trainBare(t, { args: [...args, '--steps', '1', ...small, ...more] });
+    await assert.rejects(train(), /never trained tokens.* the option tokens: '1,2'/);
+    await train('--set', 'tokens=1,2');
+  });
+});
+
 describe('preference training', () => {
   test('DPO continues from a fine-tuned run and uses it as the reference', async (t) => {
     const { folder, chats, pairs } = await setUp(t);

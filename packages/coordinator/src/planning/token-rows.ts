@@ -1,8 +1,9 @@
 /** Finds tokens of a chat template that a base has never trained, so that a recipe trains them. */
 import type { StoredTokenizer } from '@lockstep/data/core';
 import { untrainedTokens } from '@lockstep/models/core';
-import type { Logger, Needs, RecipeArguments, RunBases } from '@lockstep/shared';
+import { LockstepError, type Needs, type RecipeArguments, type RunBases } from '@lockstep/shared';
 import { type BaseSources, findBases } from './initial-weights/bases.ts';
+import type { PlanContext } from './plan.ts';
 
 export interface TokenRows {
   /** The recipe's arguments with the ids of these tokens. Absent if none are trained. */
@@ -11,16 +12,20 @@ export interface TokenRows {
   readonly bases?: RunBases | undefined;
 }
 
-/** Decides the setting that `needs.untrainedTokens` names. */
+/** Decides the setting that `needs.untrainedTokens` names. Refuses a recipe that needs one, and has none. */
 export async function planTokenRows(
   args: RecipeArguments | undefined,
   { packedRows, untrainedTokens: setting }: Needs,
   sources: BaseSources,
   tokenizer: StoredTokenizer | undefined,
-  log: Logger,
+  { log, stored }: Pick<PlanContext, 'log' | 'stored'>,
 ): Promise<TokenRows> {
   if (packedRows === undefined || args?.base === undefined || tokenizer === undefined) return {};
-  const value = setting === undefined ? 'none' : args.settings[setting];
+  const isUndecided =
+    stored === undefined &&
+    Object.values(sources.recipe.bases ?? {}).some((each) => each.needsTrainedTokens === true);
+  if (setting === undefined && !isUndecided) return {};
+  const value = setting === undefined ? 'auto' : args.settings[setting];
   const isChat = 'indices' in args.data;
   if (!isChat || args.settings['lora'] === false || (value !== 'auto' && value !== 'none'))
     return {};
@@ -36,19 +41,19 @@ export async function planTokenRows(
   );
   if (ids.length === 0) return { bases };
   const problem = `The base has never trained tokens of its chat template: ${ids.map((id) => format.tokenizer.decode([id])).join(' ')}.`;
-  if (value === 'none') {
-    const advice =
-      setting === undefined
-        ? `give adaptLlama the option tokens: '${ids.join()}'`
-        : `leave out --set ${setting}=none`;
-    log.warn(
-      `${problem} The model may not learn to stop. Take the model whose name ends in -Instruct, or ${advice}.`,
+  const danger = `${problem} The model may not learn to stop. Take the model whose name ends in -Instruct, or`;
+  if (setting === undefined)
+    throw new LockstepError(
+      'recipe-invalid',
+      `${danger} give adaptLlama the option tokens: '${ids.join()}', which trains their rows too.`,
     );
+  if (value === 'none') {
+    log.warn(`${danger} leave out --set ${setting}=none.`);
     return { bases };
   }
   log.info(
     `${problem} Their rows are trained too, so that the model learns to stop (--set ${setting}=none).`,
   );
-  const settings = { ...args.settings, [setting!]: ids.join() };
+  const settings = { ...args.settings, [setting]: ids.join() };
   return { given: { ...args, settings }, bases };
 }

@@ -339,6 +339,16 @@ describe('chat data', () => {
     assert.deepEqual(train.chats!.prompts, held.chats!.prompts);
   });
 
+  test('chats of which most would be cut are refused, unless the length is chosen', async () => {
+    const long = 'x'.repeat(2500);
+    const chats = lines(...[long, long, 'A'].map((answer) => ({ messages: turns('Q', answer) })));
+    const withRows = (length: number | undefined) =>
+      open('a.jsonl', chats, { packing: { length, maximum: 4096 } });
+    await assert.rejects(withRows(undefined), /2 of 3 chats.* up to 4096 tokens.*context=2048/);
+    assert.match(said(await withRows(2048)), /2 are truncated/);
+    assert.doesNotMatch(said(await withRows(4096)), /Too long/);
+  });
+
   test('chats that are too long, have no answer or are rejected are counted in the log', async () => {
     const long = 'x'.repeat(100);
     const chats = [turns('Q', 'A'), turns('Q', long), turns(long, 'A'), turns('Q')].map(

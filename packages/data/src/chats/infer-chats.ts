@@ -1,6 +1,7 @@
 /** Infers the spec of chats from their training split: the size of rows, and the groups. */
 import type { DataRequest } from '../common/data-request.ts';
 import { fewestGuessedGroups, noGroups } from '../common/groups.ts';
+import { refuseData } from '../common/refuse-data.ts';
 import type { ChatsSpec } from '../specs/chats.ts';
 import type { TextFiles } from '../specs/text.ts';
 import { inferFormats } from '../text/infer-text.ts';
@@ -44,7 +45,9 @@ export async function inferChats(
     { logLine },
   );
   const rows = recipe ? rowsOfRecipe(recipe) : inferRows(loaded, request.packing!, isIndependent);
-  const { chats } = fitChats(loaded, rows);
+  const { chats, total, tooLong, warning } = fitChats(loaded, rows);
+  if (recipe === undefined && request.packing!.length === undefined && tooLong > total / 2)
+    refuseLongChats(warning[0]!.summary, rows.length, request.packing!.maximum);
   const isSplit = files.isOfSplit && holdOut === undefined;
   const grouping =
     groupBy !== undefined || isSplit
@@ -61,6 +64,15 @@ export async function inferChats(
     hasCallsAsText: loaded.remarks.has('tool calls as text'),
     hasReasoningInTags: loaded.remarks.has('reasoning in tags'),
   };
+}
+
+/** A model that hardly sees an answer end does not learn to stop, so only its user may choose that. */
+function refuseLongChats(summary: string, length: number, maximum: number): never {
+  const remedy =
+    length < maximum
+      ? `Give --set context=N with room for them: the model reads up to ${maximum} tokens`
+      : 'Shorten them, since the model reads no more';
+  refuseData(`${summary} ${remedy}. To train on them all the same, give --set context=${length}.`);
 }
 
 const readsPairs = ({ recipe, packing }: DataRequest): boolean =>

@@ -217,7 +217,11 @@ describe('chat loss mask', () => {
       assert.ok(isWarning);
       const isRefused = (records: number): boolean =>
         decisionsOf(remarks, records).some(({ refusal }) => refusal === summary);
-      assert.deepEqual([isRefused(3), isRefused(4)], [kind === 'text lost', false]);
+      const isChanged = /^(text|call).* lost$/.test(kind);
+      assert.deepEqual(
+        [isRefused(3), isRefused(1000)],
+        [isChanged || kind === 'indentation lost', isChanged],
+      );
     });
 
   for (const [form, record] of Object.entries({

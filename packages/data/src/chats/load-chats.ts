@@ -72,6 +72,8 @@ export interface FittedChats {
   readonly chats: readonly Chat[];
   /** The number of chats and windows of text, with those that are left out. */
   readonly total: number;
+  /** How many of them are cut or left out. */
+  readonly tooLong: number;
   readonly warning: readonly Decision[];
 }
 
@@ -110,10 +112,7 @@ function windowsOf(texts: readonly Int32Array[], length: number, location: strin
 }
 
 /** Cuts the end off chats that are too long, and leaves out those of which nothing would count. */
-function fitted(
-  all: readonly Chat[],
-  size: RowSize,
-): { readonly chats: Chat[]; readonly warning: Decision[] } {
+function fitted(all: readonly Chat[], size: RowSize): Omit<FittedChats, 'total'> {
   const chats: Chat[] = [];
   const tooLong: Chat[] = [];
   for (const chat of all) {
@@ -122,12 +121,13 @@ function fitted(
     if (cut.some((each, index) => each !== chat.sequences[index])) tooLong.push(chat);
     if (sequences.length > 0) chats.push({ ...chat, sequences });
   }
-  if (tooLong.length === 0) return { chats, warning: [] };
+  if (tooLong.length === 0) return { chats, tooLong: 0, warning: [] };
   const leftOut = all.length - chats.length;
   const fate = tooLong[0]!.sequences[0]!.rejected
     ? 'They are left out, since pairs are not truncated'
     : `${tooLong.length - leftOut} are truncated, and ${leftOut} are left out, since no answer begins within the row`;
   const hasMore = tooLong.some(({ sequences }) => sequences.at(-1)!.hasMore);
   const summary = `Too long for rows of ${size.length} tokens: ${tooLong.length} of ${all.length} chats, first ${tooLong[0]!.location}. ${fate}. The longest has ${hasMore ? 'more than ' : ''}${longestOf(tooLong)} tokens.`;
-  return { chats, warning: [{ topic: 'long chats', summary, isWarning: true }] };
+  const warning = [{ topic: 'long chats', summary, isWarning: true }];
+  return { chats, tooLong: tooLong.length, warning };
 }

@@ -171,14 +171,24 @@ export function remarkOn(remarks: Remarks, location: string): Remark {
   };
 }
 
-/** `records`: how many were read. If most have lost the text to be learned, a new run is refused. */
-export function decisionsOf(remarks: Remarks, records = Infinity): Decision[] {
+/** The share of records above which a remark has a new run refused, since it would learn other answers. */
+const toleratedShares: Partial<Record<RemarkKind, number>> = {
+  'text lost': 0,
+  'text beside calls lost': 0,
+  'reasoning lost': 0,
+  'call lost': 0,
+  // Such a template trims the model's answers when they come back in a prompt too.
+  'indentation lost': 0.5,
+};
+
+/** `records`: how many were read. */
+export function decisionsOf(remarks: Remarks, records = Number.MAX_VALUE): Decision[] {
   return [...remarks].map(([kind, { count, first, names }]) => {
     const [isWarning, what, advice]: readonly [boolean, string, string?] = sentences[kind];
     const named = names.size === 0 ? '' : `: ${nameFirst([...names], 8)}`;
     const where = count === 1 ? first : `${count} records, first ${first}`;
     const summary = `${what}${named} (${where}).${advice === undefined ? '' : ` ${advice}.`}`;
-    const isRefused = kind === 'text lost' && count > records / 2;
+    const isRefused = count > records * (toleratedShares[kind] ?? Infinity);
     return { topic: `chats: ${kind}`, summary, isWarning, ...(isRefused && { refusal: summary }) };
   });
 }

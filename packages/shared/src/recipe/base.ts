@@ -33,6 +33,11 @@ export interface BaseSpec {
    * is not for large models.
    */
   readonly convert?: (published: BaseWeights) => BaseWeights;
+  /**
+   * Set by `adaptLlama` without its option `tokens`. A new run is then refused if the base has never
+   * trained tokens of its chat template.
+   */
+  readonly needsTrainedTokens?: boolean;
 }
 
 export interface BaseWeight {

@@ -261,6 +261,7 @@ const fields = z.strictObject({
       bits: method.optional(),
       convert: method.optional(),
       onlyInTraining: z.boolean().optional(),
+      needsTrainedTokens: z.boolean().optional(),
     }),
     1,
     maximumBases,

@@ -35,7 +35,7 @@ export async function configureModel(
   // The token rows to train are found in the weights of the base, which a dry run does not download.
   const rows = context.isDryRun
     ? {}
-    : await planTokenRows(fitted, needs, sources, description.tokenizer, context.log);
+    : await planTokenRows(fitted, needs, sources, description.tokenizer, context);
   const args = rows.given ?? fitted;
   const loaded = args === trial.given ? trial : definition.make(args);
   return { ...loaded, needs, description, fittingRows: fit?.rows, bases: rows.bases };

@@ -26,7 +26,7 @@ export interface LlamaOptions {
   readonly modules?: string;
   /**
    * The ids of tokens whose rows of the embeddings and the output matrix are trained beside LoRA:
-   * '1,2'. Default 'none', which 'auto' is too.
+   * '1,2', or 'none'. The default, 'auto', trains none, and refuses a base that needs some.
    */
   readonly tokens?: string;
   /**
@@ -123,6 +123,7 @@ export function adaptLlama(json: unknown, options: LlamaOptions = {}): AdaptedLl
     adapter,
     base: {
       rename: languageWeightName,
+      needsTrainedTokens: adapter.lora && (options.tokens ?? 'auto') === 'auto',
       ...(bits && { bits: (name) => (tokenMatrices(config).includes(name) ? 8 : bits) }),
     },
     network: (tf) => adapterNetwork(tf, config, adapter, options.hasReference),
