@@ -13,8 +13,9 @@ export function planSplitCheck(
   const { recipeFile, values } = plan;
   const { batchSize, shardCount, privacy } = plan.run;
   if (context.split?.obstacle !== undefined) return { run: plan.run };
+  const checks = { checksSplit: true, ...(checkpoint === undefined && { isNew: true }) } as const;
   // Tests prove the built-in recipes.
-  const run = recipeFile === undefined ? plan.run : ({ ...plan.run, checksSplit: true } as const);
+  const run = recipeFile === undefined ? plan.run : { ...plan.run, ...checks };
   const isSplit = shardCount > 1;
   // With several shards, a resumed run needs the proof again: it says which metrics to leave out.
   if (checkpoint?.lockstepVersion === version && !isSplit) return { run: plan.run };

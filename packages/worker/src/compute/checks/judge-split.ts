@@ -24,7 +24,7 @@ import { createRecipeRunner, type RecipeRunner } from '../recipe/recipe-runner.t
 import { areMeansOfShards, findFunctionsOfMeans, type MeansOf } from '../recipe/shard-means.ts';
 import { fixedWeights } from './fixed-weights.ts';
 
-type JudgedRun = Pick<RunSettings, 'batchSize' | 'shardCount' | 'bases' | 'privacy'>;
+type JudgedRun = Pick<RunSettings, 'batchSize' | 'shardCount' | 'bases' | 'privacy' | 'isNew'>;
 
 interface Judged {
   readonly recipe: Recipe;
@@ -48,7 +48,10 @@ export async function judgeSplit(
   return judgeRecipe(backend, await findRecipe(run.recipe, recipeFile), run);
 }
 
-/** Throws `recipe-invalid` for a broadcast to pairs, and for an evaluation whose reported value would be wrong. */
+/**
+ * Throws `recipe-invalid` for a broadcast to pairs, for a second softmax, and for an evaluation whose
+ * reported value would be wrong.
+ */
 export async function judgeRecipe(backend: Backend, given: Recipe, run: JudgedRun): Promise<Split> {
   const { tf, lazyZeros = (shape) => tf.zeros([...shape]) } = backend;
   const recipe = withAugmentation(given);
@@ -114,6 +117,11 @@ async function judgePhases(judged: Judged): Promise<Split> {
     // `model.fit` broadcasts in the same way.
     if (causes['loss'] === 'broadcast' && !recipe.isFromScript)
       refuseBroadcast(subject, obstacles['loss']!);
+    if (proof.secondActivation !== undefined && run.isNew === true)
+      throw new LockstepError(
+        'recipe-invalid',
+        `${subject}: the loss takes logits, but gets the result of a ${proof.secondActivation}. With that activation twice, the model would learn slowly. Remove it from the last layer, and apply it where you predict.`,
+      );
     const metrics = Object.keys(obstacles).filter((name) => name !== 'loss');
     // A script's callbacks act on its metrics, which must be those of `model.fit`.
     const unproved = ['loss', ...(recipe.isFromScript ? metrics : [])].find(

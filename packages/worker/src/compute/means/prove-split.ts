@@ -14,6 +14,7 @@ import {
   type Model,
   type WeightsByNetwork,
 } from '../recipe/recipe-functions.ts';
+import { findSecondActivation } from './find-second-activation.ts';
 import type { Cause, Obstacle } from './flow.ts';
 import { createCountFinder } from './find-counts.ts';
 import { describeDivisions, proveMeans } from './prove-means.ts';
@@ -33,6 +34,8 @@ export interface Proof {
   readonly causes: Readonly<Record<string, Cause | undefined>>;
   /** Whether batch normalization takes statistics of the samples. The proof takes these as given. */
   readonly normalizes: boolean;
+  /** Names a softmax or sigmoid, with its place, whose result the loss takes for logits. */
+  readonly secondActivation?: string;
 }
 
 /** How the obstacle of a function begins that has thrown while it was traced. */
@@ -59,7 +62,7 @@ export function proveSplit(
     traceSubject(backend, model, weights, subject, { ...options, isDifferentiated, hasGradients });
 
   /** Adds the recipe's line and the layer, which an error from within the step is told. */
-  function locate({ reason, step }: Obstacle): string {
+  function locate({ reason, step }: Pick<Obstacle, 'reason' | 'step'>): string {
     if (step === undefined) return reason;
     let error: Error | undefined;
     function onStep(index: number): void {
@@ -94,12 +97,16 @@ export function proveSplit(
       ? obstacles['loss']
       : Object.values(obstacles).find(Boolean);
   const located = foremost && locate(foremost);
+  const step = isDifferentiated ? findSecondActivation(traces[0]!) : undefined;
   const forEach = <Value>(read: (obstacle: Obstacle) => Value): Record<string, Value | undefined> =>
     Object.fromEntries(Object.entries(obstacles).map(([name, each]) => [name, each && read(each)]));
   return {
     obstacles: forEach((each) => (each === foremost ? located : each.reason)),
     causes: forEach(({ cause }) => cause),
     normalizes,
+    ...(step !== undefined && {
+      secondActivation: locate({ reason: traces[0]!.steps[step]!.name.toLowerCase(), step }),
+    }),
   };
 }
 

@@ -106,6 +106,30 @@ const over =
   };
 const tf32 = ({ tf }: Context, tensor: Tensor): Tensor => tf.cast(tensor, 'float32');
 
+describe('a loss that takes probabilities for logits', () => {
+  type Compute = (tf: Tf, target: Tensor, output: Tensor) => Tensor;
+  function judgeLoss(compute: Compute, isNew = true): Promise<Split> {
+    const recipe = recipeWith(({ losses }) => ({ loss: losses }));
+    const loss: Recipe['phases'][number]['loss'] = ({ tf, networks, image, label }) =>
+      tf.mean(compute(tf, tf.oneHot(label as never, 10), networks['net']!(image as never)));
+    const run = { batchSize: 16, shardCount: 4, ...(isNew && { isNew }) };
+    return judgeRecipe(cpu, { ...recipe, phases: [{ ...recipe.phases[0]!, loss }] }, run);
+  }
+  const losses: Record<string, [activation: 'softmax' | 'sigmoid', Compute]> = {
+    softmaxCrossEntropy: ['softmax', (tf, y, x) => tf.losses.softmaxCrossEntropy(y, x)],
+    logSoftmax: ['softmax', (tf, y, x) => tf.mul(y, tf.logSoftmax(x))],
+    softmax: ['softmax', (tf, y, x) => tf.mul(y, tf.log(tf.softmax(x)))],
+    sigmoidCrossEntropy: ['sigmoid', (tf, y, x) => tf.losses.sigmoidCrossEntropy(y, x)],
+  };
+  for (const [name, [activation, compute]] of Object.entries(losses))
+    test(`is refused with ${name}, unless the run has begun`, async () => {
+      const twice: Compute = (tf, y, x) => compute(tf, y, tf[activation](x));
+      await assert.rejects(judgeLoss(twice), { message: new RegExp(`result of a ${activation}`) });
+      assert.deepEqual(await judgeLoss(twice, false), {});
+      assert.deepEqual(await judgeLoss(compute), {});
+    });
+});
+
 const counted: Record<string, { loss: Loss; hasClasses?: false }> = {
   'some classes': { loss: over(({ tf, label }) => tf.less(label, 3)) },
   'all but the first class, as padding': { loss: over(({ tf, label }) => tf.greater(label, 0)) },

@@ -1,0 +1,24 @@
+/** Finds a loss that takes probabilities for logits, and so learns slowly. */
+import type { Step, Trace } from './trace.ts';
+
+/** The kernels with which a loss turns logits into probabilities, after those of the activation. */
+const chains = [
+  ['Softmax', 'Softmax'],
+  // `logSoftmax` and `softmaxCrossEntropy` subtract the largest logit first.
+  ['Softmax', 'Max', 'Sub', 'Exp'],
+  // `sigmoidCrossEntropy`
+  ['Sigmoid', 'Abs', 'Neg', 'Exp'],
+] as const;
+
+/** Returns the position among the steps of a softmax or sigmoid whose result gets a second one. */
+export function findSecondActivation({ steps, makers }: Trace): number | undefined {
+  function startOf(step: Step | undefined, chain: readonly string[]): Step | undefined {
+    if (step?.name !== chain.at(-1)) return undefined;
+    if (chain.length === 1) return step;
+    return Object.values(step!.inputs)
+      .map(({ slot }) => startOf(makers[slot ?? -1], chain.slice(0, -1)))
+      .find(Boolean);
+  }
+  const first = steps.flatMap((step) => chains.flatMap((chain) => startOf(step, chain) ?? []))[0];
+  return first && steps.indexOf(first);
+}
