@@ -26,14 +26,17 @@ async function resume(t: TestContext, name: string, ...more: string[]): Promise<
 describe('a stored run of fit, with a layer and a loss of its own', () => {
   for (const name of ['0.16.0', '0.17.0', 'form-3'])
     test(`of ${name} resumes to its losses and weights`, async (t) => {
-      const output = await resume(t, name);
+      const isChecked = name === 'form-3';
+      const output = await resume(t, name, ...(isChecked ? [] : ['1.5', '7', 'unchecked']));
       assert.match(output, /Resuming after step 4/);
       assertEqualWithinRounding(
         JSON.parse(/^\{"losses".*/m.exec(output)?.[0] ?? assert.fail(output)),
         JSON.parse(await readFile(join(stored, 'expected.json'), 'utf8')),
       );
-      assert.equal(output.includes('An earlier release has written'), name !== 'form-3');
     });
+
+  test('refuses a script that it cannot check, unless that is allowed', async (t) =>
+    assert.match(await resume(t, '0.17.0'), /"message":"An earlier release .*allowUnchecked/));
 
   test('refuses a script whose layer has another setting', async (t) =>
     assert.match(await resume(t, 'form-3', '2'), /a script with another model/));

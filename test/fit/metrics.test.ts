@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import type { ModelCompileArgs, SymbolicTensor, Tensor } from '@tensorflow/tfjs';
-import { fit, type FitOptions } from '@lockstep/coordinator';
+import { fit, fitDataset, type FitOptions } from '@lockstep/coordinator';
 import {
   assertClose,
   dense,
@@ -50,6 +50,17 @@ describe('fit, with metrics that need the whole batch', () => {
       await fit(plain, x, y, { ...args, lockstep: options });
       assert.deepEqual(weightsOf(ours), weightsOf(plain));
     });
+
+  test('validates in batches that are larger than those of training', async () => {
+    const [ours, theirs] = twins(() => dense(sgd, { metrics: [rmse] }));
+    const inBatches = (size: number) =>
+      tf.data
+        .array([0, 20])
+        .map((start) => ({ xs: tf.slice(x, start, size), ys: tf.slice(y, start, size) }));
+    const given = { verbose: 0, epochs: 1, validationData: inBatches(20) } as const;
+    const found = await fitDataset(ours, inBatches(8), { ...given, lockstep: split });
+    assertClose(found.history, (await theirs.fitDataset(inBatches(8), given)).history);
+  });
 
   test('reports those of several outputs', async () => {
     const [ours, theirs] = twins(() => {

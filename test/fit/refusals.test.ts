@@ -134,6 +134,25 @@ describe('errors of fit', () => {
       assert.deepEqual(weightsOf(model), before);
     });
 
+  test('trains a copy that the script cannot compute only if that is allowed', async (t) => {
+    class InTraining extends tf.layers.Layer {
+      static className = 'InTraining';
+      override call(inputs: Tensor | Tensor[], { training }: { training?: boolean }): Tensor {
+        const [input] = [inputs].flat();
+        return training === true ? tf.sinh(input!) : tf.neg(input!);
+      }
+    }
+    const kernel = tf.getKernel('Sinh', 'cpu');
+    tf.unregisterKernel('Sinh', 'cpu');
+    t.after(() => tf.registerKernel(kernel));
+    const model = withLayers(new InTraining({}));
+    const before = weightsOf(model);
+    await assert.rejects(fit(model, x, y, { ...quiet, lockstep }), /Sinh.*allowUnchecked: true/);
+    assert.deepEqual(weightsOf(model), before);
+    await fit(model, x, y, { ...quiet, lockstep: { ...lockstep, allowUnchecked: true } });
+    assert.notDeepEqual(weightsOf(model), before);
+  });
+
   test('names the sample of x that is not finite', async () => {
     const flawed = tf.tensor(Float32Array.from(x.dataSync()).fill(Infinity, 33, 34), [16, 3]);
     await assert.rejects(fit(dense(sgd), flawed, y, { verbose: 0, batchSize: 4, lockstep }), {

@@ -83,6 +83,53 @@ describe('a restarted script', () => {
       });
     });
 
+  type Keeper = (model: LayersModel) => (epoch: number, logs?: { loss?: number }) => void;
+  const keepers: Record<string, Keeper> = {
+    'the score of weights that it saves': (model) => {
+      const best = { loss: Infinity };
+      return (_, logs) => {
+        if (logs!.loss! >= best.loss) return;
+        best.loss = logs!.loss!;
+        model.getWeights();
+      };
+    },
+    'weights in arrays': (model) => {
+      let best: unknown[] = [];
+      return () => void (best = [best.length, weightsOf(model)]);
+    },
+  };
+  for (const [what, keeper] of Object.entries(keepers))
+    test(`is refused if a callback has kept ${what}`, async (t) => {
+      const script: Script = (epochs, lockstep) => {
+        const model = build('meanSquaredError');
+        const callbacks = { onEpochEnd: keeper(model) };
+        return fit(model, x, y, { ...quiet, epochs, lockstep, callbacks });
+      };
+      await assert.rejects((await interrupt(t, script))(script), /Callback 1 .* tf\.variable/);
+    });
+
+  test('has the best epoch that a callback has kept in variables', async (t) => {
+    const script: Script = async (epochs, lockstep) => {
+      const model = build('meanSquaredError');
+      const score = tf.variable(tf.scalar(-1), false, 'score');
+      const best = tf.variable(tf.zeros([3, 1]), false, 'best');
+      const seen: number[] = [];
+      // The highest loss is that of the first epoch, which a restart does not train again.
+      function onEpochEnd(_: number, logs?: { loss?: number }): void {
+        seen.push(logs!.loss!);
+        if (logs!.loss! <= score.arraySync()) return;
+        score.assign(tf.scalar(logs!.loss!));
+        best.assign(model.getWeights()[0]!);
+      }
+      await fit(model, x, y, { ...quiet, epochs, lockstep, callbacks: { onEpochEnd } });
+      const kept = [score.arraySync(), best.arraySync()];
+      tf.dispose([score, best]);
+      return kept;
+    };
+    const resume = await interrupt(t, script);
+    assert.deepEqual(await resume(script), await script(4, lockstep));
+  });
+
   const leaving: Record<string, (model: LayersModel, best: Variable) => void> = {
     'a flattened weight': (model) => void model.getWeights()[0]!.flatten().dataSync(),
     'clipped weights': (model) =>

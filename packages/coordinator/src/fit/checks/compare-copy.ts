@@ -29,7 +29,6 @@ import {
   type WrittenModel,
   writeModel,
 } from '../copy/model-recipe.ts';
-import { warnOnce } from '../script/notices.ts';
 import { refuseChangingState } from './own-state.ts';
 import { type Field, tensorsOf, withoutClassWeights } from '../script/rows.ts';
 import { refuse } from '../script/script-tf.ts';
@@ -45,6 +44,7 @@ interface Original {
 /**
  * Throws `recipe-invalid` unless workers would train the model that `model.fit` trains. `hasChanged`:
  * during a call, after which the workers' loss is not compared again. Any model is then traced.
+ * If the copy could not be checked, returns why.
  */
 export function checkCopy(
   tf: Tf,
@@ -52,7 +52,7 @@ export function checkCopy(
   fields: readonly Field[],
   batchSize: number,
   hasChanged = false,
-): void {
+): string | undefined {
   if (!isLibraryCode(Reflect.get(model, 'makeTrainFunction') as object))
     refuse(
       'The model has its own makeTrainFunction, and workers would not call it. Remove it, or write the training as a recipe (docs/guides/own-model.md).',
@@ -60,37 +60,44 @@ export function checkCopy(
   const written = writeModel(tf, model);
   const changes =
     findPatches(tf, written.classes.values(), false).length + findOwnGradients().length;
-  if (!written.hasScriptCode && changes === 0 && !hasChanged) return;
+  if (!written.hasScriptCode && changes === 0 && !hasChanged) return undefined;
   if (isLarge(model, fields) && staysInJavaScript(tf)) {
-    // `compareLosses` warns that nothing is compared. So it is not known which data training needs.
+    // Nothing is compared, so it is not known which data training needs.
     while (writeModel(tf, model).leftOut.size > 0 && enlargeRoom(model));
-    return;
+    return "The model is too large for the script's backend, cpu. Import @tensorflow/tfjs-backend-wasm and call tf.setBackend('wasm')";
   }
+  let whyUnchecked: string | undefined;
   withCompiledKernels(tf, () => {
     // The first pass may fill a cache, and workers get the model as it is afterwards.
     const compareOnce = (): string | undefined => {
       const before = describeModel(tf, model);
-      compareCopy(tf, model, () => writeModel(tf, model), fields, batchSize);
+      whyUnchecked = compareCopy(tf, model, () => writeModel(tf, model), fields, batchSize);
       return firstChange(before, describeModel(tf, model));
     };
     const change = compareOnce() && compareOnce();
     if (change !== undefined) refuseChangingState(change);
   });
+  return whyUnchecked;
 }
 
-/** Compares one training step of a model with that of the copy which is made from what `write` gives. */
+/**
+ * Compares one training step of a model with that of the copy which is made from what `write` gives.
+ * If the script cannot compute that step, returns why.
+ */
 export function compareCopy(
   tf: Tf,
   model: LayersModel,
   write: () => WrittenModel,
   fields: readonly Field[],
   batchSize: number,
-): void {
+): string | undefined {
   const written = write();
+  let whyUnchecked: string | undefined;
   const needsRoom = tf.tidy(() => {
     const original = traceScript(tf, model, written, fields, batchSize);
     try {
-      if (original !== undefined) compareWith(tf, model, written, original);
+      if (typeof original === 'string') whyUnchecked = original;
+      else compareWith(tf, model, written, original);
       return false;
     } catch (error) {
       // Large data is sent only if training needs it: code can often reach a whole data set.
@@ -98,17 +105,17 @@ export function compareCopy(
       return true;
     }
   });
-  if (needsRoom) compareCopy(tf, model, write, fields, batchSize);
+  return needsRoom ? compareCopy(tf, model, write, fields, batchSize) : whyUnchecked;
 }
 
-/** Traces the first samples, or a whole batch if the model needs one. Undefined if it fails on both. */
+/** Traces the first samples, or a whole batch if the model needs one. If both fail, returns why. */
 function traceScript(
   tf: Tf,
   model: LayersModel,
   { classes, hasScriptCode }: WrittenModel,
   given: readonly Field[],
   batchSize: number,
-): Original | undefined {
+): Original | string {
   const fields = withoutClassWeights(given);
   const available = fields[0]!.values.length / elementCount(fields[0]!.shape);
   const used = new Set<string>();
@@ -148,10 +155,7 @@ function traceScript(
   } finally {
     for (const restore of restorers) restore();
   }
-  warnOnce(
-    `The script's TensorFlow.js cannot compute the model in training, so the workers' copy is not compared with it: ${String(failure)}`,
-  );
-  return undefined;
+  return `The script's TensorFlow.js cannot compute the model in training (${String(failure)})`;
 }
 
 /**

@@ -30,7 +30,7 @@ export interface EpochRecord {
   readonly samples?: string;
   /** Whether the script has stopped the training within the epoch. */
   readonly isStopped?: true;
-  /** The position of a callback that has kept a copy of the weights, as of the best epoch. */
+  /** The position of a callback that has kept a copy of the weights or their score, as of the best epoch. */
   readonly weightKeeper?: number;
 }
 
@@ -83,9 +83,11 @@ function hashOfSetup(script: Script, args: unknown, due: Entry | undefined): str
     const facts = hashFacts(model, describeModel(tf, model, maximumRecipeBytes));
     return setupPrefix + hashOf(script, [facts], args);
   }
-  warnOnce(
-    "An earlier release has written the run directory, so Lockstep cannot check that the script's layers, losses and arguments are still the same. If a layer or a loss is the script's own, see whether to train it again (docs/reference/upgrading.md).",
-  );
+  if (script.call.options.allowUnchecked !== true)
+    throw new LockstepError(
+      'resume-invalid',
+      "An earlier release has written the run directory, so Lockstep cannot check that the script's layers, losses and arguments are still the same. If they are, resume with lockstep: { allowUnchecked: true }. If a layer or a loss is the script's own, first see whether to train it again (docs/reference/upgrading.md).",
+    );
   return due.setup;
 }
 
@@ -238,7 +240,7 @@ export class Journal {
         if (weightKeeper === undefined) return;
         throw new LockstepError(
           'resume-invalid',
-          `Callback ${weightKeeper + 1} of the script keeps a copy of the weights in tensors, as of the best epoch, and a restart cannot restore that. Remove ${this.directory} to train anew. To make the script resumable, have the callback write the weights and their score to files, and read these at its start.`,
+          `Callback ${weightKeeper + 1} of the script uses the weights and keeps a copy or a score of them, as of the best epoch, and a restart cannot restore that. Remove ${this.directory} to train anew. To make the script resumable, keep the score and any copy in variables of tf.variable, made before the first call.`,
         );
       },
       isEndRecorded: async (): Promise<boolean> =>

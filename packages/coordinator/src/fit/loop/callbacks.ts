@@ -1,6 +1,7 @@
 /** Calls the callbacks of a script as TF.js does, and notes which of them use the weights. */
 import type { LayersModel, Tf } from '@lockstep/shared';
 import type { WeightWatch } from '../script/weight-watch.ts';
+import { watchState } from './callback-state.ts';
 
 type Callback = InstanceType<Tf['CustomCallback']>;
 type Hook = Extract<keyof Callback, `on${string}`>;
@@ -39,6 +40,7 @@ export function createCallbacks(
   args: CallbackArgs,
   params: object,
   watch: WeightWatch,
+  isResumable: boolean,
 ) {
   const given = [args.callbacks ?? []].flat() as Partial<Callback>[];
   const all = given.map((each) =>
@@ -57,7 +59,7 @@ export function createCallbacks(
     needsBatches: all.some((callback) => needsBatches(tf, callback)),
     /** The positions of the callbacks that have used the weights. */
     usingWeights,
-    /** Those of them that have kept a clone of a weight. */
+    /** Those of them that have kept a clone of a weight, or remember their best epoch. */
     keepingWeights,
     /** Calls a hook of every callback but those at the positions `skipped`. */
     async call(
@@ -69,10 +71,14 @@ export function createCallbacks(
         if (skipped?.has(index) === true) continue;
         const before = watch.uses();
         const run = () => (callback[hook] as (...args: unknown[]) => Promise<void>)(...args);
-        const keeps = hook === 'onEpochEnd' ? await watch.keepsClone(run) : await run();
+        const isWatched = isResumable && hook === 'onEpochEnd';
+        const remembers = isWatched
+          ? watchState(given[index]!, Object.values(args[1]!))
+          : undefined;
+        const keeps = isWatched ? await watch.keepsClone(run) : await run();
         if (watch.uses() === before) continue;
         usingWeights.add(index);
-        if (keeps === true) keepingWeights.add(index);
+        if (keeps === true || remembers?.() === true) keepingWeights.add(index);
       }
     },
   };

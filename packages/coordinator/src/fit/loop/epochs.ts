@@ -71,7 +71,8 @@ class EpochLoop {
     const initialEpoch = args.initialEpoch ?? 0;
     const verbose = args.verbose ?? 1;
     this.params = { ...data.params, epochs, initialEpoch, verbose, doValidation, metrics };
-    this.callbacks = createCallbacks(tf, call.model, args, this.params, watch);
+    const isResumable = context.journal !== undefined;
+    this.callbacks = createCallbacks(tf, call.model, args, this.params, watch, isResumable);
     this.bar = createProgressBar(verbose, epochs, data.batchCount ?? data.params.steps);
     this.journal = context.journal?.begin(
       context,

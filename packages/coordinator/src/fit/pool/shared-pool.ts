@@ -13,6 +13,7 @@ import type { Turn, TurnRequest } from './turn.ts';
 /** The options that may differ between the calls on one pool. */
 const callOptions: ReadonlySet<string> = new Set<keyof FitOptions>([
   'resumeOnOtherSamples',
+  'allowUnchecked',
   'seed',
   'shards',
   'isPerShard',

@@ -52,10 +52,12 @@ export type FitOptions = Pick<TrainOptions, (typeof names)[number]> & {
   readonly resumeOnOtherSamples?: boolean | undefined;
   /** Splits batches although the loss is no mean over samples. Each shard then has a loss of its own, unlike in `model.fit`. */
   readonly isPerShard?: boolean | undefined;
+  /** Goes on where Lockstep cannot check that the workers' copy, or the model in `runDir`, is the script's. */
+  readonly allowUnchecked?: boolean | undefined;
 };
 
 /** The options that `train` lacks. */
-const ownNames = ['resumeOnOtherSamples', 'isPerShard'] as const;
+const ownNames = ['resumeOnOtherSamples', 'isPerShard', 'allowUnchecked'] as const;
 const allNames: readonly string[] = [...names, ...ownNames];
 
 export function checkOptions(options: FitOptions): void {
@@ -73,6 +75,7 @@ export function checkOptions(options: FitOptions): void {
     signal: _signal,
     resumeOnOtherSamples: _resume,
     isPerShard: _isPerShard,
+    allowUnchecked: _allowUnchecked,
     ...values
   } = options;
   checkOptionValues(optionTable, values, scriptSyntax.name);

@@ -100,6 +100,8 @@ export class ModelTrainer {
   /** The largest batch that `trainOnBatch` has had. */
   largestBatch = 0;
   private readonly tf: Tf;
+  /** Why the workers' copy of the model, as it is now, could not be checked. */
+  private whyUnchecked: string | undefined;
   /** The pool of the call under way. */
   private pool: SharedPool | undefined;
   /** The model as it was last described, its `modelKey`, and its steps at that time. */
@@ -139,6 +141,11 @@ export class ModelTrainer {
       );
       if (scriptMs > slowCheckMs) this.checkedCalls = mostCheckedCalls;
     }
+    // Only now, since the workers say more about a model that they cannot compute either.
+    if (this.whyUnchecked !== undefined && call.options.allowUnchecked !== true)
+      refuse(
+        `The workers' copy of the model cannot be compared with the script's. ${this.whyUnchecked}. To train the copy as it is, give lockstep: { allowUnchecked: true }.`,
+      );
     const { requestLength } = this;
     const all: Results[][] = [];
     for (const alike of groupIntoRequests(batches, call.batchSize, false))
@@ -171,16 +178,16 @@ export class ModelTrainer {
     const sharding = trained.returnsOutputs
       ? { shards: 1, fewestSamples: 1, isMean: false }
       : trained;
-    if (!sharding.isMean && batches.some(({ ids }) => ids.length > call.batchSize))
-      warnOnce(
-        `Validation runs in batches of at most ${call.batchSize} samples, so a loss or metric that is not a mean over samples differs from model.fit's.`,
-      );
+    // Larger batches than those of training are cut to that size, which only a mean allows.
+    const batchSize = sharding.isMean
+      ? call.batchSize
+      : batches.reduce((most, { ids }) => Math.max(most, ids.length), call.batchSize);
     const all: [Results, number][] = [];
-    for (const requested of groupIntoRequests(batches, call.batchSize, true)) {
+    for (const requested of groupIntoRequests(batches, batchSize, true)) {
       const samples = requested.reduce((sum, { ids }) => sum + ids.length, 0);
       const evaluate = (turn: Turn): Promise<Results> =>
         evaluateBatches(turn, requested, 'validation');
-      all.push([await this.takeTurn(call, sharding, evaluate), samples]);
+      all.push([await this.takeTurn({ ...call, batchSize }, sharding, evaluate), samples]);
     }
     return all;
   }
@@ -277,7 +284,7 @@ export class ModelTrainer {
     }
     unwatched(() => {
       refuseOwnState(tf, model, fields, batchSize);
-      checkCopy(tf, model, fields, batchSize, lastChange !== undefined);
+      this.whyUnchecked = checkCopy(tf, model, fields, batchSize, lastChange !== undefined);
     });
     // The script's layers have been called, and may have filled caches.
     const description = describeModel(tf, model);
