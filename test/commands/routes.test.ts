@@ -33,6 +33,8 @@ type Sample = (typeof training)[number];
 interface Kind {
   readonly flags: readonly string[];
   readonly files: Record<string, string | Buffer>;
+  /** Files that only the run's own test split has. */
+  readonly copies?: Record<string, Buffer>;
   /** The test split, and the files in it that `predict.py` gets. */
   readonly test: string;
   readonly inputs: readonly string[];
@@ -52,6 +54,7 @@ function table(columns: readonly string[], flags: readonly string[]): Kind {
   return { flags, files, test: 'test.csv', inputs: ['test.csv'], samples: heldOut.map(rowOf) };
 }
 
+/** The test split also has copies of training images, which no score may count. */
 function images(): Kind {
   const pngOf = ({ pixels }: Sample): Buffer => {
     const data = Buffer.from(pixels.flatMap((grey) => [grey, grey, grey, 255]));
@@ -63,6 +66,7 @@ function images(): Kind {
   return {
     flags: ['--recipe', 'classifier'],
     files: Object.fromEntries([...filesOf('train', training), ...tests]),
+    copies: { 'test/dark/copy.png': pngOf(training[0]!) },
     test: 'test',
     inputs: tests.map(([name]) => name),
     samples: tests.map(([, bytes]) => bytes),
@@ -88,12 +92,15 @@ const answersIn = (csv: string): string[] =>
     .map((row) => row.split(',').at(-2)!);
 
 describe('the routes to a score agree', () => {
-  for (const [name, { flags, files, test: split, inputs, samples }] of Object.entries(kinds))
+  for (const [name, { flags, files, copies = {}, test: split, inputs, samples }] of Object.entries(
+    kinds,
+  ))
     test(`for ${name}`, async (t) => {
       const folder = await temporaryDirectory(t);
       const [data, other] = [join(folder, 'data'), join(folder, `other-${split}`)];
       await writeFiles(data, files);
       await cp(join(data, split), other, { recursive: true });
+      await writeFiles(data, copies);
       const length = ['--batch-size', '8', '--shards', '2', '--steps', '300'];
       const { directory } = await trainHere(t, {
         args: ['--data', data, ...flags, ...length, '--evaluate-every', '0'],

@@ -17,9 +17,11 @@ import {
   checkFields,
   checkValues,
   chooseScoredSamples,
+  counted,
   createIdStream,
   createSampleReader,
   type Dataset,
+  findCopies,
   loadDataset,
   type Scoring,
   withScoredSamples,
@@ -122,7 +124,10 @@ async function openSource(
   try {
     for (const note of split.notes ?? []) reading.log.info(note);
     checkFields(reading.recipe, split, inputs);
-    const scored = isShuffled ? undefined : chooseScoredSamples(split, inputs, reading);
+    const leftOut = reading.leftOut ?? (await findOwnCopies(split, reading));
+    const scored = isShuffled
+      ? undefined
+      : chooseScoredSamples(split, inputs, { ...reading, leftOut });
     const dataset = scored === undefined ? split : withScoredSamples(split, scored.ids);
     const known = scored && { knownCount: scored.knownCount };
     if (!dataset.isResident) {
@@ -138,6 +143,27 @@ async function openSource(
   } finally {
     split.close();
   }
+}
+
+/** Finds the files of a test split that the training split has too, unless no others would remain. */
+async function findOwnCopies(
+  split: Dataset,
+  { request, log }: ReadOptions,
+): Promise<Set<number> | undefined> {
+  // What a private run scores may not depend on its training samples.
+  if (request.split !== 'test' || split.fileOf === undefined || request.isPrivate) return undefined;
+  const learned = await loadDataset({ ...request, split: 'train' });
+  learned.close();
+  const copies = findCopies(split, learned);
+  const [first] = copies;
+  if (first === undefined) return undefined;
+  const isAll = copies.size === split.count;
+  log.warn(
+    isAll
+      ? 'The test split has only copies of training files, so its scores are those of training.'
+      : `The scores leave out ${counted(copies.size, 'file')} of the test split that the training split has too, such as ${split.fileOf(first).name}.`,
+  );
+  return isAll ? undefined : copies;
 }
 
 const storedOrder = (position: number, count: number): Uint32Array =>
