@@ -126,7 +126,8 @@ function untilNetwork(
   try {
     logitsOf(tf, recipe, replaced(networks, stop), tokens);
   } catch (error) {
-    if (error !== reached) throw error;
+    // A caller may have wrapped `reached` in an error of its own.
+    if (found === undefined) throw error;
   }
   if (found === undefined) throw reached;
   return found;

@@ -81,6 +81,17 @@ describe('KV cache', () => {
     assert.deepEqual(others, [...Array<number>(context - 3).fill(1), context, context]);
   });
 
+  test("is used, and leaves no tensor, if the recipe's errors are wrapped", async () => {
+    const logits: TextSpec['logits'] = (given) => {
+      try {
+        return spec.logits(given);
+      } catch (cause) {
+        throw new Error('failed to generate', { cause });
+      }
+    };
+    assert.equal((await positionsOf({ ...small, generate: { ...spec, logits } }))[1], 1);
+  });
+
   test('falls back to whole sequences if a recipe looks back outside attention', async () => {
     const withLogits = (name: string, change: (tf: Tf, logits: Tensor) => Tensor): Recipe => {
       const logits: TextSpec['logits'] = (context) => change(context.tf, spec.logits(context));
