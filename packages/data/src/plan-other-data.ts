@@ -59,6 +59,12 @@ export async function planOtherData(
   const recoded = withEncodings(spec, { train: encoding, test: encoding });
   const ordered = { ...recoded, files, ...(found.kind === 'samples' && { classOrder }) };
   const plan = { ...request, ...planOf(ordered, found, request, listings), split: 'test' as const };
+  // Texts without a test split become one, since their reader would hold out only a share of them.
+  if (found.kind === 'splits' && found.train.format === 'text' && !found.train.isOfSplit) {
+    const all = { ...found.train, isOfSplit: true };
+    const whole = { ...plan, found: { ...found, train: { ...all, paths: [] }, test: all } };
+    return { ...whole, ...(await withTestFiles(whole, request)) };
+  }
   const test = await openDataset(plan).catch(asRefusal);
   if (!(test instanceof Error)) test.close();
   const lacksTest = test instanceof Error && (found.kind === 'splits' || found.test === undefined);
