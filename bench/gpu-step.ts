@@ -52,7 +52,8 @@ const pollMs = 250;
 const fileOf = (name: string): string => fileURLToPath(new URL(name, import.meta.url));
 const withSources = ['--conditions=source', '--import', 'tsx'];
 
-export async function measureStep(run: Run, { repeats, slowdown }: Options): Promise<Step> {
+export async function measureStep(run: Run, options: Options): Promise<Step> {
+  const { slowdown } = options;
   const { workers, topology, directory } = run;
   const read = (name: string): Promise<string> => readFile(join(directory, 'run', name), 'utf8');
   const environment = await standIn(directory, { gpus: workers, timing: { ...a100, slowdown } });
@@ -75,28 +76,41 @@ export async function measureStep(run: Run, { repeats, slowdown }: Options): Pro
     const real = startWorkers(isReplayed ? 1 : workers, coordinator, run, environment);
     programs.push(...real);
     if (isReplayed) programs.push(await startPeers(real[0]!, coordinator, run, modelled));
-    const usage = (steps: number): ReturnType<typeof usageAfter> =>
-      usageAfter(steps, coordinator, { programs, real }, directory);
-    const samples: StepCosts[] = [];
-    await usage(1);
+    await usageAfter(1, coordinator, { programs, real }, directory);
     if (isReplayed)
       await yieldBackground([coordinator.pid, ...programs.map(({ child }) => child.pid!)]);
-    for (let before = await usage(run.steps); samples.length < repeats;) {
-      const after = await usage(before.steps + run.steps);
-      samples.push(costsBetween(before, after, slowdown));
-      before = after;
-    }
-    const names = Object.keys(samples[0]!) as (keyof StepCosts)[];
-    const medians = names.map((name) => [name, median(samples.map((each) => each[name]))]);
+    const measured = await measureRepeats(coordinator, { programs, real }, run, options);
     const { batchSize, shards } = JSON.parse(await read('config.json')) as Step;
     const way = /"way":"(star|replicas)"/.exec(await read('events.jsonl'))![1] as Step['way'];
-    const costs = Object.fromEntries(medians) as StepCosts;
-    const each = samples.map(({ stepSeconds }) => stepSeconds);
-    return { batchSize, shards, way, isReplayed, costs, repeats: each, modelled };
+    return { batchSize, shards, way, isReplayed, ...measured, modelled };
   } finally {
     await Promise.all(programs.map(({ child, ended }) => kill(child, ended, 0)));
     await coordinator.stop();
   }
+}
+
+type Workers = Readonly<Record<'programs' | 'real', readonly Program[]>>;
+
+/** Waits for the warm-up, and measures the repeats that follow. */
+export async function measureRepeats(
+  coordinator: Serving,
+  workers: Workers,
+  { steps, directory }: Pick<Run, 'steps' | 'directory'>,
+  { repeats, slowdown }: Pick<Options, 'repeats' | 'slowdown'>,
+): Promise<Pick<Step, 'costs' | 'repeats'>> {
+  const samples: StepCosts[] = [];
+  let before = await usageAfter(steps, coordinator, workers, directory);
+  while (samples.length < repeats) {
+    const after = await usageAfter(before.steps + steps, coordinator, workers, directory);
+    samples.push(costsBetween(before, after, slowdown));
+    before = after;
+  }
+  const names = Object.keys(samples[0]!) as (keyof StepCosts)[];
+  const medians = names.map((name) => [name, median(samples.map((each) => each[name]))]);
+  return {
+    costs: Object.fromEntries(medians) as StepCosts,
+    repeats: samples.map(({ stepSeconds }) => stepSeconds),
+  };
 }
 
 function startWorkers(
@@ -166,7 +180,7 @@ function costsBetween(before: Usage, after: Usage, slowdown: number): StepCosts 
 async function usageAfter(
   wanted: number,
   coordinator: Serving,
-  { programs, real }: Readonly<Record<'programs' | 'real', readonly Program[]>>,
+  { programs, real }: Workers,
   directory: string,
 ) {
   const deadlineMs = performance.now() + killAfterMs;

@@ -13,6 +13,7 @@ import { hasBlock, replaceBlock } from './document.ts';
 import { firstStep } from './first-step.ts';
 import { fit } from './fit.ts';
 import { gpu, gpuLlama } from './gpu.ts';
+import { gpuHost } from './gpu-host.ts';
 import { gpuTraffic } from './gpu-traffic.ts';
 import { kernels } from './kernels.ts';
 import { large } from './large.ts';
@@ -49,6 +50,10 @@ const benchmarks: Readonly<Record<string, { readonly about: string; readonly run
   calls: {
     about: 'each call of generated code in a step of --recipe or --rows: time, GFLOP/s and GB/s',
     run: calls,
+  },
+  'gpu-host': {
+    about: "what a step costs a worker's CPU, on the stand-in for a GPU",
+    run: gpuHost,
   },
   'gpu-traffic': {
     about: 'the kernels, GFLOP and bytes of a shard of --recipe on a GPU, counted without one',
