@@ -60,9 +60,10 @@ const splitsOf = (write: Write): Files => ({
   ...within('other', write('test', heldOut)),
 });
 
-const rowOf = ({ pixels: [left, right] }: Sample) => ({ left: left!, right: right! });
+/** One column rises with the class and one falls, so a route that mixes them up is noticed. */
+const rowOf = ({ pixels: [left, right] }: Sample) => ({ left: left!, right: 255 - right! });
 const csvOf = (samples: readonly Sample[]): string =>
-  ['left,right,label', ...samples.map((each) => [...each.pixels.slice(0, 2), each.shade])].join(
+  ['left,right,label', ...samples.map((each) => [...Object.values(rowOf(each)), each.shade])].join(
     '\n',
   );
 const parquetOf = (samples: readonly Sample[]): Uint8Array =>
@@ -70,8 +71,8 @@ const parquetOf = (samples: readonly Sample[]): Uint8Array =>
     parquetWriteBuffer({
       rowGroupSize: 10,
       columnData: [
-        { name: 'left', data: samples.map(({ pixels }) => pixels[0]) },
-        { name: 'right', data: samples.map(({ pixels }) => pixels[1]) },
+        { name: 'left', data: samples.map((each) => rowOf(each).left) },
+        { name: 'right', data: samples.map((each) => rowOf(each).right) },
         { name: 'label', data: samples.map(({ shade }) => shade) },
       ],
     }),
