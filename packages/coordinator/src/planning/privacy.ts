@@ -46,7 +46,15 @@ const gapsOfDependentReading = [
   'the size of rows of chats, and a system prompt that all share',
 ];
 
-/** Lists what was read from the data without noise, and reaches the model or its exports. */
+/**
+ * Lists what was read from the data without noise, and reaches the model or its exports. The list only
+ * informs the user, as the table in docs/guides/privacy.md does: it changes neither the noise nor epsilon.
+ *
+ * The data reaches a model by its samples, which DP-SGD protects, and by the description of its fields:
+ * the `data` that a recipe function is given, or that a recipe file declares. So the list follows from
+ * the properties of that description. A reader that adds one, beside `mean`, `examples` and `classes`,
+ * needs noise for it or a line here.
+ */
 function listExactFacts({ plan, recipe, dataset }: PreparedRun): string[] {
   const {
     privacy,
@@ -55,14 +63,18 @@ function listExactFacts({ plan, recipe, dataset }: PreparedRun): string[] {
   const facts = [
     'the number of samples, the format of their files, and the names and shapes of their fields',
   ];
+  // Tokens are numbered by the base's tokenizer, which has not seen the chats.
   if (dataset.chats !== undefined) return facts;
+  // `statisticsNoise` is present if a part of epsilon was spent on a table's types and statistics.
   if (privacy!.statisticsNoise === undefined) facts.push('the types of the fields');
   if (given?.target !== undefined)
     facts.push(
       'which column is the target and whether its numbers are classes, unless --target and --columns say so',
     );
   for (const [name, spec] of Object.entries(given?.data ?? recipe.data ?? {})) {
+    // Images have a fixed range of pixels, and no statistics.
     if ('range' in spec) continue;
+    // A table's categories, unlike the classes of images, may be missing.
     const isNamed = spec.names !== undefined && spec.missing !== undefined;
     // Statistics have noise, or else stand in the recipe's own file.
     if (

@@ -1,4 +1,12 @@
-/** The encodings in which a stored run reads its own tables and texts. */
+/**
+ * The encodings in which a stored run reads its own tables and texts.
+ *
+ * A run's spec names them, unless the run `lacksEncoding`: it began when Lockstep guessed the encoding
+ * of a file that is not UTF-8, and stored none. Today such a file is refused, and the `EncodingError`
+ * suggests an encoding by the same guess, such as Windows-1252 for `caf\xe9`. So this module reads the
+ * file as UTF-8, and takes the encoding from the refusal: the guess is written only once. If it is ever
+ * changed, the runs in test/fixtures/stored-runs/windows-1252 must keep theirs.
+ */
 import { EncodingError } from '@lockstep/shared';
 import type { DataRequest } from '../common/data-request.ts';
 import { isParquet, isWorkbook } from '../common/file-kinds.ts';

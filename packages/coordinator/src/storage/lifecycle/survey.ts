@@ -43,6 +43,7 @@ export async function surveyDirectory(path: string): Promise<DirectoryState> {
   };
 }
 
+/** Finds the rollbacks that only events tell of, since config.json did not record them yet. */
 async function readFormerRollbacks(path: string): Promise<LoggedRollback[]> {
   const {
     wentBackInTerm = 0,
@@ -51,11 +52,9 @@ async function readFormerRollbacks(path: string): Promise<LoggedRollback[]> {
   } = (await readSavedHistory(path))?.events ?? {};
   // events.jsonl of a restored run may lack the last events that its checkpoint has.
   const events = entries.filter(({ event }) => event === 'went-back');
-  for await (const entry of readEvents(
-    path,
-    'went-back',
-    wentBackInTerm === 0 ? bookmark?.bytes : 0,
-  ))
-    events.push(entry);
+  // The saved history sums up events.jsonl as far as its bookmark, but keeps only some of its entries.
+  // If it has seen no rollback, that part of the file, which may be long, need not be searched.
+  const start = wentBackInTerm === 0 ? bookmark?.bytes : 0;
+  for await (const entry of readEvents(path, 'went-back', start)) events.push(entry);
   return rollbacksAmong(events);
 }
