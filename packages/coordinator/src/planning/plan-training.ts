@@ -1,14 +1,6 @@
 /** Gathers what the planner needs to know of this machine and of earlier runs, and calls it. */
 import { dirname } from 'node:path';
-import {
-  type DeviceKind,
-  type Logger,
-  silentLogger,
-  type Split,
-  type Stop,
-  mostShards,
-  msg,
-} from '@lockstep/shared';
+import { type Logger, type Stop, msg } from '@lockstep/shared';
 import type { Options } from '../options/option-table.ts';
 import { isSameRecipe } from '../options/resolve-options.ts';
 import { refuseWithAdvice } from './advice/refusals.ts';
@@ -130,53 +122,6 @@ async function planChecked(
     await prepared.close();
     throw error;
   }
-}
-
-/** Plans a run again, for a worker's kind of device. After a CPU, a GPU may still come. */
-export async function replanTraining(
-  planned: PlannedTraining,
-  kind: DeviceKind,
-  cleanups: Cleanups,
-): Promise<PlannedTraining> {
-  const expected = { kind, isGuess: kind === 'cpu' };
-  return planAgain({ ...planned, expected }, { devices: kind }, cleanups);
-}
-
-/** Plans a run again for CPUs, after its local workers have failed on their GPUs. */
-export async function leaveGpus(
-  planned: PlannedTraining,
-  { options }: Placement,
-  cleanups: Cleanups,
-): Promise<PlannedTraining> {
-  const local = withoutGpus(options);
-  const moved = { ...planned, expected: { kind: 'cpu', isGuess: false, local } as const };
-  if (planned.origin.resumes !== undefined) return moved;
-  return planAgain(moved, { devices: 'cpu', local }, cleanups);
-}
-
-/** Plans a run again, with no more shards than a worker has found its model to allow. */
-export function reshardTraining(
-  planned: PlannedTraining,
-  split: Split,
-  cleanups: Cleanups,
-): Promise<PlannedTraining> {
-  const { options, plan } = planned;
-  // A resumed run has the former number among its options.
-  const most = mostShards(split, { ...plan.run, isShuffled: true });
-  const shards = options.shards === undefined || most === Infinity ? undefined : most;
-  return planAgain({ ...planned, options: { ...options, shards } }, { split }, cleanups);
-}
-
-async function planAgain(
-  planned: PlannedTraining,
-  change: Partial<PlanContext>,
-  cleanups: Cleanups,
-): Promise<PlannedTraining> {
-  // What there is to say of the data was said.
-  const context = { ...planned.context, ...change, log: silentLogger };
-  const prepared = await planRun(planned.options, context);
-  cleanups.defer(prepared.close);
-  return { ...planned, ...prepared, context };
 }
 
 /** Decides on the workers of a training, by its plan and by the weights that it starts with. */

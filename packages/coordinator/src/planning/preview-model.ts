@@ -12,7 +12,8 @@ import type { Cleanups } from '../machine/cleanups.ts';
 import type { Checkpoint } from '../storage/checkpoint/header.ts';
 import { reactionToSplit } from '../training/core/end.ts';
 import { planSplitCheck } from './check-shards.ts';
-import { type PlannedTraining, reshardTraining } from './plan-training.ts';
+import { reshardTraining } from './plan-next.ts';
+import type { PlannedTraining } from './plan-training.ts';
 
 export type Summarize = (inspection: Inspection & { ask: 'summary' }) => Promise<ModelSummary>;
 
