@@ -2,6 +2,7 @@
 import { isDeepStrictEqual } from 'node:util';
 import { metricPattern, orderOfMetric } from '@lockstep/shared';
 import { migrateData } from './data.ts';
+import { withUnvariedDates } from './dates.ts';
 import { isBeforeDevices, withDevice } from './device.ts';
 import { withPrivacyVerdict } from './privacy.ts';
 import { withAllSettings } from './recipe.ts';
@@ -16,7 +17,10 @@ export function migrateConfig(file: unknown): unknown {
   const migrated = withDevice({
     ...options,
     about: {
-      ...withAllSettings(withPrivacyVerdict(about as Stored, options), options),
+      ...withAllSettings(
+        withUnvariedDates(withPrivacyVerdict(about as Stored, options), options),
+        options,
+      ),
       data: migrateData(about as Stored),
     },
   });

@@ -7,13 +7,64 @@ import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { describe, test } from 'node:test';
-import { dataInputs, type Recipe, standardized } from '@lockstep/shared';
+import {
+  dataInputs,
+  learnedClass,
+  type NumberSpec,
+  type Recipe,
+  standardized,
+} from '@lockstep/shared';
 import { checkFields, checkValues, createSampleReader } from '../common/samples.ts';
 import { loadDataset } from '../plan-data.ts';
+import { dateOf, featuresOfDate } from '../rows/table-dates.ts';
 import { npy, refused } from '../testing.ts';
 import { givenData } from './field-specs.ts';
 
 describe('field statistics', () => {
+  test('what never varied in training has no influence', async (context) => {
+    const folder = await mkdtemp(join(tmpdir(), 'lockstep-given-'));
+    context.after(() => rm(folder, { recursive: true }));
+    const path = join(folder, 'a.csv');
+    const lines = Array.from({ length: 20 }, (_, row) => {
+      const month = `${2020 + (row >> 2)}-0${1 + (row % 4)}-01`;
+      const isLate = row >= 18;
+      return [
+        month,
+        `${row}:15`,
+        isLate ? 7 : 3,
+        isLate ? 'on' : 'off',
+        isLate ? 'c' : 'ab'[row % 2],
+        row + 0.5,
+      ].join();
+    });
+    await writeFile(path, ['date,time,rate,offer,shop,sales', ...lines].join('\n'));
+    const dataset = await loadDataset({
+      path,
+      split: 'train',
+      holdOut: 0.2,
+      table: { hasTarget: true },
+    });
+    const data = givenData(dataset).data as Record<string, NumberSpec>;
+    const dateIn = (name: string, cell: string): number[] => [
+      ...standardized(data[name]!, Float32Array.from(featuresOfDate(dateOf(cell, 'dmy')!))),
+    ];
+    assert.equal(dateIn('date', '2021-02-28')[2], 0);
+    assert.deepEqual(dateIn('date', '2021-02-01 23:59'), dateIn('date', '2021-02-01'));
+    assert.deepEqual(dateIn('time', '2024-11-30 13:15'), dateIn('time', '13:15'));
+    assert.deepEqual([...standardized(data['rate']!, Float32Array.of(7))], [0]);
+    const classesIn = (name: string): number[] =>
+      [-1, ...data[name]!.names!.keys()].map((each) =>
+        learnedClass({ ...data[name]!, missing: -1 }, each),
+      );
+    assert.deepEqual(
+      [classesIn('offer'), classesIn('shop')],
+      [
+        [0, 0, 0],
+        [-1, 0, 1, -1],
+      ],
+    );
+  });
+
   test('computes mean and deviation over non-missing training values', async (context) => {
     const folder = await mkdtemp(join(tmpdir(), 'lockstep-given-'));
     context.after(() => rm(folder, { recursive: true }));
@@ -27,7 +78,13 @@ describe('field statistics', () => {
       mean: 3,
       deviation: Math.sqrt(8 / 3),
     });
-    assert.deepEqual(data['same'], { shape: [], dtype: 'float32', mean: 3, deviation: 1 });
+    assert.deepEqual(data['same'], {
+      shape: [],
+      dtype: 'float32',
+      mean: 3,
+      deviation: 1,
+      unvaried: { elements: [0] },
+    });
     assert.deepEqual(data['kind'], { shape: [], dtype: 'int32', classes: 2, names: ['x', 'y'] });
     const recipe = (spec: object): Recipe =>
       ({ name: 'r', data: { a: { ...data['a'], ...spec } } }) as unknown as Recipe;

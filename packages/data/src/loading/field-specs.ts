@@ -12,6 +12,7 @@ import {
   type RecipeArguments,
 } from '@lockstep/shared';
 import { type Dataset, type Field, idsInPortions } from '../common/dataset.ts';
+import { describeMoments, type Moments } from '../common/moments.ts';
 import { type Numbers, readField } from '../common/reading.ts';
 import { refuseData } from '../common/refuse-data.ts';
 import { captionField, exampleCaptions, isCaption } from '../images/caption-field.ts';
@@ -34,10 +35,19 @@ export function givenData(
   dataset: DescribedData,
   heldOut: DescribedData = dataset,
 ): Omit<RecipeArguments, 'settings'> {
+  const target = dataset.fields.find(({ isTarget }) => isTarget);
+  const isCategoryInput = (field: Field): boolean =>
+    target !== undefined &&
+    field.names !== undefined &&
+    ![target.name, target.lastValueField].includes(field.name);
   const fields = Object.fromEntries(
     dataset.fields.map((field) => [
       field.name,
-      { ...specOf(field, dataset), ...(field.medium && { medium: field.medium }) },
+      {
+        ...specOf(field, dataset),
+        ...(isCategoryInput(field) && findUnvariedClasses(field, dataset)),
+        ...(field.medium && { medium: field.medium }),
+      },
     ]),
   );
   const caption = fields[captionField];
@@ -54,7 +64,6 @@ export function givenData(
   const oneClass: ClassSpec = { shape: [], dtype: 'int32', classes: 1 };
   const data = { label: oneClass, ...fields, image: image as RealSpec };
   checkSize(data, dataset);
-  const target = dataset.fields.find(({ isTarget }) => isTarget);
   return {
     data,
     real: real ?? data.image,
@@ -70,7 +79,7 @@ function checkSize(
 ): void {
   const withoutClasses = Object.entries(data).map(([name, spec]) => [
     name,
-    { ...spec, names: undefined, values: undefined },
+    { ...spec, names: undefined, values: undefined, unvaried: undefined },
   ]);
   if (JSON.stringify(Object.fromEntries(withoutClasses)).length > maximumData)
     refuseData(
@@ -138,7 +147,7 @@ function* valuesOf(field: Field, dataset: ReadableDataset): Generator<Numbers> {
  * Mean and standard deviation of each element of a field, without missing values. Empty for large
  * samples, and for data on the disk.
  */
-function momentsOf(field: Field, dataset: ReadableDataset): Pick<NumberSpec, 'mean' | 'deviation'> {
+function momentsOf(field: Field, dataset: ReadableDataset): Moments {
   const elements = elementCount(field.shape);
   if (!dataset.isResident || elements > maximumStandardized) return {};
   // Single numbers take little memory, so they are read only once.
@@ -164,13 +173,22 @@ function momentsOf(field: Field, dataset: ReadableDataset): Pick<NumberSpec, 'me
     return sums.map((sum, element) => sum / Math.max(1, counts[element]!));
   };
   const means = meansOf();
-  const variances = meansOf(means);
-  // A column of equal numbers gets 1, since it is divided by the deviation.
-  const deviations = variances.map((variance) => Math.sqrt(variance) || 1);
+  const deviations = meansOf(means).map(Math.sqrt);
   if (![...means, ...deviations].every(Number.isFinite)) return {};
-  return field.shape.length === 0
-    ? { mean: means[0]!, deviation: deviations[0]! }
-    : { mean: [...means], deviation: [...deviations] };
+  return describeMoments(field, [...means], [...deviations]);
+}
+
+/**
+ * The classes of an input that training never tells from each other. A table's categories are those
+ * of all its rows, also of the held-out ones.
+ */
+function findUnvariedClasses(field: Field, dataset: ReadableDataset): Pick<NumberSpec, 'unvaried'> {
+  const seen = new Set<number>();
+  for (const values of valuesOf(field, dataset)) for (const value of values) seen.add(value);
+  const [first = -1] = seen;
+  if (seen.size === 1 && first >= 0) return { unvaried: { onlyClass: first } };
+  const absentClasses = [...field.names!.keys()].filter((index) => !seen.has(index));
+  return absentClasses.length === 0 ? {} : { unvaried: { absentClasses } };
 }
 
 /**

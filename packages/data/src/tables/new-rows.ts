@@ -5,6 +5,7 @@
 import {
   type DataInput,
   elementCount,
+  learnedClass,
   LockstepError,
   type NumberSpec,
   standardized,
@@ -223,5 +224,7 @@ function inputOf(spec: NumberSpec, values: TableColumn['values']): Float32Array 
   for (let index = 0; index < numbers.length; index += 1)
     if (isCategory ? numbers[index] === -1 : Number.isNaN(numbers[index]))
       numbers[index] = fills[index % fills.length]!;
+  if (spec.dtype === 'int32' && spec.unvaried !== undefined)
+    return numbers.map((each) => learnedClass(spec, each));
   return spec.standardize === true ? standardized(spec, numbers, numbers) : numbers;
 }

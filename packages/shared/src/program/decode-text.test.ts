@@ -1,6 +1,12 @@
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
-import { createDecoder, decodeSettings, decodeText, isEncoding } from './decode-text.ts';
+import {
+  createDecoder,
+  decodeSettings,
+  decodeText,
+  isEncoding,
+  isUtf8Name,
+} from './decode-text.ts';
 
 describe('text decoding', () => {
   test('follows a byte-order mark, also against a named encoding', () => {
@@ -24,11 +30,13 @@ describe('text decoding', () => {
       ['latin-1', 'e4', 'ä'],
       ['cp1250', 'a3f3649f', 'Łódź'],
       ['cp1251', 'c4e0', 'Да'],
+      ['utf-8-sig', 'c3a4', 'ä'],
       ['cp932', '8ca2', '犬'],
       ['UTF-16LE', '6100', 'a'],
     ] as const)
       assert.equal(decodeText(Buffer.from(hex, 'hex'), name), text);
     assert.deepEqual(['gbk', 'ansi', 'hex'].map(isEncoding), [true, false, false]);
+    assert.deepEqual(['cp65001', 'UTF_8_SIG', 'utf-7'].map(isUtf8Name), [true, true, false]);
   });
 
   test('gives the same text wherever a file is cut, also after a piece of ASCII', () => {

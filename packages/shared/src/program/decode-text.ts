@@ -37,9 +37,33 @@ const byteOrderMarks = [
 export const markedEncodingOf = (start: Uint8Array): string | undefined =>
   byteOrderMarks.find(([, mark]) => mark.every((byte, at) => start[at] === byte))?.[0];
 
+/** Python adds -sig to a name of UTF-8 for a file that may have a byte-order mark, as all may here. */
+const withoutSig = (name: string): string => name.replace(/(?<=8)[-_ ]?sig$/i, '');
+
+/** Whether two names of encodings mean the same one. */
+export const isSameEncoding = (one: string, other: string): boolean =>
+  loadLibrary().getCodec(withoutSig(one)) === loadLibrary().getCodec(withoutSig(other));
+
+/** Whether the name of an encoding means UTF-8, as the lack of one does. */
+export const isUtf8Name = (name: string | undefined): boolean =>
+  name === undefined || isSameEncoding(name, 'utf-8');
+
 /** Whether this names an encoding of text. The library also has some of binary data. */
 export const isEncoding = (name: string): boolean =>
-  loadLibrary().encodingExists(name) && !/^(base-?64|hex|binary)$/i.test(name);
+  loadLibrary().encodingExists(withoutSig(name)) &&
+  !['base64', 'hex', 'binary'].some((other) => isSameEncoding(name, other));
+
+/** The names of each encoding of text, in lower case and without punctuation. */
+export function listEncodings(): string[][] {
+  const groups = new Map<unknown, string[]>();
+  // The library fills `encodings` when it is first asked.
+  loadLibrary().getEncodings();
+  for (const name of Object.keys(loadLibrary().encodings!).filter(isEncoding)) {
+    const codec = loadLibrary().getCodec(name);
+    groups.set(codec, [...(groups.get(codec) ?? []), name]);
+  }
+  return [...groups.values()];
+}
 
 /** Decodes the next piece of a file. Without bytes, it ends the file. */
 export type Decoder = (bytes?: Uint8Array) => string;
@@ -59,7 +83,7 @@ export function createDecoder(encoding: string | undefined, isStrict: boolean): 
     if (decoder === undefined && encoding === undefined && isAscii(bytes))
       return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).toString('latin1');
     decoder ??= loadLibrary().getDecoder(
-      (stripBOM ? markedEncodingOf(bytes) : undefined) ?? encoding ?? 'utf-8',
+      (stripBOM ? markedEncodingOf(bytes) : undefined) ?? withoutSig(encoding ?? 'utf-8'),
       { fatal: isStrict, stripBOM },
     );
     return decoder.write(bytes);

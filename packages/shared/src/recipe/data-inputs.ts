@@ -124,17 +124,46 @@ export const maximumStandardized = 256;
 
 /**
  * Standardizes numbers into `rows`: subtracts the mean and divides by the deviation. Computed in
- * float64 and rounded once.
+ * float64 and rounded once. What never varied in training is as it was there.
  */
 export function standardized(
-  { mean, deviation }: Pick<NumberSpec, 'mean' | 'deviation'>,
+  { mean, deviation, unvaried = {} }: Pick<NumberSpec, 'mean' | 'deviation' | 'unvaried'>,
   values: Float32Array,
   rows: Float32Array = new Float32Array(values.length),
 ): Float32Array {
   const means = [mean!].flat();
   const deviations = [deviation!].flat();
+  const width = means.length;
+  const moved =
+    (unvaried.day ?? unvaried.hour) === undefined ? values : movedDates(unvaried, values, width);
   for (let index = 0; index < values.length; index += 1)
-    rows[index] =
-      (values[index]! - means[index % means.length]!) / deviations[index % deviations.length]!;
+    rows[index] = (moved[index]! - means[index % width]!) / deviations[index % deviations.length]!;
+  for (const element of unvaried.elements ?? [])
+    for (let index = element; index < values.length; index += width) rows[index] = 0;
   return rows;
+}
+
+/**
+ * Moves dates of `width` numbers to the only day or hour of training. Their first number, the days
+ * since 1970, holds both, and their last is the hour.
+ */
+function movedDates(
+  { day, hour }: NonNullable<NumberSpec['unvaried']>,
+  dates: Float32Array,
+  width: number,
+): Float32Array {
+  const moved = new Float32Array(dates);
+  for (let first = 0; first < dates.length; first += width) {
+    const ownHour = dates[first + width - 1]!;
+    const ownDay = Math.round(dates[first]! - ownHour / 24);
+    if ((day ?? ownDay) !== ownDay || (hour ?? ownHour) !== ownHour)
+      moved[first] = (day ?? ownDay) + (hour ?? ownHour) / 24;
+  }
+  return moved;
+}
+
+/** The class that the networks get for `value`: never one that training did not have. */
+export function learnedClass({ unvaried, missing }: NumberSpec, value: number): number {
+  const isAbsent = typeof missing === 'number' && unvaried?.absentClasses?.includes(value);
+  return unvaried?.onlyClass ?? (isAbsent ? missing : value);
 }

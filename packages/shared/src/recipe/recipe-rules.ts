@@ -130,6 +130,15 @@ const field = z
     standardize: z.boolean().optional(),
     mean: stats.optional(),
     deviation: stats.optional(),
+    unvaried: z
+      .strictObject({
+        elements: z.array(z.int().min(0)).max(maximumStandardized).optional(),
+        day: z.int().optional(),
+        hour: z.number().optional(),
+        onlyClass: z.int().min(0).optional(),
+        absentClasses: z.array(z.int().min(0)).optional(),
+      })
+      .optional(),
     medium: z.looseObject({ kind: name }).optional(),
   })
   .refine(

@@ -109,6 +109,22 @@ export interface NumberSpec {
   readonly mean?: number | readonly number[];
   readonly deviation?: number | readonly number[];
   /**
+   * What never varied in the training samples. No weight has learned what other values mean, so the
+   * networks do not get them. Recipe functions get it in their `data`.
+   */
+  readonly unvaried?: {
+    /** The elements of a sample that `standardize` makes 0, whatever they hold. */
+    readonly elements?: readonly number[];
+    /** The day since 1970 of dates that differ only in their times. Other dates are moved to it. */
+    readonly day?: number;
+    /** The hour of dates that differ only in their days. Other dates are moved to it. */
+    readonly hour?: number;
+    /** The class of all samples, which every other value becomes. */
+    readonly onlyClass?: number;
+    /** The classes of no sample. They count as `missing`, if that is given. */
+    readonly absentClasses?: readonly number[];
+  };
+  /**
    * For the tokens of music, as a recipe function gets it. What continues this field is written as
    * MIDI.
    */

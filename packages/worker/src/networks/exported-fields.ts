@@ -7,10 +7,11 @@ import type { Manifest, Recipe } from '@lockstep/shared';
 export function exportedFields({ data = {} }: Pick<Recipe, 'data'>): Pick<Manifest, 'data'> {
   const known = Object.entries(data).flatMap(([name, spec]) => {
     if ('range' in spec) return [];
-    const { standardize, mean, deviation, names } = spec;
+    const { standardize, mean, deviation, names, unvaried } = spec;
     const facts = {
       ...(standardize === true ? { mean, deviation } : {}),
       ...(names === undefined ? {} : { names }),
+      ...(unvaried !== undefined && (standardize === true || names !== undefined) && { unvaried }),
     };
     return Object.keys(facts).length === 0 ? [] : [[name, facts] as const];
   });

@@ -61,14 +61,14 @@ export function inheritData(earlier: RecipeArguments, now: RecipeArguments): Inh
       );
     } else if (spec.dtype === 'float32') {
       if (was.mean === undefined && spec.mean === undefined) continue;
-      specs[field] = was;
+      specs[field] = withUnvariedInBoth(was, spec);
       scaled.push(field);
     } else if (was.names !== undefined || spec.names !== undefined) {
       const isLearned = field === (now.target?.field ?? 'label');
       const { names, warning } = mergeClasses(field, was, spec, isLearned);
       if (warning !== undefined) warnings.push(warning);
       if (names === undefined) continue;
-      specs[field] = reorderClasses(spec, names);
+      specs[field] = reorderClasses(withUnvariedInBoth(spec, was), names);
       classified.push(field);
       if (!isDeepStrictEqual(names, spec.names)) classOrder[field] = names;
     }
@@ -165,6 +165,24 @@ function changedColumns(
       ? [`The earlier run predicted ${was}, and this one predicts ${is}.`]
       : []),
   ];
+}
+
+/** Returns `spec`, in which only that is unvaried which neither run can have learned. */
+function withUnvariedInBoth({ unvaried, ...spec }: NumberSpec, other: NumberSpec): NumberSpec {
+  if (unvaried === undefined || other.unvaried === undefined) return spec;
+  if (spec.dtype === 'int32')
+    return isDeepStrictEqual([spec.names, unvaried], [other.names, other.unvaried])
+      ? { ...spec, unvaried }
+      : spec;
+  const { day, hour, elements: others = [] } = other.unvaried;
+  return {
+    ...spec,
+    unvaried: {
+      elements: others.filter((element) => unvaried.elements?.includes(element)),
+      ...(day !== undefined && unvaried.day !== undefined && { day: unvaried.day }),
+      ...(hour !== undefined && unvaried.hour !== undefined && { hour: unvaried.hour }),
+    },
+  };
 }
 
 /** Gives a field the classes `names`. Those that its data lacks have no samples. */

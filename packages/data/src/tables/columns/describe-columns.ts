@@ -4,6 +4,7 @@
  */
 import type { GivenColumn, NumberFormat, NumberSpec, RecipeArguments } from '@lockstep/shared';
 import type { Field } from '../../common/dataset.ts';
+import { describeMoments, type Moments } from '../../common/moments.ts';
 import type { Distribution, Numbers } from './distributions.ts';
 import { areWholeIn, type Histogram, momentsOf, shifted } from './histogram.ts';
 
@@ -43,10 +44,8 @@ export function describeColumns(
   const specs: Record<string, NumberSpec> = {};
   const columns: GivenColumn[] = [];
   let target: RecipeArguments['target'];
-  for (const [
-    { name: field, storedName: name = field, shape, isTarget, isDate, writing },
-    distribution,
-  ] of distributions) {
+  for (const [heading, distribution] of distributions) {
+    const { name: field, storedName: name = field, shape, isTarget, isDate, writing } = heading;
     if ('categories' in distribution) {
       const { categories, missing } = distribution;
       specs[field] = {
@@ -65,7 +64,7 @@ export function describeColumns(
     specs[field] = {
       shape,
       dtype: 'float32',
-      ...(!hasCounts && momentsIn(distribution.elements, shape)),
+      ...(!hasCounts && momentsIn(distribution.elements, heading)),
     };
     if (first === undefined || (shape.length > 0 && !(isDate && hasCounts))) continue;
     const { bins, decimals, missing } = first;
@@ -89,16 +88,15 @@ export function describeColumns(
   return { specs, columns, ...(target && { target }) };
 }
 
-function momentsIn(
-  elements: readonly (Histogram | undefined)[],
-  shape: readonly number[],
-): Pick<NumberSpec, 'mean' | 'deviation'> {
+function momentsIn(elements: readonly (Histogram | undefined)[], heading: Heading): Moments {
   const all = elements.map((each) =>
     each === undefined ? { mean: 0, deviation: 1 } : momentsOf(each),
   );
-  return shape.length === 0
-    ? all[0]!
-    : { mean: all.map(({ mean }) => mean), deviation: all.map(({ deviation }) => deviation) };
+  return describeMoments(
+    heading,
+    all.map(({ mean }) => mean),
+    all.map(({ deviation }) => deviation),
+  );
 }
 
 function ofDates(

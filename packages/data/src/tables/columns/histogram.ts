@@ -72,12 +72,13 @@ export function momentsOf({ bins }: Histogram): {
       (sum, { low, high, count }) => sum + count * stat((low + high) / 2, high - low),
       0,
     ) / totalOf(bins);
+  // Rounding would give equal numbers a deviation.
+  if (bins[0]!.low === bins.at(-1)!.high) return { mean: bins[0]!.low, deviation: 0 };
   const mean = meanOf((middle) => middle);
   return {
     mean,
-    deviation:
-      Math.sqrt(
-        meanOf((middle, width) => (middle - mean) * (middle - mean) + (width * width) / 12),
-      ) || 1,
+    deviation: Math.sqrt(
+      meanOf((middle, width) => (middle - mean) * (middle - mean) + (width * width) / 12),
+    ),
   };
 }

@@ -11,6 +11,7 @@ import {
   gridColumns,
   inputRows,
   type InputSpec,
+  learnedClass,
   type NumberSpec,
   realRows,
   type RealSpec,
@@ -247,8 +248,8 @@ export function classInput(
     convert(graph, input) {
       const table = {
         keys_strings: { strings: [...spellings.keys()] },
-        values_int64s: [...spellings.values()],
-        default_int64: ofMissing ?? -1,
+        values_int64s: [...spellings.values()].map((each) => learnedClass(spec, each)),
+        default_int64: ofMissing === undefined ? -1 : learnedClass(spec, ofMissing),
       };
       const index = graph.cast(graph.op('ai.onnx.ml.LabelEncoder', [input], table), 'int32');
       return ofMissing === undefined
@@ -262,7 +263,7 @@ export function classInput(
     },
     example: madeUp(name, port.shape, (random) => names[Math.floor(random * names.length)]!),
     read: (elements: readonly string[]) =>
-      Int32Array.from(elements, (each) => spellings.get(each)!),
+      Int32Array.from(elements, (each) => learnedClass(spec, spellings.get(each)!)),
     names,
   };
 }
@@ -295,7 +296,10 @@ export function preparedIn(
     graph.op('Sub', [filled, constant(means)]),
     constant(means.map((mean) => mean - Math.fround(mean))),
   ]);
-  return graph.op('Div', [centered, constant(listOf(spec.deviation, 1))]);
+  const scaled = graph.op('Div', [centered, constant(listOf(spec.deviation, 1))]);
+  const { elements } = spec.unvaried ?? {};
+  if (elements === undefined) return scaled;
+  return graph.op('Mul', [scaled, constant(means.map((_, at) => Number(!elements.includes(at))))]);
 }
 
 /** Fills in missing numbers and standardizes them on the host, as the exported graph does. */

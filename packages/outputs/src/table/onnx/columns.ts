@@ -45,7 +45,7 @@ function dateInput(name: string, spec: NumberSpec): Input {
     },
     convert(graph, input) {
       const isMissing = graph.reshape(graph.op('IsNaN', [graph.cast(input, 'float32')]), [-1, 1]);
-      return preparedIn(graph, name, spec, dateFeaturesIn(graph, input), isMissing);
+      return preparedIn(graph, name, spec, dateFeaturesIn(graph, input, spec.unvaried), isMissing);
     },
     // The first feature of a date is its day.
     example: madeUp(

@@ -1,4 +1,5 @@
 /** `featuresOfDate` in an ONNX graph, which has no calendar. */
+import type { NumberSpec } from '@lockstep/shared';
 import type { Graph, Value } from '@lockstep/tensorflow';
 
 const secondsPerDay = 86_400;
@@ -10,8 +11,15 @@ const daysTo1970 = 719_468;
 const daysPer400Years = 146_097;
 const daysPer4Years = 1461;
 
-/** From seconds since 1970, [n], to the features of these dates, [n, 5]. */
-export function dateFeaturesIn(graph: Graph, input: Value): Value {
+/**
+ * From seconds since 1970, [n], to the features of these dates, [n, 5]. The first is moved to the
+ * only day or hour of training, as `standardized` does it.
+ */
+export function dateFeaturesIn(
+  graph: Graph,
+  input: Value,
+  unvaried: NumberSpec['unvaried'] = {},
+): Value {
   const whole = (operator: string) => (x: Value, y: Value | number) => graph.op(operator, [x, y]);
   const plus = whole('Add');
   const times = whole('Mul');
@@ -29,12 +37,24 @@ export function dateFeaturesIn(graph: Graph, input: Value): Value {
   const dayOfYear = dayWithin(dayWithin(days, daysPer400Years), daysPer4Years);
   // From March on, five months have 153 days.
   const fifths = plus(times(dayOfYear, 5), 2);
+  const hour = quotient(float(quotient(ofDay, 60)), 60);
+  const ownDay = float(plus(days, -daysTo1970));
+  const own = plus(
+    ownDay,
+    unvaried.hour === undefined ? quotient(float(ofDay), secondsPerDay) : unvaried.hour / 24,
+  );
   const features = [
-    plus(float(plus(days, -daysTo1970)), quotient(float(ofDay), secondsPerDay)),
+    unvaried.day === undefined
+      ? own
+      : graph.op('Where', [
+          graph.op('Equal', [ownDay, unvaried.day]),
+          own,
+          plus(quotient(hour, 24), unvaried.day),
+        ]),
     float(plus(remainder(plus(quotient(fifths, 153), 2), 12), 1)),
     float(plus(quotient(remainder(fifths, 153), 5), 1)),
     float(remainder(plus(days, 2), 7)),
-    quotient(float(quotient(ofDay, 60)), 60),
+    hour,
   ];
   return graph.op(
     'Concat',
