@@ -79,7 +79,7 @@ describe("the form of a table's model", { skip: noChromium, concurrency: 1 }, ()
       // As in training: a decimal comma, and the day first.
       [[towns[1]!, '55 m²', '03/04/2020', '1.250'], /^$/],
       // As in another country.
-      [[towns[2]!, ' 101.5 ', '04/23/2020', '1.250'], /^$/],
+      [[towns[2]!, ' 101.5 ', '04/23/2020', '1250.5'], /^$/],
       [['', 'unknown', '', 'NA'], /'Größe <b>価格<\/b>'.*'unknown'.*read as missing/],
     ] as const) {
       const { prediction, notes } = await submit(page, cells);
@@ -94,6 +94,8 @@ describe("the form of a table's model", { skip: noChromium, concurrency: 1 }, ()
     const { prediction, notes } = await submit(page, otherUnit);
     assert.equal(prediction, '');
     assert.match(notes, refusal);
+    const doubtful = await submit(page, ['Celle', '101.5', '2020-04-03', '1.250']);
+    assert.match(doubtful.notes, /'1\.250'.*Write all numbers with a decimal comma/);
     assert.equal(await page.locator('b, i, u').count(), 0, 'names stay text');
     assert.deepEqual(await violations(page), []);
     assert.deepEqual(errors, []);

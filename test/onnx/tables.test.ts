@@ -18,8 +18,8 @@ import {
 } from '@lockstep/data';
 import type { DataInput, GeneratedColumn } from '@lockstep/shared';
 import { csvLine, printRowInPython } from '../../packages/outputs/src/common/csv-lines.ts';
-import { readTableProgram } from '../../packages/outputs/src/table/onnx/programs.ts';
-import { loadAsRun, said, valuesOf } from '../../packages/data/src/testing.ts';
+import { tablePrograms } from '../../packages/outputs/src/table/onnx/programs.ts';
+import { loadAsRun, said, valuesOf, writeFiles } from '../../packages/data/src/testing.ts';
 import { encodeCsv } from '../../packages/outputs/src/table/csv.ts';
 import { isLong } from '../support/form.ts';
 import { bins, root, temporaryDirectory } from '../support/harness.ts';
@@ -164,7 +164,7 @@ describe('tables in ONNX exports', () => {
       const all: Awaited<ReturnType<typeof readingsOf>>[] = [];
       for (const [path, choices] of tables) all.push(await readingsOf(path, choices));
 
-      await writeFile(join(folder, 'read_table.py'), readTableProgram());
+      await writeFiles(folder, tablePrograms(''));
       await writeFile(join(folder, 'read_all.py'), readAll);
       await writeFile(join(folder, 'calls.json'), JSON.stringify(all.map(({ call }) => call)));
       const inPython = JSON.parse(

@@ -58,6 +58,18 @@ describe('migrateData', () => {
     assert.deepEqual([upgraded.reading, upgraded.earlier?.wasSplitByPosition], [6, true]);
   });
 
+  test('keeps the times of a Parquet table in UTC, and has only tables of 0.19.0 inferred again', () => {
+    const about = aboutOf('releases/0.19.0');
+    const images = migrated(about);
+    assert.deepEqual([images.reading, images.earlier], [newestReading, undefined]);
+    const schema = { columns: [{ name: 'at', type: 'date', role: 'input' }] };
+    const reader = { kind: 'table', schema, doubts: { leadingZeros: [], isMostLeftOut: false } };
+    const spec = { ...images.spec, reader };
+    const parquet = migrated({ ...about, data: { ...(about['data'] as object), spec } });
+    assert.equal(knownTableOf(parquet).schema?.columns[0]?.isUtc, true);
+    assert.notEqual(parquet.earlier, undefined);
+  });
+
   test('tells whether a private run began with independent samples', () => {
     assert.deepEqual(
       ['private/0.7.2', 'private/0.18.0'].map((run) => wasIndependent(migrated(aboutOf(run)))),

@@ -1,5 +1,10 @@
 /** Turns `about.data` in the config.json of any release into the form that this one stores. Pure. */
-import { isSplitByPosition, newestReading, storedDataSchema } from '@lockstep/data/core';
+import {
+  isSplitByPosition,
+  type KnownTable,
+  newestReading,
+  storedDataSchema,
+} from '@lockstep/data/core';
 import { z } from 'zod';
 
 /**
@@ -12,6 +17,8 @@ const lastReleases = ['0.1.0', '0.4.2', '0.6.0', '0.6.1', '0.6.2'] as const;
 const firstWithGroups = 7;
 /** The first edition with specs: 0.10.0 to 0.18.0 had it, and stored 7 as 0.9.0 did. */
 const firstWithSpecs = 8;
+/** The edition of 0.19.0, the last that read Parquet's times in UTC. */
+const lastInUtc = 9;
 
 /** For each kind of reader, the first edition whose SHA-256 this release can compute from the files. */
 const firstVerifiable = { images: 1, text: 5, chats: 7, media: 7 } as const;
@@ -50,15 +57,38 @@ type Stored = z.infer<typeof storedDataSchema>;
  */
 export function migrateData(about: Values): unknown {
   const data = about['data'] ?? { reading: readingOf(about['lockstepVersion']), decisions: [] };
-  const stored = 'format' in Object(data) ? fromFormatted(data) : fromFirstFormat(data);
-  if (stored === undefined) return data;
-  if (stored.reading === newestReading || stored.earlier !== undefined) return stored;
+  const found = 'format' in Object(data) ? fromFormatted(data) : fromFirstFormat(data);
+  if (found === undefined) return data;
+  if (found.reading === newestReading || found.earlier !== undefined) return found;
+  // The edition after that of 0.19.0 corrects only tables.
+  if (found.reading === lastInUtc && found.spec?.reader.kind !== 'table')
+    return { ...found, reading: lastInUtc + 1 };
+  const stored = {
+    ...found,
+    ...(found.spec?.reader.kind === 'table' && {
+      spec: { ...found.spec, reader: inUtc(found.spec.reader) },
+    }),
+  };
   const migrated = {
     ...stored,
     earlier: earlierReadingOf(stored, about['given']),
     decisions: stored.decisions.filter(({ topic }) => lastingTopics.includes(topic)),
   };
-  return storedDataSchema.safeParse(migrated).data ?? data;
+  const parsed = storedDataSchema.safeParse(migrated).data;
+  const table = parsed?.earlier?.table;
+  return table === undefined
+    ? (parsed ?? data)
+    : { ...parsed, earlier: { ...parsed!.earlier, table: inUtc(table) } };
+}
+
+/** A model that has learned the times of a Parquet file in UTC goes on getting them so. */
+function inUtc<Table extends KnownTable>(table: Table): Table {
+  const { layout, schema } = table;
+  if (layout !== undefined || schema === undefined) return table;
+  const columns = schema.columns.map((column) =>
+    column.type === 'date' || column.type === 'category' ? { ...column, isUtc: true } : column,
+  );
+  return { ...table, schema: { ...schema, columns } };
 }
 
 function readingOf(version: unknown): number {

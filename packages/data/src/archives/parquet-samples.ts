@@ -4,7 +4,7 @@
  */
 import { formatOf } from '../images/images.ts';
 import { media } from '../media/kinds.ts';
-import { openParquet, type ParquetColumn } from '../rows/parquet.ts';
+import { classOf, openParquet, type ParquetColumn } from '../rows/parquet.ts';
 import type { Target } from './target.ts';
 
 /** The bytes of a binary cell, or of Hugging Face's `{ bytes, path }`. */
@@ -89,9 +89,9 @@ export async function unpackParquet(path: string, target: Target): Promise<void>
   target.begin('metadata.jsonl');
   let index = 0;
   for await (const row of file.rows(others.map(({ name }) => name))) {
-    const cells = others.map(({ name, classes }) => [
-      name,
-      classes === undefined ? row[name] : classes[row[name] as number],
+    const cells = others.map((column) => [
+      column.name,
+      column.classes === undefined ? row[column.name] : classOf(path, column, row[column.name]),
     ]);
     const line = Buffer.from(
       `${JSON.stringify({ ...Object.fromEntries(cells), file_name: names[index++] }, withoutBytes)}\n`,

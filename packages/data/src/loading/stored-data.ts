@@ -11,7 +11,7 @@ import { type DatasetSpec, datasetSpecSchema } from './spec.ts';
  * The edition of the readers. Raise it with a correction by which a stored spec gives other samples,
  * or should: runs with a lower one infer their spec again.
  */
-export const newestReading = 9;
+export const newestReading = 10;
 
 /** What is known of how a run read its data, before it infers its spec again. */
 const earlierReadingSchema = z.object({

@@ -1,10 +1,11 @@
 /** Tables in files of text: CSV, and its relatives with other separators. */
-import { markedEncodingOf } from '@lockstep/shared';
+import { isUtf8Name, markedEncodingOf } from '@lockstep/shared';
 import { type DataFile, openDataFile, sha256Of } from '../common/data-file.ts';
 import { cacheLatest } from '../common/latest.ts';
 import { refuseText } from '../common/refuse-text.ts';
 import { createLineDecoder } from '../common/text-reader.ts';
 import { encodedAs, type TableLayout } from '../specs/rows.ts';
+import { createHeaderCheck, repeatedHeaderVariant } from './repeated-header.ts';
 import { notesOnRemarks, quoted, refuseChangedTable, refuseTable, type Table } from './table.ts';
 import {
   createRemarkCheck,
@@ -36,25 +37,43 @@ export async function loadCsv(
 }
 
 /** The blocks of each text that is in memory, and their layout as JSON: a table is parsed once. */
-const parsed = new WeakMap<DecodedText, { readonly key: string; readonly blocks: RowBlock[] }>();
+const parsed = new WeakMap<
+  DecodedText,
+  { readonly key: string; readonly blocks: RowBlock[]; readonly variants: readonly string[] }
+>();
+
+function* splitText(
+  { file, pieces }: DecodedText,
+  dialect: Pick<TableLayout, 'separator' | 'firstLine'>,
+): Generator<TextBlock> {
+  const reader = createRowReader(file.path, dialect);
+  for (const piece of pieces()) yield* reader.read(piece);
+  yield* reader.end();
+}
 
 export function csvTable(text: DecodedText, layout: TableLayout): Table {
   const { file, encoding, isFromSpreadsheet, lineCount } = text;
   const { path } = file;
   const { separator = ',', width, hasNames } = layout;
   const locationOf = (line: number): string => `line ${line}`;
-  function* blocksFrom(firstLine: number): Generator<TextBlock> {
-    const reader = createRowReader(path, { separator, firstLine });
-    for (const piece of text.pieces()) yield* reader.read(piece);
-    yield* reader.end();
-  }
+  const blocksFrom = (firstLine: number): Generator<TextBlock> =>
+    splitText(text, { separator, firstLine });
   const [top = []] = blocksFrom(layout.topLine);
   const start = [...top];
   const names = namesIn(start, layout) ?? refuseChangedTable(path);
-  const topLength = start[0]!.cells.length;
+  const [firstBlock = []] = layout.topLine > 1 ? blocksFrom(1) : [];
+  const titles = [...firstBlock].filter(({ line }) => line < layout.topLine);
+  const isHeader = createHeaderCheck(path, [...titles, ...start], layout);
+  const variants: string[] = [];
+  const createDataCheck = (): RowCheck =>
+    createRowCheck(path, layout, start[0]!.cells.length, (block, row) => {
+      const isRepeated = isHeader(block.lines[row]!, (column) => block.cellAt(row, column));
+      if (isRepeated) variants[0] = repeatedHeaderVariant;
+      return isRepeated;
+    });
 
   function* rows(): Generator<Row> {
-    const isInTable = createRowCheck(path, layout, topLength);
+    const isInTable = createDataCheck();
     for (const block of blocksFrom(layout.firstLine))
       for (let row = 0; row < block.lines.length; row += 1)
         if (isInTable(block, row)) yield block.rowAt(row);
@@ -62,11 +81,14 @@ export function csvTable(text: DecodedText, layout: TableLayout): Table {
   function blocks(): RowBlock[] {
     const key = JSON.stringify(layout);
     if (parsed.get(text)?.key !== key) {
-      const isInTable = createRowCheck(path, layout, topLength);
+      const isInTable = createDataCheck();
       const checked = (block: TextBlock): RowBlock =>
         someRowsOf(block, (row) => isInTable(block, row));
-      parsed.set(text, { key, blocks: Array.from(blocksFrom(layout.firstLine), checked) });
+      const all = Array.from(blocksFrom(layout.firstLine), checked);
+      parsed.set(text, { key, blocks: all, variants });
     }
+    // The rows may have been parsed for another table of this text.
+    Object.assign(variants, parsed.get(text)!.variants);
     return parsed.get(text)!.blocks;
   }
   return {
@@ -75,6 +97,7 @@ export function csvTable(text: DecodedText, layout: TableLayout): Table {
     hasNames,
     separator,
     notes: notesOnRemarks(start, width, locationOf),
+    variants,
     isFromSpreadsheet,
     maximumRows: lineCount,
     path,
@@ -86,18 +109,22 @@ export function csvTable(text: DecodedText, layout: TableLayout): Table {
   };
 }
 
+type RowCheck = (block: TextBlock, row: number) => boolean;
+
 /**
- * Makes the function that says whether a row is in the table, or only beside it. `topLength`: the
- * number of cells in its first row.
+ * Makes the function that says whether a row holds data, and is neither a header nor only beside the
+ * table. `topLength`: the number of cells in its first row.
  */
 function createRowCheck(
   path: string,
   { separator = ',', width }: TableLayout,
   topLength: number,
-): (block: TextBlock, row: number) => boolean {
+  isHeader: RowCheck,
+): RowCheck {
   const mayHaveRemarks = createRemarkCheck();
   mayHaveRemarks(topLength);
   return (block, row) => {
+    if (isHeader(block, row)) return false;
     const isPadded = mayHaveRemarks(block.widthOf(row));
     if (block.widthOf(row) === width) return true;
     const { line, cells } = block.rowAt(row);
@@ -144,8 +171,7 @@ async function textOf(file: DataFile, encoding: string | undefined): Promise<Dec
     for (let at = piece.indexOf('\n'); at >= 0; at = piece.indexOf('\n', at + 1)) lineCount += 1;
   }
   const [start = new Uint8Array(0)] = bytes();
-  const isFromSpreadsheet =
-    markedEncodingOf(start) !== undefined || !/^utf.?8$/i.test(encoding ?? 'utf-8');
+  const isFromSpreadsheet = markedEncodingOf(start) !== undefined || !isUtf8Name(encoding);
   return {
     file,
     encoding,

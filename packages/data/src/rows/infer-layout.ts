@@ -1,5 +1,6 @@
 /** Guesses the separator of a table, and where its names and its rows are, from its first rows. */
 import type { TableLayout } from '../specs/rows.ts';
+import { headerKeyOf } from './repeated-header.ts';
 import { missingNumber } from './table-numbers.ts';
 import { filled, type Row, rowsInStart } from './table-rows.ts';
 
@@ -106,11 +107,24 @@ function inferHeader(rows: readonly Row[], width: number): TableLayout | undefin
   const first = rows[at];
   if (first === undefined) return undefined;
   const cells = first.cells.slice(0, width);
+  // Tables that were joined repeat their titles, names and units, perhaps in another order.
+  const keyOf = (row: Row): string =>
+    row.cells.slice(0, width).map(headerKeyOf).toSorted().join('\n');
   const below = rows.slice(at + 1);
+  const above = new Set(rows.slice(0, at + 1).map(keyOf));
+  const data = below.filter((row) => !above.has(keyOf(row)));
+  const [second, ...others] = data;
   const areNumbered = isMostlyNumeric(cells) && areNumberedNames(cells, below);
-  const beginsLikeNames = areNames(cells, below) && areWordsRepeated(cells, below);
+  const beginsLikeNames = areNames(cells, below) && areWordsRepeated(cells, data);
   const hasNames = areNumbered || (areNames(cells, below) && !beginsLikeNames);
-  const hasUnits = hasNames && below.length > 1 && areUnits(below[0]!, below.slice(1));
+  const belowUnits = others.filter((row) => keyOf(row) !== keyOf(second!));
+  const repeatsUnits = others.length - belowUnits.length <= below.length - data.length;
+  const hasUnits =
+    hasNames &&
+    second === below[0] &&
+    repeatsUnits &&
+    belowUnits.length > 0 &&
+    areUnits(second!, belowUnits);
   const firstLine = hasNames ? (below[hasUnits ? 1 : 0]?.line ?? beyondAllLines) : first.line;
   return {
     width,
@@ -204,15 +218,19 @@ function areNames(cells: readonly string[], below: readonly Row[]): boolean {
   return repeated.length * 2 < cells.length;
 }
 
-/**
- * Whether most words of a row come again in their columns, as categories do. Tables that were
- * joined repeat the whole row of names.
- */
+/** Whether most words of a row come again in their columns, as categories do. */
 function areWordsRepeated(cells: readonly string[], below: readonly Row[]): boolean {
-  const others = below.filter((row) => cells.some((cell, column) => row.cells[column] !== cell));
   const words = cells.flatMap((cell, column) => (cell === '' || isNumeric(cell) ? [] : [column]));
   const repeated = words.filter((column) =>
-    others.some((row) => row.cells[column] === cells[column]),
+    below.some((row) => row.cells[column] === cells[column]),
   );
-  return repeated.length > 1 && repeated.length * 2 > words.length;
+  // A second header with a few other names repeats most of them at once, and no other row has any.
+  const shared = below.map(
+    (row) => words.filter((column) => row.cells[column] === cells[column]).length,
+  );
+  const isSecondHeader = (count: number): boolean => count * 2 > cells.length;
+  const isJoined =
+    shared.filter(Boolean).every(isSecondHeader) &&
+    shared.filter(Boolean).length * 4 < below.length;
+  return repeated.length > 1 && repeated.length * 2 > words.length && !isJoined;
 }

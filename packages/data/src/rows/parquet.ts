@@ -1,21 +1,29 @@
 /** Reads Parquet files, with one row group in memory at a time. */
-import type { AsyncBuffer, Compressors, FileMetaData, RowGroup, SchemaTree } from 'hyparquet';
+import { crc32 } from 'node:zlib';
+import type { AsyncBuffer, Compressors, RowGroup, SchemaElement, SchemaTree } from 'hyparquet';
 import { z } from 'zod';
 import { statFile } from '../common/data-file.ts';
-import { refuseData, unreadable } from '../common/refuse-data.ts';
+import { refuseData, shortList, unreadable } from '../common/refuse-data.ts';
+import type { TimeUnit } from '../specs/table-schema.ts';
+import { type ColumnNotes, readNotes } from './parquet-notes.ts';
 
-export interface ParquetColumn {
+export interface ParquetColumn extends ColumnNotes {
   readonly name: string;
   /**
    * `image` is the struct `{ bytes, path }` in which Hugging Face's data sets hold the file of an
-   * image.
+   * image. `time` is a time of day, as a count of its `timeUnit`. `null` has no values.
    */
-  readonly kind: 'number' | 'boolean' | 'text' | 'date' | 'bytes' | 'image' | 'list' | 'struct';
-  /**
-   * The names that the column's numbers stand for, if Hugging Face's metadata says that it is a
-   * `ClassLabel`.
-   */
-  readonly classes?: readonly string[];
+  readonly kind:
+    | 'number'
+    | 'boolean'
+    | 'text'
+    | 'date'
+    | 'time'
+    | 'null'
+    | 'bytes'
+    | 'image'
+    | 'list'
+    | 'struct';
 }
 
 export interface ParquetFile {
@@ -27,8 +35,8 @@ export interface ParquetFile {
    */
   groups(names: readonly string[]): AsyncGenerator<Iterable<unknown[]>>;
   /**
-   * Reads the rows in order, with all columns or with those named. Integers of 64 bits are numbers,
-   * and binary values Uint8Arrays.
+   * Reads the rows in order, with all columns or with those named. Numbers that float64 would round
+   * are strings of their digits, and binary values Uint8Arrays.
    */
   rows(names?: readonly string[]): AsyncGenerator<Record<string, unknown>>;
 }
@@ -61,13 +69,10 @@ export async function openParquet(
   const metadata = await parquet
     .parquetMetadataAsync(file)
     .catch((cause: unknown) => refuseDamaged(path, cause));
-  const features = featuresOf(metadata);
+  const notesOn = await readNotes(metadata).catch((cause: unknown) => refuseDamaged(path, cause));
   const trees = parquet.parquetSchema(metadata).children;
-  const columns = trees.map((tree): ParquetColumn => {
-    const { name } = tree.element;
-    const classes = classLabel.safeParse(features[name]).data?.names;
-    return { name, kind: kindOf(tree), ...(classes && { classes }) };
-  });
+  const columns = trees.map((tree) => columnOf(tree, notesOn(tree.element.name)));
+  const { schema, exactly } = keepDecimals(metadata.schema, trees);
 
   async function* groups(names: readonly string[]): AsyncGenerator<Iterable<unknown[]>> {
     for (const group of metadata.row_groups) checkSize(path, group, names);
@@ -78,7 +83,7 @@ export async function openParquet(
         .parquetRead({
           file,
           // With all groups, each call would go through all of them.
-          metadata: { ...metadata, row_groups: [group], num_rows: group.num_rows },
+          metadata: { ...metadata, schema, row_groups: [group], num_rows: group.num_rows },
           columns: [...names],
           compressors: withEmptyPages(compressors),
           utf8: false,
@@ -90,7 +95,9 @@ export async function openParquet(
       const wanted = [...chunks.keys()].map((name) =>
         trees.find(({ element }) => element.name === name)!,
       );
-      yield rowsOf([...chunks.values()], count, (value, column) => valueOf(value, wanted[column]!));
+      yield rowsOf([...chunks.values()], count, (value, column) =>
+        valueOf(exactly(value, wanted[column]!), wanted[column]!),
+      );
     }
   }
 
@@ -136,12 +143,24 @@ function* rowsOf(
  * Makes a value one that JSON could hold, but for dates and bytes: without bigint and undefined.
  */
 function plain(value: unknown): unknown {
-  if (typeof value === 'bigint') return Number(value);
+  if (typeof value === 'bigint')
+    return Number.isSafeInteger(Number(value)) ? Number(value) : String(value);
   if (typeof value !== 'object' || value === null) return value ?? null;
   if (value instanceof Date || value instanceof Uint8Array) return value;
   return Array.isArray(value)
     ? value.map(plain)
     : Object.fromEntries(Object.entries(value).map(([name, each]) => [name, plain(each)]));
+}
+
+function columnOf(tree: SchemaTree, notes: ColumnNotes): ParquetColumn {
+  const { element } = tree;
+  const kind = kindOf(tree);
+  return {
+    ...notes,
+    name: element.name,
+    kind,
+    ...(kind === 'time' && { timeUnit: unitOf(element) }),
+  };
 }
 
 function kindOf({ element, children }: SchemaTree): ParquetColumn['kind'] {
@@ -152,28 +171,85 @@ function kindOf({ element, children }: SchemaTree): ParquetColumn['kind'] {
   if (/STRING|UTF8|UUID/.test(types)) return 'text';
   if (types.includes('JSON')) return 'struct';
   if (/DATE|TIMESTAMP|INT96/.test(types)) return 'date';
+  if (types.includes('TIME')) return 'time';
+  if (types.includes('NULL')) return 'null';
   if (types.includes('INTERVAL')) return 'bytes';
   if (types.includes('BOOLEAN')) return 'boolean';
   return /DECIMAL|FLOAT|DOUBLE|INT/.test(types) ? 'number' : 'bytes';
 }
 
-const classLabel = z.object({ _type: z.literal('ClassLabel'), names: z.array(z.string()) });
-const huggingFace = z.object({ info: z.object({ features: z.record(z.string(), z.unknown()) }) });
+function unitOf({ logical_type: type, converted_type: older }: SchemaElement): TimeUnit {
+  const unit = type?.type === 'TIME' ? type.unit : older;
+  return unit === 'NANOS' ? 'ns' : unit?.endsWith('MICROS') ? 'us' : 'ms';
+}
+
+/** The digits of Arrow's largest decimals. */
+const mostDigits = 76;
+
+/** float64 holds 15 digits. */
+const isLongDecimal = ({
+  converted_type: type,
+  precision = 0,
+  scale = 0,
+  repetition_type,
+}: SchemaElement): boolean =>
+  type === 'DECIMAL' &&
+  precision > 15 &&
+  scale >= 0 &&
+  scale <= mostDigits &&
+  repetition_type !== 'REPEATED';
 
 /**
- * Returns the notes of Hugging Face's library `datasets` on each column. Other files have no such
- * notes.
+ * hyparquet would round long decimals. With this `schema`, which lacks their type, it gives them as
+ * they are stored, and `exactly` reads them.
  */
-function featuresOf({
-  key_value_metadata: notes = [],
-}: FileMetaData): Readonly<Record<string, unknown>> {
-  try {
-    return huggingFace.parse(
-      JSON.parse(notes.find(({ key }) => key === 'huggingface')?.value ?? ''),
-    ).info.features;
-  } catch {
-    return {};
-  }
+function keepDecimals(
+  stored: readonly SchemaElement[],
+  trees: readonly SchemaTree[],
+): { readonly schema: SchemaElement[]; readonly exactly: ParquetValue } {
+  const decimals = new Set(trees.map(({ element }) => element).filter(isLongDecimal));
+  const withoutType = ({ converted_type: _, ...element }: SchemaElement): SchemaElement => element;
+  return {
+    schema: stored.map((element) => (decimals.has(element) ? withoutType(element) : element)),
+    exactly: (value, { element }) => (decimals.has(element) ? decimalOf(value, element) : value),
+  };
+}
+
+/** A decimal as a number, or as the string of its digits if that would round it. */
+function decimalOf(stored: unknown, { scale = 0 }: SchemaElement): number | string | null {
+  if (stored === null || stored === undefined) return null;
+  const count =
+    stored instanceof Uint8Array
+      ? BigInt.asIntN(8 * stored.length, BigInt(`0x0${Buffer.from(stored).toString('hex')}`))
+      : BigInt(stored as bigint | number);
+  const text = shiftedDigits(count, scale);
+  return String(Number(text)) === text ? Number(text) : text;
+}
+
+/** Writes `count` divided by 10 to the power of `places`, exactly. */
+export function shiftedDigits(count: bigint, places: number): string {
+  if (places <= 0) return String(count * 10n ** BigInt(-places));
+  const digits = String(count < 0n ? -count : count).padStart(places + 1, '0');
+  const fraction = `.${digits.slice(-places)}`.replace(/\.?0*$/, '');
+  return `${count < 0n ? '-' : ''}${digits.slice(0, -places)}${fraction}`;
+}
+
+/**
+ * The name of a label's class. Undefined for a row without one, to which Hugging Face gives -1.
+ * Throws `data-invalid` for any other label.
+ */
+export function classOf(
+  path: string,
+  { name, classes = [] }: ParquetColumn,
+  label: unknown,
+): string | undefined {
+  if (label === null || label === -1) return undefined;
+  return (
+    (typeof label === 'number' ? classes[label] : undefined) ??
+    refuseData(
+      `${path}: the column '${name}' has the label ${JSON.stringify(label)}, but its ClassLabel names only the classes 0 to ${classes.length - 1}: ${shortList(classes)}. Correct the labels or the names, and give -1 to rows without a class.`,
+    )
+  );
 }
 
 const chunksOf = ({ columns }: RowGroup, names: readonly string[]) =>
@@ -182,14 +258,18 @@ const chunksOf = ({ columns }: RowGroup, names: readonly string[]) =>
   );
 
 const size = z.int().min(0);
-/** The sizes in a page's header, by their numbers in Thrift: of the page, its values and levels. */
+/** A page's header, by the numbers in Thrift: its size, its CRC-32, the sizes of its values and levels. */
 const pageHeader = z.object({
   field_3: size,
+  field_4: z.int().optional(),
   field_5: z.object({ field_1: size }).optional(),
   field_8: z.object({ field_1: size, field_5: size, field_6: size }).optional(),
 });
 
-/** Throws for the header of a page that has lost a size, on which hyparquet would loop for ever. */
+/**
+ * Throws for a page with a wrong checksum, which hyparquet does not read, and for one that has lost a
+ * size, on which it would loop for ever.
+ */
 async function checkPages(
   file: AsyncBuffer,
   group: RowGroup,
@@ -203,6 +283,9 @@ async function checkPages(
     for (let left = Number(chunk.num_values); left > 0 && reader.offset < bytes.byteLength - 1;) {
       const header = pageHeader.safeParse(deserializeTCompactProtocol(reader)).data;
       if (header === undefined) throw new Error('a page has lost its size');
+      const page = new Uint8Array(bytes).subarray(reader.offset, reader.offset + header.field_3);
+      if (header.field_4 !== undefined && crc32(page) !== header.field_4 >>> 0)
+        throw new Error(`a page of the column '${chunk.path_in_schema[0]}' has a wrong checksum`);
       reader.offset += header.field_3;
       left -= (header.field_5 ?? header.field_8)?.field_1 ?? 0;
     }
@@ -224,7 +307,7 @@ function checkSize(path: string, group: RowGroup, names: readonly string[]): voi
 function refuseDamaged(path: string, cause: unknown): never {
   if ((cause as NodeJS.ErrnoException).syscall !== undefined) unreadable(path, cause);
   refuseData(
-    `${path}: this file cannot be read as Parquet (${(cause as Error).message}). Fetch it again: it may be truncated, or a Git LFS pointer in place of the file.`,
+    `${path}: this file cannot be read as Parquet (${(cause as Error).message}). Fetch it again: it may be damaged, truncated, or a Git LFS pointer in place of the file.`,
     cause,
   );
 }

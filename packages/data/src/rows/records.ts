@@ -8,6 +8,7 @@ import { areLinesOfJson, readText, startOfText } from '../common/text-reader.ts'
 import type { TableFormat } from '../specs/rows.ts';
 import { openParquet, type ParquetValue } from './parquet.ts';
 import { readTable } from './read-table.ts';
+import { createHeaderCheck } from './repeated-header.ts';
 import { refuseChangedTable } from './table.ts';
 import {
   createRemarkCheck,
@@ -158,11 +159,13 @@ async function* rowsOfText(
   }
   const mayHaveRemarks = createRemarkCheck();
   let names: readonly string[] | undefined;
+  let isHeader: ReturnType<typeof createHeaderCheck> | undefined;
   for await (const block of blocks())
     for (const { line, cells } of block) {
+      isHeader ??= createHeaderCheck(path, [...block], layout);
       names ??= namesIn([{ line, cells }], layout) ?? refuseChangedTable(path);
       const isPadded = mayHaveRemarks(cells.length);
-      if (line < layout.firstLine) continue;
+      if (line < layout.firstLine || isHeader(line, (column) => cells[column])) continue;
       const location = `${path}: line ${line}`;
       const count = filled(isPadded ? cells.slice(0, names.length) : cells);
       if (count > names.length)

@@ -132,6 +132,10 @@ export function splitUnit(
     : undefined;
 }
 
+/** Like `markIn`, also for a number with a unit or in parentheses. */
+export const markInAmount = (cell: string, unit?: string): ReturnType<typeof markIn> =>
+  markIn(splitUnit(cell, unit)?.number ?? withSign(cell));
+
 /**
  * Whether a cell that was read as a number is written as in accounting, or has another gap before
  * its unit than one space.

@@ -56,6 +56,13 @@ export class TextBlock implements RowBlock {
     return { line: this.lines[row]!, cells };
   }
 
+  /** Undefined beyond the row's last cell. */
+  cellAt(row: number, column: number): string | undefined {
+    return column < this.widthOf(row)
+      ? cellAt(this.#text, this.#bounds, this.#firsts[row]! + column)
+      : undefined;
+  }
+
   /** Every row must have this column. */
   cellsOf(column: number): string[] {
     // oxlint-disable-next-line unicorn/no-new-array -- Much faster than a growing one.

@@ -2,6 +2,7 @@
 import type { Dataset } from '../common/dataset.ts';
 import { refuseData } from '../common/refuse-data.ts';
 import type { TableFormat } from '../specs/rows.ts';
+import type { ColumnSchema, TimeUnit } from '../specs/table-schema.ts';
 import { blockCells, filled, type Row, type RowBlock, someRowsOf } from './table-rows.ts';
 
 export interface Table extends Pick<Dataset, 'computeSha256'> {
@@ -27,16 +28,33 @@ export interface Table extends Pick<Dataset, 'computeSha256'> {
   readonly otherSheets?: readonly string[];
   /** Names of the columns that the file itself declares as labels. */
   readonly labels?: readonly string[];
+  /** The unit of each column that the file stores as a count of time. */
+  readonly timeUnits?: readonly (TimeUnit | undefined)[];
+  /** For `readAs`, in a format whose values have types. It gets what is known of each column. */
+  readonly withLearned?: (columns: readonly (LearnedColumn | undefined)[]) => Table;
   readonly notes: readonly string[];
   /** Reads the rows of data, below titles and names, in portions: only one of them is in memory. */
   portions(): AsyncIterable<Iterable<Row>> | Iterable<Iterable<Row>>;
   /** The rows for `blocksOf`, if the format can give columns without making each row. */
   readonly blocks?: (() => Iterable<RowBlock>) | undefined;
-  /** The words that join the SHA-256 of the files, since their values are not read as they once were. */
+  /**
+   * The words that join the SHA-256 of the files, since their values are not read as they once were.
+   * Some are known only after the rows have been read.
+   */
   readonly variants?: readonly string[];
   /** Says where the row with this `line` is, for messages: 'line 3'. */
   locationOf(line: number): string;
 }
+
+export type LearnedColumn = Partial<Pick<ColumnSchema, 'type' | 'timeUnit' | 'isUtc'>>;
+
+/** The table with its times written as a model has learned them. `indexes`: where it has each column. */
+export const readAs = (
+  table: Table,
+  columns: readonly LearnedColumn[],
+  indexes: readonly number[] = [...columns.keys()],
+): Table =>
+  table.withLearned?.(table.names.map((_, index) => columns[indexes.indexOf(index)])) ?? table;
 
 export interface Example {
   readonly line: number;

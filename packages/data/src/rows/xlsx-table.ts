@@ -8,6 +8,7 @@ import { identityOf } from '../common/file-identity.ts';
 import { cacheLatest } from '../common/latest.ts';
 import { refuseData, shortList } from '../common/refuse-data.ts';
 import type { TableLayout } from '../specs/rows.ts';
+import { createHeaderCheck, repeatedHeaderVariant } from './repeated-header.ts';
 import { cellOf, notesOnRemarks, quoted, refuseChangedTable, type Table } from './table.ts';
 import { filled, namesIn, type Row } from './table-rows.ts';
 import { prepareWorkbook } from './xlsx-parts.ts';
@@ -45,13 +46,15 @@ export async function sheetTable(
 ): Promise<Table> {
   const chosen = sheetCalled(path, sheets, sheet);
   const { firstLine, width, hasNames } = layout;
-  const rows = chosen.rows
+  const below = chosen.rows
     .filter(({ line, cells }) => line >= firstLine && filled(cells.slice(0, width)) > 0)
     .map(({ line, cells }) => ({
       line,
       cells: Array.from({ length: width }, (_, column) => cells[column] ?? ''),
     }));
   const locationOf = (line: number): string => `row ${line}`;
+  const isHeader = createHeaderCheck(path, chosen.rows, layout, locationOf);
+  const rows = below.filter(({ line, cells }) => !isHeader(line, (column) => cells[column]));
   return {
     ...(await identityOf([path])),
     format: { sheet: chosen.name, layout },
@@ -64,7 +67,10 @@ export async function sheetTable(
       .filter((each) => each !== chosen && each.cellCount > 0)
       .map(({ name }) => name),
     notes: notesOnRemarks(chosen.rows, width, locationOf),
-    variants: chosen.hasOtherDates ? ['with the dates that the sheet shows'] : [],
+    variants: [
+      ...(chosen.hasOtherDates ? ['with the dates that the sheet shows'] : []),
+      ...(rows.length < below.length ? [repeatedHeaderVariant] : []),
+    ],
     portions: () => [rows],
     locationOf,
   };

@@ -4,6 +4,10 @@
  */
 import { z } from 'zod';
 
+/** Each is a thousandth of the one before. */
+export const timeUnits = ['s', 'ms', 'us', 'ns'] as const;
+export type TimeUnit = (typeof timeUnits)[number];
+
 export const columnSchema = z.object({
   /** The column's name, as the table has it. */
   name: z.string(),
@@ -23,6 +27,10 @@ export const columnSchema = z.object({
   hasBothMarks: z.literal(true).optional(),
   /** The unit behind or before the numbers, which is left out: `kg`, `$`. */
   unit: z.string().optional(),
+  /** The unit in which Parquet has counted a duration. Those of other files are converted to it. */
+  timeUnit: z.enum(timeUnits).optional(),
+  /** Whether the model has learned Parquet's times in UTC, and not by the clock of their zone. */
+  isUtc: z.literal(true).optional(),
   /** Whether the categories are all numbers: they are sorted by size, and NA is missing. */
   isNumeric: z.literal(true).optional(),
   /** Whether the dates are numbers, as Excel stores them: 45000 is 15 March 2023. */

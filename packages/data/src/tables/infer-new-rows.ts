@@ -13,7 +13,7 @@ import type {
 } from '../loading/new-samples.ts';
 import { convertPixels } from '../pixels/read-pixels.ts';
 import { sniffOtherTable, sniffTable } from '../rows/infer-format.ts';
-import { cellOf, type Table } from '../rows/table.ts';
+import { cellOf, readAs, type Table } from '../rows/table.ts';
 import type { Row } from '../rows/table-rows.ts';
 import { withDateOrdersOf } from './infer-date-orders.ts';
 import { readOtherRows } from './infer-other-rows.ts';
@@ -51,7 +51,11 @@ export function rowSource(
       const table = schema === undefined ? sniffed : withNames(sniffed, schema, stored);
       const positions = positionsOf(stored, table.names, path);
       const { batches, ...found } = await readOtherRows(
-        table,
+        readAs(
+          table,
+          stored.map((column) => column.schema),
+          positions,
+        ),
         stored,
         positions,
         layout?.separator,

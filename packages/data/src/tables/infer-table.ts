@@ -139,7 +139,7 @@ async function examineColumns(
   const evidence = { table, profiles, ...contest, renames };
   const votes =
     isPrivate && known === undefined ? await privateRulesFor(table, choices) : undefined;
-  const typed = known ?? inferSchema(evidence, choices, votes);
+  const typed = known ?? withTimeUnits(inferSchema(evidence, choices, votes), table);
   const schema = trainedTable && !known ? withTypesOf(typed, recipe?.data ?? {}, renames) : typed;
   const index = schema.columns.findIndex(
     ({ role, type }) => role === 'target' && type === 'number',
@@ -196,16 +196,23 @@ function findAmbiguousDates(
   return found && { ambiguousDates: found.name };
 }
 
+/** Notes the units in which the table counts time, so that other files can be converted to them. */
+function withTimeUnits(schema: TableSchema, { timeUnits = [] }: Table): TableSchema {
+  const columns = schema.columns.map((column, index) =>
+    timeUnits[index] === undefined || column.type === 'date'
+      ? column
+      : { ...column, timeUnit: timeUnits[index] },
+  );
+  return { ...schema, columns };
+}
+
 async function profilesOf(table: Table, { decimal }: TableChoices): Promise<ColumnProfile[]> {
   const checkSize = (rows: number): void => {
     if (rows * table.names.length > maximumCells) refuseLargeTable(table.path);
   };
   // Parquet tells its size before it is read.
   if (isParquet(table.path)) checkSize(table.maximumRows);
-  const marks = await decimalMarksOf(
-    table,
-    decimal && { mark: decimal === 'comma' ? ',' : '.', isForced: true },
-  );
+  const marks = await decimalMarksOf(table, decimal && (decimal === 'comma' ? ',' : '.'));
   const profiles = await profileColumns(table, marks);
   checkSize(profiles[0]!.rows);
   return profiles;

@@ -15,7 +15,7 @@ import { identityOf } from '../common/file-identity.ts';
 import { asRefusal } from '../common/refuse-data.ts';
 
 /** To be raised when the same files give another spec or other columns within one release. */
-const conversion = 'tables 1';
+const conversion = 'tables 2';
 /** Smaller tables are read in a moment. */
 const fewestBytes = 2 ** 21;
 const checksumBytes = 32;

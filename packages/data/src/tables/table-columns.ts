@@ -177,8 +177,7 @@ export async function readColumns(
       const cell = cells[row]!;
       if (!isMissing(schema, cell)) return true;
       withoutTarget = oneMore(withoutTarget, block.lines[row]!, cell);
-      // Tables that were joined repeat their names.
-      if (!isBlank(schema, cell) && /\d/.test(normalized(cell)) && cell !== schema.name)
+      if (!isBlank(schema, cell) && /\d/.test(normalized(cell)))
         withUnreadTarget = oneMore(withUnreadTarget, block.lines[row]!, cell);
       return false;
     });

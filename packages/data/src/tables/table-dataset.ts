@@ -7,13 +7,14 @@ import { type Dataset, distinguished, fieldBytes, type Split } from '../common/d
 import type { ReadOptions } from '../common/data-request.ts';
 import { type Column, columnInMemory, fileDataset } from '../common/file-dataset.ts';
 import { identityOf } from '../common/file-identity.ts';
+import { isParquet } from '../common/file-kinds.ts';
 import { decisionOnGroups, noGroups } from '../common/groups.ts';
 import { cacheLatest } from '../common/latest.ts';
 import { hashOfContent } from '../common/private-reading.ts';
 import { refuseData } from '../common/refuse-data.ts';
 import type { Decision } from '../common/understanding.ts';
 import { readTable } from '../rows/read-table.ts';
-import { quoted, refuseChangedTable, type Table, withoutLine } from '../rows/table.ts';
+import { quoted, readAs, refuseChangedTable, type Table, withoutLine } from '../rows/table.ts';
 import {
   type ColumnTableSpec,
   type PixelTableSpec,
@@ -36,7 +37,13 @@ import { decisionOnPackedPixels, unpackPixels } from './packed-pixels.ts';
 import { type AllowedLabels, isColourSquare, locateColumns, readPixels } from './pixel-table.ts';
 import { findCategories, findPixelLabels } from './recipe-categories.ts';
 import { cachedAnswer } from './table-cache.ts';
-import { groupKeysOf, readColumns, type TableColumns, type WantedColumn } from './table-columns.ts';
+import {
+  groupKeysOf,
+  readColumns,
+  type TableColumn,
+  type TableColumns,
+  type WantedColumn,
+} from './table-columns.ts';
 import { fieldNames } from './table-schema.ts';
 import {
   findLastValues,
@@ -167,7 +174,10 @@ async function readContent(
   const { schema, totals, groupColumn } = spec;
   const whole = await readTable(paths, spec);
   if (schema.columns.length !== whole.names.length) refuseChangedTable(whole.path);
-  const table = withoutLine(whole, totals?.isLeftOut ? totals.line : undefined);
+  const table = withoutLine(
+    readAs(whole, schema.columns),
+    totals?.isLeftOut ? totals.line : undefined,
+  );
   const keyed = groupColumn === undefined ? timeColumnsOf(spec) : [groupColumn];
   const extras = { hashOf: isHashed ? hashOfContent : undefined, keyed };
   const read = await readColumns(table, wantedIn(schema), schema.maximumCategories, extras);
@@ -247,21 +257,26 @@ function variantsOfLayout({ format: { layout } }: Table): string[] {
   return layout?.areNumbered || layout?.hasUnits ? ['without names and units'] : [];
 }
 
+/** Whether a column has categories with more digits than float64 holds. */
+const hasLongCodes = ({ field }: TableColumn): boolean =>
+  field.names?.some((name) => /^-?[\d.]{16,}$/.test(name)) === true;
+
 function variantsOfColumns(
   table: Table,
   { schema, alsoHashed, totals }: ColumnTableSpec,
   { columns }: TableColumns,
 ): string[] {
-  // Reasons are for people, and how synthetic rows are written changes no sample. Parsing puts the
-  // keys into one order, however the schema was stored.
+  // Reasons are for people, and how synthetic rows are written changes no sample. A run with
+  // `isUtc` had these samples before it had that key. Parsing puts the keys into one order, however the schema was stored.
   const ofSchema = JSON.stringify(tableSchema.parse(schema), (name, value: unknown) =>
-    ['why', 'reason', 'separator', 'dayPattern'].includes(name) ? undefined : value,
+    ['why', 'reason', 'separator', 'dayPattern', 'isUtc'].includes(name) ? undefined : value,
   );
   return [
     ...(alsoHashed === 'units' ? ['without units'] : []),
     ...(alsoHashed === 'schema' ? [ofSchema] : variantsOfLayout(table)),
     ...(totals?.isLeftOut ? ['without totals'] : []),
     ...(columns.some(({ hasOddNumbers }) => hasOddNumbers) ? ['with all numbers'] : []),
+    ...(isParquet(table.path) && columns.some(hasLongCodes) ? ['with exact integers'] : []),
     ...(table.variants ?? []),
   ];
 }
@@ -279,7 +294,12 @@ async function testDataset(
   const { columns: found, totalsLine, doubts = [] } = spec.test!;
   const adapted = (column: ColumnSchema, at: number): ColumnSchema => {
     const { decimal, dateOrder } = found[at]!;
-    return { ...column, decimal, ...(dateOrder && { dateOrder, isOrderByMark: undefined }) };
+    return {
+      ...column,
+      decimal,
+      ...(column.type === 'number' && table.separator !== undefined && { hasBothMarks: true }),
+      ...(dateOrder && { dateOrder, isOrderByMark: undefined }),
+    };
   };
   const columns = spec.schema.columns.map(adapted);
   const schema = { ...spec.schema, columns };
@@ -296,9 +316,19 @@ async function testDataset(
       `${table.path} has no column ${quoted(name)}, by which the run orders its rows in time. Add that column.`,
     );
   }
-  const read = await readColumns(withoutLine(table, totalsLine), wanted, schema.maximumCategories, {
-    keyed,
-  });
+  const learned = readAs(
+    table,
+    columns,
+    found.map(({ index }) => index),
+  );
+  const read = await readColumns(
+    withoutLine(learned, totalsLine),
+    wanted,
+    schema.maximumCategories,
+    {
+      keyed,
+    },
+  );
   checkTarget(table, read);
   if (read.count === 0) refuseUnanswered(table, schema, 'has no values in the column');
   checkInputsRead(table, read);

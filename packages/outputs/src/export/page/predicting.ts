@@ -96,7 +96,7 @@ function listFor({ categories }: Column): HTMLSelectElement {
 }
 
 /** Takes any text: a browser's fields for numbers and dates would read it by rules of their own. */
-function textFieldFor({ schema: { type, unit } }: Column): HTMLInputElement {
+function textFieldFor({ schema: { type, timeUnit, unit = timeUnit } }: Column): HTMLInputElement {
   const number = unit === undefined ? 'a number' : `a number, in ${unit}`;
   return Object.assign(document.createElement('input'), {
     placeholder: type === 'date' ? 'a date, as 2021-11-30' : number,

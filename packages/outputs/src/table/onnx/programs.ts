@@ -1,19 +1,21 @@
 import { readFileSync } from 'node:fs';
 import { printRowInPython } from '../../common/csv-lines.ts';
 import { packageFile } from '../../common/package-file.ts';
+import { exportEncodings } from './encodings.ts';
 
 /**
  * Reads read_table.py, which turns the cells of a table into the inputs of an exported model by the
  * schema in its metadata. It follows packages/data/src/tables, function by function, and
  * test/onnx/tables.test.ts holds the two together.
  */
-export function readTableProgram(): string {
+function readTableProgram(): string {
   return readFileSync(packageFile('src/table/onnx/read_table.py'), 'utf8');
 }
 
 /** The programs beside a model that reads a table. `answers` turns its outputs into rows. */
 export const tablePrograms = (answers: string): Record<string, string> => ({
   'read_table.py': readTableProgram(),
+  'encodings.json': exportEncodings(),
   'predict.py': `# Predicts for the rows of a table, as 'coordinator predict' does. read_table.py beside it reads the cells.
 #   pip install onnxruntime && python predict.py new.csv
 import argparse, gc, json, pathlib, re, sys

@@ -1,6 +1,6 @@
 # Reads a table as Lockstep does, by the schema in the metadata "table" of model.onnx.
-# Parquet needs pyarrow, and workbooks need openpyxl.
-import codecs, datetime, functools, gzip, itertools, json, math, re, shlex, sys, unicodedata
+# Parquet needs pyarrow, workbooks need openpyxl, and --encoding needs encodings.json beside this file.
+import codecs, datetime, decimal, functools, gzip, itertools, json, math, pathlib, re, shlex, sys, unicodedata
 
 MISSING_NUMBER = re.compile(r"(\?|[-–—]+|\.+|:|n[./]?a\.?|nan|null|none|\\n|<na>|#[^\W\d_]\S*)?", re.I)
 MISSING_WORD = re.compile(r"(\?|#N/A)?")
@@ -15,7 +15,7 @@ def read_inputs(path, schema, classes, encoding=None):
     """The values of each input: numbers, dates in seconds since 1970, or names of categories."""
     separator, positions, rows = find_table(path, schema, encoding)
     columns = dict(enumerate(itertools.zip_longest(*rows, fillvalue="")))
-    marks = decimal_marks(columns, separator, schema)
+    marks = decimal_marks(columns, separator, dict(zip(positions, schema["inputs"].values())), schema)
     inputs = {}
     for (name, column), position in zip(schema["inputs"].items(), positions):
         cells = list(map(normalized, columns.get(position, [""] * len(rows))))
@@ -25,6 +25,8 @@ def read_inputs(path, schema, classes, encoding=None):
             category = functools.cache(lambda cell: category_in(column, cell, mark, known))
             values, missing = list(map(category, cells)), ""
         else:
+            if separator is not None and column["type"] == "number":
+                column = {**column, "hasBothMarks": True}
             order = date_order(column, cells) if column["type"] == "date" else None
             # A run that stored no columns takes any unit.
             unit_of = lambda cell: column.get("unit") if "columns" in schema else split_unit(cell)[1]
@@ -60,7 +62,9 @@ def find_table(path, schema, encoding):
     """The separator, the position of each input's column, and the rows below titles, names and units."""
     wanted = [column["name"] for column in schema["inputs"].values()]
     every = schema.get("columns", [])
-    lacking = wanted
+    if path.lower().endswith(".parquet"):
+        return None, range(len(wanted)), parquet_rows(path, schema)
+    lacking, unnamed = wanted, None
     for separator, rows in readings(path, schema, encoding):
         rows = list(itertools.filterfalse({"", "\x1a"}.issuperset, rows))
         widths = [max(at + 1 for at, cell in enumerate(row) if cell) for row in rows[:100]]
@@ -72,13 +76,20 @@ def find_table(path, schema, encoding):
             if None not in positions and is_whole and (schema.get("hasNames", True) or wanted[0] in row):
                 # Remarks beside the table are no rows of it.
                 below = [each for each in rows[at + 1:] if any(each[:width])]
-                return separator, positions, without_units(below) or sys.exit(f"{path} has no rows below its header.")
+                return separator, positions, without_headers(path, rows[:at + 1], below, width) or sys.exit(f"{path} has no rows below its header.")
         # Without names, a table has the columns of training in their order, with or without the target.
         for own in (every, [column for column in every if column["role"] != "target"]):
             if own and max(widths, default=0) == len(own) and (len(own) > 1 or separator in (None, " ")):
                 data = rows[widths.index(len(own)):]
                 if not schema["hasNames"] or 2 * sum(map(is_numeric, data[0])) >= len(own):
-                    return separator, find_columns(wanted, [column["name"] for column in own], every), data
+                    unnamed = unnamed or (separator, find_columns(wanted, [column["name"] for column in own], every), data)
+        # Another separator may still show the names.
+        if unnamed and not schema["hasNames"]:
+            break
+    return unnamed or refuse_lacking(path, lacking)
+
+
+def refuse_lacking(path, lacking):
     sys.exit(f"{path} lacks columns that the model reads: {', '.join(name if name.isprintable() else repr(name) for name in lacking)}.")
 
 
@@ -105,11 +116,43 @@ def without_units(rows):
     return rows[1:] if filled and all(map(is_unit, filled)) else rows
 
 
+def without_headers(path, header, rows, width):
+    """Leaves out units, and the header where it comes again, as in exports that were joined."""
+    def key_of(cell):
+        cell = cell.removeprefix("\ufeff")
+        return (cell[1:-1] if cell[:1] == cell[-1:] == '"' else cell).lower()
+
+    keys_of = lambda row: [*map(key_of, row[:width]), *[""] * (width - len(row))]
+    names = keys_of(header[-1])
+    above = list(map(keys_of, header))
+    start = [row for row in rows[:100] if keys_of(row) not in above]
+    start[1:] = [row for row in start[1:] if row != start[0] or len(start) == len(rows[:100])]
+    if len(without_units(start)) < len(start):
+        header = [*header, start.pop(0)]
+    first = keys_of(start[0] if start else [])
+    # Among small whole numbers, 0, 1, 2 may be a row.
+    if all(match(r"\d{0,2}", key) for key in names + first):
+        return rows
+    header, known = list(map(keys_of, header)), set(names) - {""}
+    beginnings = known | {keys[0] for keys in header}
+    # Some tables have the names of their columns as values, such as the boxes that were ticked.
+    as_values = len(known.intersection(first))
+    fewest = len(known) if as_values or 2 * sum(map(is_numeric, names)) >= width else len(known) // 2 + 1
+
+    def is_data(row):
+        if key_of(row[0]) not in beginnings and (len(row) < 2 or key_of(row[1]) not in known):
+            return True
+        keys = keys_of(row)
+        if keys not in header and 2 * as_values <= len(known) and len(known.intersection(keys)) >= max(2, fewest):
+            sys.exit(f"{path} has a second header with other columns: {', '.join(row)[:200]!r}. Give the joined tables the same columns in the same order.")
+        return keys not in header
+
+    return list(filter(is_data, rows))
+
+
 def readings(path, schema, encoding):
     """Yields each way to read a file as rows of cells, with its separator."""
-    if path.lower().endswith(".parquet"):
-        yield None, parquet_rows(path)
-    elif path.lower().endswith(".xlsx"):
+    if path.lower().endswith(".xlsx"):
         yield None, sheet_rows(path, schema.get("sheet"))
     else:
         text = text_of(path, encoding)
@@ -118,8 +161,62 @@ def readings(path, schema, encoding):
 
 
 MARKS = [(codecs.BOM_UTF8, "utf-8-sig"), (codecs.BOM_UTF32_LE, "utf-32"), (codecs.BOM_UTF32_BE, "utf-32"), (codecs.BOM_UTF16_LE, "utf-16"), (codecs.BOM_UTF16_BE, "utf-16")]
-# As in browsers, these names stand for the larger encodings that Windows writes under them.
-WINDOWS_FORMS = {"iso8859-1": "cp1252", "iso8859-9": "cp1254", "shift_jis": "cp932", "gb2312": "gbk", "euc_kr": "cp949"}
+
+
+@functools.cache
+def load_encodings():
+    return json.loads(pathlib.Path(__file__).with_name("encodings.json").read_text("utf-8"))
+
+
+def find_encoding(name):
+    """Lockstep's description of an encoding. Python's own tables give other characters for some bytes."""
+    key = re.sub(r":\d{4}$|[^0-9a-z]", "", re.sub(r"(?<=8)[-_ ]?sig$", "", name.lower()))
+    found = next((each for each in load_encodings() if key in each["names"]), None)
+    if found is None:
+        sys.exit(f"--encoding takes the name of an encoding, such as windows-1252 or cp932, not {name!r}.")
+    if "python" not in found and "bytes" not in found:
+        sys.exit(f"Python lacks the encoding {name}. Save the table as UTF-8.")
+    return found
+
+
+def decode(data, encoding):
+    """Raises UnicodeDecodeError for bytes that the encoding does not have."""
+    python = encoding.get("python")
+    if python == "iso-2022-jp":
+        return decode_escapes(data)
+    if python in ("utf-16", "utf-32") and not data.startswith(tuple(mark for mark, _ in MARKS)):
+        # Without a mark, UTF-16 has its lower byte first. The upper byte of UTF-32 is always 0.
+        python += "-be" if python == "utf-32" and any(data[3::4]) else "-le"
+    if python:
+        return data.decode(python)
+    if not encoding["rows"]:
+        return codecs.charmap_decode(data, "strict", encoding["bytes"].replace("\ufffd", "\ufffe"))[0]
+    starts = {bytes.fromhex(start).decode("latin1"): row.split(",") for start, row in encoding["rows"].items()}
+    table = {start + chr(0x30 + at): text for start, row in starts.items() for at, text in enumerate(row) if text}
+    table |= {chr(byte): text for byte, text in enumerate(encoding["bytes"]) if text != "\ufffd"}
+    longer = r"[\x81-\xfe]\d[\x81-\xfe]\d|" if "\x81\x35\xf4" in starts else r"\x8f..|" if "\x8f\xb0" in starts else ""
+
+    def character(found):
+        text = table.get(found[0]) or len(found[0]) == 4 and found[0].encode("latin1").decode("gb18030", "replace")
+        if not text or "\ufffd" in text:
+            raise UnicodeDecodeError(encoding["names"][0], data, found.start(), found.end(), "no character")
+        return text
+
+    leads = "".join(start for start in starts if len(start) == 1)
+    return re.sub(rf"{longer}[{leads}].|[\x80-\xff]", character, data.decode("latin1"), flags=re.A)
+
+
+def decode_escapes(data):
+    """Decodes ISO-2022-JP, whose escapes switch between ASCII, its Japanese form and the parts of EUC-JP."""
+    data.decode("ascii")
+    parts = [b"(B", *re.split(rb"\x1b(\([BJI]|\$[@B])", data)]
+    prefixes = {b"(I": b"\x8e", b"$@": b"", b"$B": b""}
+    signs = {b"\\": b"\x0e", b"~": b"\x0f"}
+    converted = (re.sub(rb"[!-~]", lambda found: prefixes[escape] + bytes([found[0][0] | 0x80]), part) if escape in prefixes
+                 else re.sub(rb"[\\~]", lambda found: signs[found[0]], part) if escape == b"(J" else part
+                 for escape, part in zip(parts[::2], parts[1::2]))
+    # The control characters that stand for the yen sign and the overline occur in no such text.
+    return decode(b"".join(converted), find_encoding("euc-jp")).translate({0x0e: "¥", 0x0f: "‾"})
 
 
 def text_of(path, encoding):
@@ -128,16 +225,15 @@ def text_of(path, encoding):
     if data[:2] == b"\x1f\x8b":
         data = gzip.decompress(data)
     marked = next((name for mark, name in MARKS if data.startswith(mark)), None)
+    named = find_encoding(encoding) if encoding and not marked else {"python": marked or "utf-8"}
+    python = named.get("python", "")
+    would_differ = python.startswith(("utf-16", "utf-32")) or not (python == "utf-8" or data.isascii())
+    if would_differ and not marked and b"\0" not in data and data.decode("utf-8", "ignore").encode() == data:
+        sys.exit(f"{path} is valid UTF-8, which {encoding} would garble. Leave out --encoding.")
     try:
-        name = codecs.lookup(marked or encoding or "utf-8").name
-        would_differ = name.startswith(("utf-16", "utf-32")) or not (name.startswith("utf-8") or data.isascii())
-        if would_differ and not marked and b"\0" not in data and data.decode("utf-8", "ignore").encode() == data:
-            sys.exit(f"{path} is valid UTF-8, which {encoding} would garble. Leave out --encoding.")
-        text = data.decode(WINDOWS_FORMS.get(name, name))
-    except LookupError:
-        sys.exit(f"--encoding takes the name of an encoding, such as windows-1252 or cp932, not {encoding!r}.")
+        text = decode(data, named)
     except UnicodeDecodeError as error:
-        line = data.count(b"\n", 0, error.start) + 1
+        line = error.object.count(b"\n", 0, error.start) + 1
         if marked or encoding:
             sys.exit(f"{path}: line {line} is not valid {marked or encoding}. Name the encoding that it was saved in, or save it again as UTF-8.")
         if b"\0" not in data:
@@ -171,23 +267,62 @@ def cell_of(value):
     if isinstance(value, bool):
         return str(value).lower()
     if isinstance(value, datetime.datetime):
-        utc = value.astimezone(datetime.timezone.utc) if value.tzinfo else value
-        return utc.strftime("%Y-%m-%dT%H:%M:%S").removesuffix("T00:00:00")
+        if value.utcoffset():
+            return value.isoformat(timespec="seconds")[:25]
+        return value.strftime("%Y-%m-%dT%H:%M:%S").removesuffix("T00:00:00")
+    if isinstance(value, decimal.Decimal):
+        return re.sub(r"\.0*$|(\.\d*[1-9])0+$", r"\1", f"{value:f}")
     if isinstance(value, datetime.time):
         return f"1899-12-30T{value:%H:%M:%S}"
     return str(value).removesuffix(".0") if isinstance(value, float) else str(value)
 
 
-def parquet_rows(path):
+def parquet_rows(path, schema):
+    """The rows of the model's columns, by the file's own types."""
     import pyarrow.parquet
-    table = pyarrow.parquet.read_table(path)
-    notes = json.loads((table.schema.metadata or {}).get(b"huggingface", "{}"))
+    try:
+        table = pyarrow.parquet.read_table(path, page_checksum_verification=True)
+    except (OSError, pyarrow.ArrowInvalid) as error:
+        sys.exit(f"{path}: this file cannot be read as Parquet ({error}). Fetch it again.")
+    note = lambda key: json.loads((table.schema.metadata or {}).get(key, "{}"))
+    features = note(b"huggingface").get("info", {}).get("features", {})
+    # fastparquet notes zones only here.
+    zones = {each["name"]: (each.get("metadata") or {}).get("timezone") for each in note(b"pandas").get("columns", [])}
+    learned = list(schema["inputs"].values())
+    positions = find_columns([column["name"] for column in learned], table.column_names, [])
+    if None in positions:
+        refuse_lacking(path, [column["name"] for column, at in zip(learned, positions) if at is None])
     columns = []
-    for name, column in zip(table.column_names, table.columns):
-        feature = notes.get("info", {}).get("features", {}).get(name)
-        labels = isinstance(feature, dict) and feature.get("_type") == "ClassLabel" and dict(enumerate(feature["names"]))
-        columns.append([name, *(labels.get(value, "") if labels else cell_of(value) for value in column.to_pylist())])
-    return [list(row) for row in zip(*columns)]
+    for column, at in zip(learned, positions):
+        name, values = table.column_names[at], table.column(at)
+        feature = features.get(name)
+        if isinstance(feature, dict) and feature.get("_type") == "ClassLabel":
+            labels = {None: "", -1: "", **dict(enumerate(feature["names"]))}
+            for label in set(values.to_pylist()) - set(labels):
+                sys.exit(f"{path}: the column {name!r} has the label {label}, but its ClassLabel names only the classes 0 to {len(labels) - 3}."
+                         " Correct the labels or the names, and give -1 to rows without a class.")
+            columns.append([labels[label] for label in values.to_pylist()])
+        else:
+            columns.append(parquet_cells(values, column, zones.get(name)))
+    return list(zip(*columns)) or sys.exit(f"{path} has no rows below its header.")
+
+
+def parquet_cells(values, learned, zone):
+    """Times are written by the clock of their zone, and durations in the unit that the model has learned."""
+    import pyarrow
+    kind = values.type.value_type if pyarrow.types.is_dictionary(values.type) else values.type
+    values = values.cast(kind)
+    if pyarrow.types.is_timestamp(kind):
+        zone = None if learned.get("isUtc") or not kind.tz else zone if kind.tz == "UTC" and zone else kind.tz
+        values = values.cast(pyarrow.timestamp("us", zone), safe=False)
+    if not (pyarrow.types.is_duration(kind) or pyarrow.types.is_time(kind)):
+        return list(map(cell_of, values.to_pylist()))
+    is_clock = pyarrow.types.is_time(kind) and learned["type"] != "number"
+    units = ["s", "ms", "us", "ns"]
+    places = 3 * (units.index("s" if is_clock else learned.get("timeUnit", kind.unit)) - units.index(kind.unit))
+    clock = lambda seconds: f"{seconds // 3600:02}:{seconds // 60 % 60:02}:{seconds % 60:02}"
+    counts = (count if count is None else decimal.Decimal(count).scaleb(places) for count in values.cast(f"int{kind.bit_width}").to_pylist())
+    return [clock(int(count)) if is_clock and count is not None else cell_of(count) for count in counts]
 
 
 def sheet_rows(path, name):
@@ -272,32 +407,42 @@ def split_unit(cell, known=None):
     return (cell.removesuffix(known).rstrip(), known) if known and cell.endswith(known) else ("", None)
 
 
-def marks_in(cells):
-    """The decimal marks that some of the cells certainly have."""
-    marks = set()
-    is_known = lambda cell: False
+def marks_in(cells, expected, unit):
+    """The first cell with each decimal mark, or with "both", until one has the expected mark."""
+    first = {}
     for cell in cells:
-        # Most numbers tell nothing new.
-        if ("." in cell or "," in cell) and not is_known(cell) and (mark := mark_in(cell)) in PLAIN_NUMBER:
-            marks.add(mark)
-            is_known = PLAIN_NUMBER[mark].fullmatch
-    return marks
+        if ("." in cell or "," in cell) and (mark := mark_in(split_unit(cell, unit)[0] or with_sign(cell))):
+            first.setdefault(mark, cell)
+            if mark == expected:
+                break
+    return first
 
 
-def decimal_marks(columns, separator, schema):
-    """Each column has the mark of its own numbers, or else of the table's, or else that of training."""
+def decimal_marks(columns, separator, learned, schema):
+    """The mark by which each of the learned columns reads a number such as 4,500: that of training."""
     if separator is None:
         return {}
-    own = {at: marks_in(cells) for at, cells in columns.items()}
-    seen = set().union(*own.values())
-    if len(seen) == 1:
-        usual = min(seen)
-    elif separator != "," or schema.get("separator") == ",":
-        usual = "," if any(column.get("decimal") for column in schema["inputs"].values()) else "."
-    else:
-        with_units = (split_unit(cell)[0] for cells in columns.values() for cell in set(cells) if "." in cell or "," in cell)
-        usual = "," if not seen and marks_in(with_units) == {","} else "."
-    return {at: max(marks, default=usual) for at, marks in own.items()}
+    is_other_dialect = separator != (schema.get("separator") or ",")
+    usual = next((column for column in learned.values() if "decimal" in column), {})
+    # If commas have come to separate the columns, numbers have decimal points.
+    expected = {at: "." if is_other_dialect and separator == "," else learned.get(at, usual).get("decimal", ".") for at in {*columns, *learned}}
+    found = {at: marks_in(columns.get(at, []), mark, learned.get(at, {}).get("unit")) for at, mark in sorted(expected.items())}
+    shown = {at: mark for at, first in found.items() if (mark := next((each for each in (expected[at], ".", ",") if each in first), None))}
+    marks = {}
+    for at, column in learned.items():
+        mark = expected[at]
+        # The column that speaks against that mark: this one, or any if none speaks for it.
+        witness = at if at in shown or mark in shown.values() else min(shown, default=at)
+        marks[at] = shown.get(witness, mark)
+        # A table that was saved in another way may have another mark, if the column itself shows that.
+        if marks[at] != mark and "both" in found[at] and not (is_other_dialect and witness == at):
+            if column["type"] == "number" and not column.get("hasBothMarks"):
+                names = {".": "point", ",": "comma"}
+                sys.exit(f"The column {column['name']!r} holds {found[at]['both']!r}, whose mark could separate thousands or decimals."
+                         f" Its numbers are expected with a decimal {names[mark]}, but {found[witness][marks[at]]!r} has a decimal"
+                         f" {names[marks[at]]}. Write all numbers with a decimal {names[mark]}.")
+            marks[at] = mark
+    return marks
 
 
 MONTHS = "january february march april may june july august september october november december".split()
