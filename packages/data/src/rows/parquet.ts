@@ -208,9 +208,10 @@ function keepDecimals(
   trees: readonly SchemaTree[],
 ): { readonly schema: SchemaElement[]; readonly exactly: ParquetValue } {
   const decimals = new Set(trees.map(({ element }) => element).filter(isLongDecimal));
-  const withoutType = ({ converted_type: _, ...element }: SchemaElement): SchemaElement => element;
   return {
-    schema: stored.map((element) => (decimals.has(element) ? withoutType(element) : element)),
+    schema: stored.map((element) =>
+      decimals.has(element) ? { ...element, converted_type: undefined as never } : element,
+    ),
     exactly: (value, { element }) => (decimals.has(element) ? decimalOf(value, element) : value),
   };
 }
