@@ -72,6 +72,8 @@ export interface DateEvidence {
   readonly only: Record<DateOrder, number>;
   /** The first date that can be read in both, as two different days. */
   either?: string;
+  /** The number of such dates. */
+  eitherCount?: number;
 }
 
 /** `dayFirst`, `monthFirst`: the `dateOf` the cell in each order. */
@@ -84,16 +86,23 @@ export function noteDate(
   if (dayFirst === monthFirst) return;
   if (dayFirst === undefined) evidence.only.mdy += 1;
   else if (monthFirst === undefined) evidence.only.dmy += 1;
-  else evidence.either ??= cell;
+  else {
+    evidence.either ??= cell;
+    evidence.eitherCount = (evidence.eitherCount ?? 0) + 1;
+  }
 }
 
 /**
- * Whether some dates could be other days: the column has both orders, or nothing tells its order.
+ * Whether some dates could be other days: the column has both orders, or too little tells its order.
  * `trained`: the order of the training rows, if they had one.
  */
-export function isOrderInDoubt({ only, either }: DateEvidence, trained?: DateOrder): boolean {
+export function isOrderInDoubt(evidence: DateEvidence, trained?: DateOrder): boolean {
+  const { only, either, eitherCount = 0 } = evidence;
   if (either === undefined) return false;
-  if (only.dmy + only.mdy > 0) return only.dmy > 0 && only.mdy > 0;
+  if (only.dmy > 0 && only.mdy > 0) return true;
+  // Of a year's dates, three in five show their order. A few against that of training may be typos.
+  const against = trained === undefined ? 0 : only[trained === 'dmy' ? 'mdy' : 'dmy'];
+  if (only.dmy + only.mdy > 0) return against > 0 && against <= eitherCount;
   // Hardly anybody writes the month first with points.
   return orderByMark(either) === 'dmy' ? trained === 'mdy' : trained === undefined;
 }

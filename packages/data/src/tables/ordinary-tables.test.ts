@@ -88,6 +88,7 @@ describe('the order of day and month', () => {
     for (const [trained, cells] of [
       [inIso, ['01/02/2021']],
       [monthFirst, ['01.02.2021']],
+      [monthFirst, ['01/02/2021', '13/02/2021']],
       [monthFirst, ['13/01/2021', '01/13/2021', '01/02/2021']],
     ] as const)
       // A program's dates have the order of the training rows.

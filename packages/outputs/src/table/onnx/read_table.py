@@ -503,7 +503,11 @@ def date_order(column, cells):
     either = next((cell for cell, day, month in both if None not in (day, month) and day != month), "")
     by_mark = "dmy" if re.match(r"\d+\.", either) else "mdy"
     trained = by_mark if column.get("isOrderByMark") else column.get("dateOrder")
-    in_doubt = len(orders) > 1 if orders else trained == "mdy" if by_mark == "dmy" else trained is None
+    # A few dates against the order of training may be typos.
+    against = {"dmy": -lead, "mdy": lead}.get(trained, 0)
+    open_cells = {cell for cell, day, month in both if None not in (day, month) and day != month}
+    is_outvoted = 0 < against <= sum(cell in open_cells for cell in cells)
+    in_doubt = len(orders) > 1 or is_outvoted if orders else trained == "mdy" if by_mark == "dmy" else trained is None
     if either and in_doubt:
         sys.exit(f"The column {column['name']!r} holds dates such as '{either}', which could have the day or the month first."
                  " Write them as 2021-11-30.")
