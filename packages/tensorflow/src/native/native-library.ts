@@ -19,7 +19,7 @@ const require = createRequire(import.meta.url);
 /**
  * TensorFlow reads these while it loads. Threads within an operation decide its bits. Threads
  * between operations are only for graphs whose bits they cannot change, which have a pool of their
- * own (compile/threaded-session.ts).
+ * own (graph/threaded-session.ts).
  */
 const fixedEnvironment = {
   TF_NUM_INTRAOP_THREADS: '1',
