@@ -93,6 +93,17 @@ describe('a restarted script', () => {
         model.getWeights();
       };
     },
+    'the lowest score, in a bound method': (model) => {
+      class Saver {
+        lowest = Infinity;
+        save(_: number, logs?: { loss?: number }): void {
+          this.lowest = Math.min(this.lowest, logs!.loss!);
+          model.getWeights();
+        }
+      }
+      const saver = new Saver();
+      return saver.save.bind(saver);
+    },
     'weights in arrays': (model) => {
       let best: unknown[] = [];
       return () => void (best = [best.length, weightsOf(model)]);
@@ -105,8 +116,30 @@ describe('a restarted script', () => {
         const callbacks = { onEpochEnd: keeper(model) };
         return fit(model, x, y, { ...quiet, epochs, lockstep, callbacks });
       };
-      await assert.rejects((await interrupt(t, script))(script), /Callback 1 .* tf\.variable/);
+      const resume = await interrupt(t, script);
+      await assert.rejects(resume(script), /Callback 1 .* tf\.variable.*allowUnchecked/);
+      await resume((epochs, options) => script(epochs, { ...options, allowUnchecked: true }));
     });
+
+  test('goes on with callbacks that are bound or native, or note only the last epoch', async (t) => {
+    const script: Script = async (epochs, lockstep) => {
+      const model = build('meanSquaredError');
+      const status = { loss: 0 };
+      let [loss, preview, last]: unknown[] = [];
+      const sample = (_: number, logs?: { loss?: number }): void => {
+        preview = (model.predict(x) as Tensor).arraySync();
+        status.loss = logs!.loss!;
+        loss = logs!.loss;
+        last = logs;
+      };
+      const hooks = [sample, sample.bind(undefined), Boolean, new Proxy(() => {}, {})];
+      const callbacks = hooks.map((hook) => ({ onEpochEnd: hook }));
+      await fit(model, x, y, { ...quiet, epochs, lockstep, callbacks });
+      return [status, loss, preview, last];
+    };
+    const resume = await interrupt(t, script);
+    assert.deepEqual(await resume(script), await script(4, lockstep));
+  });
 
   test('has the best epoch that a callback has kept in variables', async (t) => {
     const script: Script = async (epochs, lockstep) => {

@@ -237,10 +237,10 @@ export class Journal {
       },
       /** Throws if a callback would lack what it has kept in a recorded epoch. */
       checkCallbacks: ({ weightKeeper }: EpochRecord): void => {
-        if (weightKeeper === undefined) return;
+        if (weightKeeper === undefined || call.options.allowUnchecked === true) return;
         throw new LockstepError(
           'resume-invalid',
-          `Callback ${weightKeeper + 1} of the script uses the weights and keeps a copy or a score of them, as of the best epoch, and a restart cannot restore that. Remove ${this.directory} to train anew. To make the script resumable, keep the score and any copy in variables of tf.variable, made before the first call.`,
+          `Callback ${weightKeeper + 1} of the script uses the weights and keeps a copy or a score of them, as of the best epoch, and a restart cannot restore that. Remove ${this.directory} to train anew. To make the script resumable, keep the score and any copy in variables of tf.variable, made before the first call. If the script restores them itself, as from a file, or does not need them, resume with lockstep: { allowUnchecked: true }.`,
         );
       },
       isEndRecorded: async (): Promise<boolean> =>

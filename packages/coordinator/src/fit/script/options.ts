@@ -52,7 +52,7 @@ export type FitOptions = Pick<TrainOptions, (typeof names)[number]> & {
   readonly resumeOnOtherSamples?: boolean | undefined;
   /** Splits batches although the loss is no mean over samples. Each shard then has a loss of its own, unlike in `model.fit`. */
   readonly isPerShard?: boolean | undefined;
-  /** Goes on where Lockstep cannot check that the workers' copy, or the model in `runDir`, is the script's. */
+  /** Goes on where Lockstep cannot check that the workers' copy, or the model and the callbacks' state in `runDir`, are the script's. */
   readonly allowUnchecked?: boolean | undefined;
 };
 
