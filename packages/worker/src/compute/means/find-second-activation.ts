@@ -11,7 +11,7 @@ const chains = [
 ] as const;
 
 /** Returns the position among the steps of a softmax or sigmoid whose result gets a second one. */
-export function findSecondActivation({ steps, makers }: Trace): number | undefined {
+export function findSecondActivation({ steps, makers, results }: Trace): number | undefined {
   function startOf(step: Step | undefined, chain: readonly string[]): Step | undefined {
     if (step?.name !== chain.at(-1)) return undefined;
     if (chain.length === 1) return step;
@@ -19,6 +19,12 @@ export function findSecondActivation({ steps, makers }: Trace): number | undefin
       .map(({ slot }) => startOf(makers[slot ?? -1], chain.slice(0, -1)))
       .find(Boolean);
   }
-  const first = steps.flatMap((step) => chains.flatMap((chain) => startOf(step, chain) ?? []))[0];
+  // A metric teaches nothing. Iterating a set also visits the steps that are added on the way.
+  const ofLoss = new Set([makers[results['loss']?.slot ?? -1]]);
+  for (const step of ofLoss)
+    for (const { slot } of Object.values(step?.inputs ?? {})) ofLoss.add(makers[slot ?? -1]);
+  const [first] = [...ofLoss].flatMap((step) =>
+    chains.flatMap((chain) => startOf(step, chain) ?? []),
+  );
   return first && steps.indexOf(first);
 }

@@ -110,8 +110,9 @@ describe('a loss that takes probabilities for logits', () => {
   type Compute = (tf: Tf, target: Tensor, output: Tensor) => Tensor;
   function judgeLoss(compute: Compute, isNew = true): Promise<Split> {
     const recipe = recipeWith(({ losses }) => ({ loss: losses }));
-    const loss: Recipe['phases'][number]['loss'] = ({ tf, networks, image, label }) =>
-      tf.mean(compute(tf, tf.oneHot(label as never, 10), networks['net']!(image as never)));
+    const loss: Recipe['phases'][number]['loss'] = ({ tf, networks, image, label }) => ({
+      loss: tf.mean(compute(tf, tf.oneHot(label as never, 10), networks['net']!(image as never))),
+    });
     const run = { batchSize: 16, shardCount: 4, ...(isNew && { isNew }) };
     return judgeRecipe(cpu, { ...recipe, phases: [{ ...recipe.phases[0]!, loss }] }, run);
   }
@@ -128,6 +129,19 @@ describe('a loss that takes probabilities for logits', () => {
       assert.deepEqual(await judgeLoss(twice, false), {});
       assert.deepEqual(await judgeLoss(compute), {});
     });
+
+  test('is not one beside a metric with a second softmax', async () => {
+    const recipe = recipeWith(({ losses }) => ({ loss: losses }));
+    const loss: Recipe['phases'][number]['loss'] = ({ tf, networks, image, label }) => {
+      const wanted = tf.oneHot(label as never, 10);
+      const found = tf.softmax(networks['net']!(image as never));
+      const metrics = { share: tf.mean(tf.mul(wanted, tf.softmax(found))) };
+      return { loss: tf.mean(tf.mul(wanted, tf.neg(tf.log(found)))), metrics };
+    };
+    const phases = [{ ...recipe.phases[0]!, loss }];
+    const run = { batchSize: 16, shardCount: 4, isNew: true } as const;
+    assert.deepEqual(await judgeRecipe(cpu, { ...recipe, phases }, run), {});
+  });
 });
 
 const counted: Record<string, { loss: Loss; hasClasses?: false }> = {
