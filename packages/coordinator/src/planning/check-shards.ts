@@ -13,7 +13,10 @@ export function planSplitCheck(
   const { recipeFile, values } = plan;
   const { batchSize, shardCount, privacy } = plan.run;
   if (context.split?.obstacle !== undefined) return { run: plan.run };
-  const checks = { checksSplit: true, ...(checkpoint === undefined && { isNew: true }) } as const;
+  const checks = {
+    checksSplit: true,
+    ...(checkpoint === undefined && { isNew: true as const }),
+  } as const;
   // Tests prove the built-in recipes.
   const run = recipeFile === undefined ? plan.run : { ...plan.run, ...checks };
   const isSplit = shardCount > 1;

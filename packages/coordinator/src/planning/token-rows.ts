@@ -1,7 +1,13 @@
 /** Finds tokens of a chat template that a base has never trained, so that a recipe trains them. */
 import type { StoredTokenizer } from '@lockstep/data/core';
 import { untrainedTokens } from '@lockstep/models/core';
-import { LockstepError, type Needs, type RecipeArguments, type RunBases } from '@lockstep/shared';
+import {
+  type BaseSpec,
+  LockstepError,
+  type Needs,
+  type RecipeArguments,
+  type RunBases,
+} from '@lockstep/shared';
 import { type BaseSources, findBases } from './initial-weights/bases.ts';
 import type { PlanContext } from './plan.ts';
 
@@ -23,7 +29,9 @@ export async function planTokenRows(
   if (packedRows === undefined || args?.base === undefined || tokenizer === undefined) return {};
   const isUndecided =
     stored === undefined &&
-    Object.values(sources.recipe.bases ?? {}).some((each) => each.needsTrainedTokens === true);
+    Object.values<BaseSpec>(sources.recipe.bases ?? {}).some(
+      (each) => each.needsTrainedTokens === true,
+    );
   if (setting === undefined && !isUndecided) return {};
   const value = setting === undefined ? 'auto' : args.settings[setting];
   const isChat = 'indices' in args.data;
