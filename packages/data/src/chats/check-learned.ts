@@ -22,6 +22,8 @@ const wordsOf = (text: string): string[] =>
 function* spellingsOf(value: unknown): Generator<string> {
   const text = composed(String(value)).trim();
   yield text;
+  // UTF-8 has no half of a surrogate pair, as is left where a text was cut within an emoji.
+  yield text.replaceAll(/\p{Cs}/gu, '\uFFFD');
   const escaped = JSON.stringify(text).slice(1, -1);
   yield escaped;
   yield escaped.replaceAll(

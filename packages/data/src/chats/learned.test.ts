@@ -143,6 +143,10 @@ describe('chat loss mask', () => {
       );
     });
 
+  test('an answer that ends within an emoji does not have its file refused', async () => {
+    assert.deepEqual(warningsOf(await learn('qwen3', chat({ content: 'Well \uD83D' }))), []);
+  });
+
   for (const [fault, template, record, kind] of [
     [
       'shortens answers',
