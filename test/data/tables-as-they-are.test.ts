@@ -276,22 +276,22 @@ describe('generated and predicted tables', () => {
       [['11/02/2021', '03/25/2021'], false],
       [['2-11-21', '25-3-21'], false],
       [['2 Nov 2021'], false],
-      [['02.11.2021'], true],
+      [['02.11.2021'], false],
       [['11/02/2021'], true],
       [['02/11/2021', '25/03/2021', '26/03/2021', '03/25/2021'], true],
     ];
     for (const [index, [dates, isGuessed]] of forms.entries()) {
       const path = join(folder, `new-${index}.csv`);
       await writeFile(path, ['sold,age', ...dates.map((date) => `${date},1`), ''].join('\n'));
+      if (isGuessed) {
+        await assert.rejects(source.open(path), /could have the day or the month first/);
+        continue;
+      }
       const { samples, warnings } = await source.open(path);
       const first = (await samples[Symbol.asyncIterator]().next()).value as {
         readonly sample: unknown;
       };
-      assert.deepEqual(
-        [first.sample, warnings!.length > 0],
-        [expected[0], isGuessed],
-        dates.join(),
-      );
+      assert.deepEqual([first.sample, warnings], [expected[0], []], dates.join());
     }
   });
 });

@@ -82,8 +82,8 @@ export class ColumnProfile {
   otherCount = 0;
   /** The number of cells with a date, for each order of day and month. */
   readonly dateCounts: Record<DateOrder, number> = { dmy: 0, mdy: 0 };
-  /** Whether there are dates that differ by the order of day and month. */
-  hasDateOrder = false;
+  /** The number of dates that differ by the order of day and month. */
+  orderedCount = 0;
   readonly dateEvidence: DateEvidence = { only: { dmy: 0, mdy: 0 } };
   readonly numbers = new Tally<number>(maximumNumbers);
   /** All cells that are not empty and no plain numbers: also NA, and numbers with units. */
@@ -179,7 +179,7 @@ export class ColumnProfile {
     const monthFirst = dateOf(text, 'mdy');
     if (dayFirst !== undefined) this.dateCounts.dmy += 1;
     if (monthFirst !== undefined) this.dateCounts.mdy += 1;
-    this.hasDateOrder ||= dayFirst !== monthFirst;
+    if (dayFirst !== monthFirst) this.orderedCount += 1;
     noteDate(this.dateEvidence, text, dayFirst, monthFirst);
   }
 

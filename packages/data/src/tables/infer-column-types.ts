@@ -22,7 +22,7 @@ export function columnOf(
   chosen: ChosenType | undefined,
   choices: TableChoices,
 ): ColumnSchema {
-  const { name, marks, unit, dateCounts, hasDateOrder, numberCount, otherCount, firstOther } =
+  const { name, marks, unit, dateCounts, orderedCount, numberCount, otherCount, firstOther } =
     profile;
   const type =
     chosen === undefined || chosen === 'ignore'
@@ -51,7 +51,7 @@ export function columnOf(
   const dayPattern = choices.isGenerated ? dayPatternOf(profile.firstCells, order) : undefined;
   return {
     ...column,
-    ...(hasDateOrder && { dateOrder: order }),
+    ...(orderedCount > 0 && { dateOrder: order }),
     ...(dayPattern !== undefined && { dayPattern }),
   };
 }

@@ -77,7 +77,12 @@ export function rowSource(
         ofPrograms.map((column) => column.schema),
         ofPrograms.map(({ schema: own }, at) => ((own.dateOrder ?? own.isOrderByMark) ? -1 : at)),
       );
-      const columns = ofPrograms.map((column, at) => ({ ...column, schema: schemas[at]! }));
+      const columns = ofPrograms.map((column, at) => {
+        const found = schemas[at]!;
+        // Beside dates with the month first, those with points still have the day first.
+        const isByMark = column.schema.dateOrder === undefined && found.dateOrder !== 'dmy';
+        return { ...column, schema: isByMark ? { ...found, isOrderByMark: true as const } : found };
+      });
       yield* (await readNewRows(table, columns, [...columns.keys()])).batches(batchSize);
     },
   };

@@ -186,10 +186,11 @@ function findAmbiguousDates(
   const found = columns.find(({ type, role }, index) => {
     if (type !== 'date' || role === 'ignored' || chosen.get(index)?.startsWith('date-'))
       return false;
-    const { dateEvidence, otherCount } = evidence.profiles[index]!;
+    const { dateEvidence, orderedCount, otherCount } = evidence.profiles[index]!;
     // In a private run, a single row may not decide whether the others are read.
     const counted = (count: number): number =>
       isPrivate && count <= contradictingShare * otherCount ? 0 : count;
+    if (counted(orderedCount) === 0) return false;
     const { dmy, mdy } = dateEvidence.only;
     return isOrderInDoubt({ ...dateEvidence, only: { dmy: counted(dmy), mdy: counted(mdy) } });
   });

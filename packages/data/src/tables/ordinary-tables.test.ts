@@ -82,6 +82,19 @@ describe('the order of day and month', () => {
     assert.ok(await refusalOf((row) => ['30/1/2001', '1/30/2001'][row] ?? monthly(row)));
   });
 
+  test('of a single row does not have a private run refused', async () => {
+    const text = `x;y\n${lines(200, (row) => `${row === 7 ? '1/2/2020' : `2020-01-${10 + (row % 20)}`};${row}.5`)}`;
+    const { decisions } = await open(text, { isPrivate: true });
+    assert.ok(decisions!.every(({ refusal }) => refusal === undefined));
+  });
+
+  test("of a program's dates with points does not follow the others in its call", async () => {
+    const inIso = (row: number): string => `2020-01-${10 + (row % 20)}`;
+    const [, , mixed] = await readers(inIso, ['02.11.2021', '03/25/2021']);
+    const [, , written] = await readers(inIso, ['2021-11-02', '2021-03-25']);
+    assert.deepEqual(await mixed!(), await written!());
+  });
+
   test('is not guessed for other rows', async () => {
     const inIso = (row: number): string => `2020-01-${10 + (row % 20)}`;
     const monthFirst = (row: number): string => `1/${1 + (row % 20)}/2020`;
