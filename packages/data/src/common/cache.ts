@@ -69,6 +69,26 @@ export function cachedSha256(
   return computed;
 }
 
+/** Returns what `compute` has returned for `key`, which must name all that the result depends on. */
+export function cachedIds(key: string, compute: () => number[]): number[] {
+  const directory = cacheFolder('data-sha256');
+  const path = join(directory, `${sha256(key)}.json`);
+  try {
+    const known: unknown = JSON.parse(readFileSync(path, 'utf8'));
+    if (Array.isArray(known) && known.every(Number.isInteger)) return known as number[];
+  } catch {
+    // It is not in the cache, or only a part of it is.
+  }
+  const computed = compute();
+  try {
+    makeCacheFolder(directory);
+    writeFileSync(path, JSON.stringify(computed));
+  } catch {
+    // The next run computes it again.
+  }
+  return computed;
+}
+
 /** Runs `work`, and throws `disk` if it fails. `failure`: what could not be done, and where. */
 export function writingToCache(failure: string, work: () => void): void {
   try {

@@ -1,6 +1,7 @@
 /** Decides which samples of a split an evaluation scores, and in which order. */
 import { createHash } from 'node:crypto';
 import { type DataInput, permutation, streams } from '@lockstep/shared';
+import { cachedIds } from './cache.ts';
 import { readWhole } from './data-file.ts';
 import { type Dataset, idsInPortions } from './dataset.ts';
 import type { ListedFile } from './file-list.ts';
@@ -69,6 +70,9 @@ function withUnknownClasses(dataset: Dataset): Dataset {
 
 type Files = Pick<Dataset, 'count' | 'fileOf'>;
 
+/** So many files are read in less time than is worth an entry in the cache. */
+const mostUncachedFiles = 100;
+
 /** Finds the samples of `scored` whose file has the bytes of one of `learned`. Throws `data-invalid`. */
 export function findCopies(scored: Files, learned: Files): Set<number> {
   const [files, learnedFiles] = [scored, learned].map(({ count, fileOf }) =>
@@ -80,8 +84,16 @@ export function findCopies(scored: Files, learned: Files): Set<number> {
   const [sizes, learnedSizes] = [sizesOf(files), sizesOf(learnedFiles)];
   const hashOf = ({ path }: ListedFile): string =>
     createHash('sha256').update(readWhole(path)).digest('hex');
-  const hashes = new Set(learnedFiles.filter(({ size }) => sizes.has(size)).map(hashOf));
-  const isCopy = (file: ListedFile): boolean =>
-    learnedSizes.has(file.size) && hashes.has(hashOf(file));
-  return new Set([...files.keys()].filter((id) => isCopy(files[id]!)));
+  const candidates = learnedFiles.filter(({ size }) => sizes.has(size));
+  function compare(): number[] {
+    const hashes = new Set(candidates.map(hashOf));
+    const isCopy = (file: ListedFile): boolean =>
+      learnedSizes.has(file.size) && hashes.has(hashOf(file));
+    return [...files.keys()].filter((id) => isCopy(files[id]!));
+  }
+  if (candidates.length <= mostUncachedFiles) return new Set(compare());
+  // Among many files most sizes are equal, and every start of a run would read all its data.
+  const key = createHash('sha256').update(`copies among ${files.length}\n`);
+  for (const { path, stamp } of [...files, ...candidates]) key.update(`${path} ${stamp}\n`);
+  return new Set(cachedIds(key.digest('hex'), compare));
 }

@@ -23,6 +23,7 @@ import {
   type Dataset,
   findCopies,
   loadDataset,
+  planData,
   type Scoring,
   withScoredSamples,
 } from '@lockstep/data/core';
@@ -120,11 +121,13 @@ async function openSource(
   reading: ReadOptions & Scoring,
   isShuffled = false,
 ): Promise<Source> {
-  const split = await loadDataset(reading.request);
+  // Both splits are opened with one listing of the files.
+  const plan = await planData(reading.request);
+  const split = await loadDataset(plan);
   try {
     for (const note of split.notes ?? []) reading.log.info(note);
     checkFields(reading.recipe, split, inputs);
-    const leftOut = reading.leftOut ?? (await findOwnCopies(split, reading));
+    const leftOut = reading.leftOut ?? (await findOwnCopies(split, { ...reading, request: plan }));
     const scored = isShuffled
       ? undefined
       : chooseScoredSamples(split, inputs, { ...reading, leftOut });
