@@ -112,6 +112,21 @@ describe('evaluate --data', () => {
     await writeFile(other, `a,b,label\n${rows(0, 12)}`);
     assert.match(await evaluate(run, '--data', other), /^0 .*on 12 samples/s);
   });
+
+  test('refuses a text that the run has trained on, also if it has grown', async (t) => {
+    const { train, evaluate } = await setUp(t);
+    const folder = await temporaryDirectory(t);
+    const prose = (from: number): string => rows(from, 60).replaceAll(/[,\n]/g, ' ');
+    const text = prose(0);
+    await writeFiles(folder, { 'own.txt': text, 'all/a.txt': text, 'all/b.txt': prose(100) });
+    const own = join(folder, 'own.txt');
+    const run = await train('--data', own, '--recipe', 'gpt', '--grid-every', '0');
+    const refused = /^[1-9].*has trained on text in/s;
+    assert.match(await evaluate(run, '--data', join(folder, 'all')), refused);
+    await appendFile(own, prose(200));
+    assert.match(await evaluate(run, '--data', own), refused);
+    assert.match(await evaluate(run, '--data', join(folder, 'all/b.txt')), /^0 /);
+  });
 });
 
 describe('test samples of a class that training lacks', () => {
@@ -130,7 +145,7 @@ describe('test samples of a class that training lacks', () => {
     return PNG.sync.write(image);
   };
   const folders = (split: string, names: string[]) =>
-    names.map((name, at) => [`${split}/${name}/${at}.png`, png(at + split.length)] as const);
+    names.map((name, at) => [`${split}/${name}/${at}.png`, png(at + 20 * split.length)] as const);
   const arrays = (name: string, one: number, other: number) => ({
     'x_train.npy': images(16),
     [`${name}_train.npy`]: labels([one, other, one, other], 4),

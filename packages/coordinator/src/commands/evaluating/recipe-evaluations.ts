@@ -1,4 +1,5 @@
 /** The part of `coordinator evaluate` that computes the `evaluations` of a recipe. */
+import { resolve } from 'node:path';
 import {
   counted,
   type DataPlan,
@@ -134,10 +135,8 @@ async function opensTestSplit(request: PlanRequest): Promise<boolean> {
 }
 
 /** Evaluations of the training split read other data only if the recipe has no others. */
-async function findOtherSplits(
-  { prepared, path: runDir, checkpoint }: TrainedRun,
-  other: OtherData,
-): Promise<Splits> {
+async function findOtherSplits(trained: TrainedRun, other: OtherData): Promise<Splits> {
+  const { prepared, path: runDir, checkpoint } = trained;
   const { recipe, plan, dataset } = prepared;
   const fields = [
     ...dataset.fields.map((field) => [field.name, field] as const),
@@ -154,6 +153,7 @@ async function findOtherSplits(
     async () => (await readWithData(own)) !== undefined,
   );
   await checkUnlearned(request, other.path, plan.dataDecisions);
+  await checkUnlearnedTexts(request, other.path, trained);
   await checkNoCopy(request, other.path, own);
   const all = [...recipe.evaluations!.entries()];
   const ofTests = all.filter(([, { split }]) => split !== 'train');
@@ -162,6 +162,23 @@ async function findOtherSplits(
 
 const scoredPathsOf = (request: DataPlan): readonly string[] =>
   request.split === 'test' ? testPathsOf(request) : trainingPathsOf(request);
+
+/** Throws `data-invalid` if the texts or chats to score include a training file, changed or not. */
+async function checkUnlearnedTexts(
+  request: DataPlan,
+  path: string,
+  { options, fileMarks = [] }: TrainedRun,
+): Promise<void> {
+  if (request.found.kind !== 'splits' || request.found.train.format !== 'text') return;
+  const isWhole = trainingPathsOf(request).length === 0;
+  const isOwn = isWhole && options.data !== undefined && resolve(options.data) === resolve(path);
+  const marks = await fileMarksOf(scoredPathsOf(request));
+  if (isOwn || marks.some((mark) => fileMarks.includes(mark)))
+    throw new LockstepError(
+      'data-invalid',
+      `The run has trained on text in ${path}, so scores on it would be too good. Give --data a file of another name with only new text, or drop it to score the run's held-out samples.`,
+    );
+}
 
 /** Throws `data-invalid` if the file to score has rows that the run itself has trained on. */
 async function checkNoCopy(request: DataPlan, path: string, own: TrainedRunRequest): Promise<void> {
@@ -191,7 +208,7 @@ async function findLearnedFiles(
       `The run's own data cannot be read, so copies of it in ${path} are scored too.`,
     );
   });
-  if (learned === undefined) return undefined;
+  if (learned === undefined) return new Set();
   learned.close();
   const copies = findCopies(scored, learned);
   if (copies.size === scored.count)

@@ -31,6 +31,8 @@ export interface TrainedRun {
   readonly checkpoint: Checkpoint;
   /** The kind of device on which it began. */
   readonly deviceKind?: DeviceKind | undefined;
+  /** The `fileMarksOf` its training files, as they were then. */
+  readonly fileMarks?: readonly string[] | undefined;
 }
 
 export const trainedRunTable = {
@@ -96,7 +98,8 @@ export async function readTrainedRun(request: TrainedRunRequest, log: Logger): P
   const prepared = await planRun({ ...options, ...withoutEvaluations }, context);
   await prepared.dataset.close();
   checkCheckpoint(checkpoint, from, prepared);
-  return { path, options, prepared, checkpoint, deviceKind: context.stored.deviceKind };
+  const { deviceKind, fileMarks } = context.stored;
+  return { path, options, prepared, checkpoint, deviceKind, fileMarks };
 }
 
 /** The spec of a run's data, without reading a checkpoint. Undefined if there is none. */
