@@ -162,6 +162,7 @@ describe(
       assert.ok(!(await readdir(exported.directory)).includes('bases'));
       const { page, errors } = await openPage(t, browser, exported.url);
       await state(page, 'Image 0 of class cat.');
+      assert.equal(await page.getByLabel('Its shapes (coarse)').count(), 1);
       const plain = await pixels(page);
       await page.locator('#truncation').fill('0.5');
       const length = 32 * 32 * 3;
@@ -205,8 +206,12 @@ describe(
       const seven = bytesOf(await sampled(t, exported, 0, 784, ['--class', '7']), -1, 1);
       const zero = await pixels(page);
       assert.throws(() => assertSame(zero, seven, 'another class'));
+      await page.locator('#class').selectOption('9');
+      await page.getByLabel('Its class (coarse)').fill('1');
+      await state(page, 'Image 0 of class 9, mixed with the styles of another image of class 0.');
+      assertSame(await pixels(page), zero, 'the next class');
+      await page.locator('#class').selectOption('0');
       await page.locator('#other-class').selectOption('7');
-      await page.locator('#coarse').fill('1');
       assertSame(await pixels(page), seven, 'morphed');
       await page.locator('#truncation').fill('0.5');
       await state(

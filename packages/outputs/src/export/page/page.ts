@@ -133,7 +133,7 @@ function showControls(
     waiting = setTimeout(draw, 50);
   });
 
-  const styles = model.drawStyled && showStyleControls(latent, classes, draw);
+  const styles = model.drawStyled && showStyleControls(model.drawStyled, latent, classes, draw);
   const wanted = (): Wanted =>
     captions === undefined
       ? (classes[label.selectedIndex]?.index ?? 0)

@@ -89,8 +89,20 @@ export function drawStyledWith(
   };
 }
 
+type DrawStyled = ReturnType<typeof drawStyledWith>;
+
+/** Tries whether the coarse style of another image of the same class leaves an image as it is. */
+function isCoarseOnlyClass(draw: DrawStyled, latent: Latent, { index }: DataClass): boolean {
+  const choice = { truncation: 1, other: latent.vectorOf(0, 1), otherClass: undefined, fine: 0 };
+  const [own, mixed] = [0, 1].map((coarse) =>
+    draw(latent.vectorOf(0), index, { ...choice, coarse }),
+  );
+  return own!.every((value, at) => value === mixed![at]);
+}
+
 /** Shows the controls, which call `changed`. */
 export function showStyleControls(
+  draw: DrawStyled,
   latent: Latent,
   classes: readonly DataClass[],
   changed: () => void,
@@ -103,6 +115,12 @@ export function showStyleControls(
   const otherClass = document.getElementById('other-class') as HTMLSelectElement;
   for (const { name } of classes) otherClass.add(new Option(name));
   document.getElementById('other-class-field')!.hidden = classes.length === 0;
+  // Within one class, the coarse slider of such a model would do nothing.
+  const leadsToNextClass = classes.length > 1 && isCoarseOnlyClass(draw, latent, classes[0]!);
+  if (leadsToNextClass) {
+    coarse.labels![0]!.textContent = 'Its class (coarse)';
+    otherClass.options[0]!.text = 'the next';
+  }
   const play = document.getElementById('play')!;
   let playing: ReturnType<typeof setInterval> | undefined;
   const stop = (): void => {
@@ -126,7 +144,10 @@ export function showStyleControls(
   document.getElementById('styles')!.hidden = false;
   const otherImage = (): number =>
     Math.min(Number(other.max), Math.max(0, Math.floor(other.valueAsNumber) || 0));
-  const chosenClass = (): DataClass | undefined => classes[otherClass.selectedIndex - 1];
+  const ownClass = document.getElementById('class') as HTMLSelectElement;
+  const chosenClass = (): DataClass | undefined =>
+    classes[otherClass.selectedIndex - 1] ??
+    (leadsToNextClass ? classes[(ownClass.selectedIndex + 1) % classes.length] : undefined);
   return {
     /** Reads the controls, given the seed of the image. */
     choice: (seed: number): StyleChoice => ({
@@ -138,7 +159,7 @@ export function showStyleControls(
     }),
     /** Says how the controls change the image, with a phrase for each change. */
     describe(): string[] {
-      const ofClass = chosenClass() === undefined ? '' : ` of class ${otherClass.value}`;
+      const ofClass = chosenClass() === undefined ? '' : ` of class ${chosenClass()!.name}`;
       const isMixed = coarse.valueAsNumber > 0 || fine.valueAsNumber > 0;
       return [
         ...(truncation.valueAsNumber === 1 ? [] : [`with truncation ${truncation.value}`]),
