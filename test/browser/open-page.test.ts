@@ -8,6 +8,11 @@ import { join } from 'node:path';
 import { after, before, describe, test } from 'node:test';
 import type { Browser, Page } from 'playwright-core';
 import { writtenRun } from '../../packages/coordinator/src/reporting/live/testing.ts';
+import { createCurveStore } from '../../packages/coordinator/src/storage/run/curve-store.ts';
+import {
+  decodeHistory,
+  encodeHistory,
+} from '../../packages/coordinator/src/storage/run/history-file.ts';
 import { isSideways, noChromium, openPage, startBrowser } from '../support/browser.ts';
 import { needsSignals, stopWith, temporaryDirectory } from '../support/harness.ts';
 import { cacheIn, trainHere } from '../support/here.ts';
@@ -23,23 +28,39 @@ const shownFile = async (page: Page): Promise<Buffer> =>
     })()`),
   );
 
+/** Gives the history of step 4 a speed of 0 up to step 20, as if the run had outrun its checkpoint. */
+async function saveLaterSpeed(path: string): Promise<void> {
+  const speed = createCurveStore();
+  for (let step = 4; step <= 20; step += 1) speed.add(step, { imagesPerSecond: 0 });
+  const history = decodeHistory(await readFile(path, 'utf8'))!;
+  await writeFile(path, encodeHistory({ ...history, speed: speed.save() }));
+}
+
 describe('an open live page', { skip: noChromium, concurrency: false, timeout: 300_000 }, () => {
   let browser: Browser;
   before(async () => void (browser = await startBrowser()));
   after(() => browser?.close());
 
-  test('shows no images of a discarded attempt, or of the run before', async (t) => {
+  test('shows nothing of a discarded attempt, or of the run before', async (t) => {
     const args = [...length, '--steps', '8'];
     const { directory } = await trainHere(t, { backendOf: wasm, args });
     const { watch, url } = await startWatch(t, [directory]);
     const { page } = await openPage(t, browser, url);
     await until(page, 'images', () => hasImage(page));
     const discarded = await shownFile(page);
+    await page.locator('#step').press('ArrowLeft');
+    assert.equal(await page.locator('#step-shown').textContent(), '6');
+    await saveLaterSpeed(join(directory, 'checkpoints/step-000004/history.json'));
     const back = '--resume --step 4 --learning-rate-factor 0.1'.split(' ');
     await trainHere(t, { directory, args: back });
     const grid = await readFile(join(directory, 'grids/step-000008.png'));
     assert.notDeepEqual(grid, discarded);
     await until(page, 'the new grid', async () => grid.equals(await shownFile(page)));
+    const speed = page.getByRole('img', { name: /^Images per second from step 4 on/ });
+    await until(page, 'the new speed', async () => {
+      const label = (await speed.getAttribute('aria-label'))!;
+      return Number(/[\d,.]+$/.exec(label)![0].replaceAll(',', '')) > 0;
+    });
 
     const folder = await temporaryDirectory(t);
     cacheIn(t, folder);

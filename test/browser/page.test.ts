@@ -84,13 +84,19 @@ describe('live page', { skip: noChromium, concurrency: false, timeout: 300_000 }
 
   test('shows which workers a run waits for, and why it failed', async (t) => {
     const recipe = join(await temporaryDirectory(t), 'runaway.mjs');
-    await writeFile(recipe, runaway);
+    const hang = 'if (process.env.RECIPE_HANGS) await new Promise(() => {});';
+    await writeFile(recipe, `${hang}\n${runaway}`);
     const run = await startRun(t, {
       args: ['--recipe', recipe, '--steps', '100', '--shards', '1', '--workers', '1'],
     });
     const { page } = await openPage(t, browser, await run.metricsUrl());
     await shows(page, 'Waiting for 1 of 1 workers');
     assert.match((await page.locator('#state').textContent())!, /^Waiting for/);
+    const flags = ['--connect', await run.endpoint(), '--backend', 'jit', '--recipe', recipe];
+    const unready = start(t, 'worker', flags, { RECIPE_HANGS: '1' });
+    await shows(page, 'preparing: ');
+    assert.equal(await page.locator('#figures dt:text("Workers") + dd').textContent(), '0 of 1');
+    unready.child.kill('SIGKILL');
     await startWorker(t, run, ['--recipe', recipe]);
     await shows(page, 'Failed: The loss of step');
     assert.match((await page.locator('#state').textContent())!, /--learning-rate/);
@@ -185,6 +191,7 @@ async function oneRun(t: TestContext, browser: Browser, url: string): Promise<vo
     const { page, errors } = await openPage(t, browser, url, { colorScheme });
     await shows(page, 'Finished: All 40 steps are done.');
     await until(page, 'a curve', () => isDrawn(page));
+    await page.getByRole('img', { name: /^Images per second from step/ }).waitFor(timeLimit);
     assert.deepEqual(await violations(page), [], colorScheme);
     assert.deepEqual(errors, []);
   }

@@ -48,6 +48,8 @@ export interface Head {
   readonly runId: string;
   /** When the run's last coordinator started. It may have replaced images of the one before. */
   readonly startTime: string;
+  /** The step from which that coordinator went on. Later steps of the one before are discarded. */
+  readonly startStep?: number | undefined;
   readonly recipe: string;
   /** What a model of a table predicts: the recipe's name for it, and the table's. */
   readonly target?: { readonly field: string; readonly column: string } | undefined;
@@ -93,8 +95,8 @@ export interface EventRow {
 }
 
 /**
- * All that the live page shows of a run. `curves` come from losses.jsonl. Only the run's own
- * coordinator sends `speed`.
+ * All that the live page shows of a run. `curves` come from losses.jsonl, and `speed` from the run's
+ * own coordinator, or else from its newest checkpoint.
  */
 export interface RunParts {
   readonly head: Head;

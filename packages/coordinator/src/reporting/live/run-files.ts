@@ -5,13 +5,20 @@ import { z } from 'zod';
 import { playableTypes } from '@lockstep/outputs/core';
 import { objectIn } from '@lockstep/shared';
 import { formerGridFolder } from '../../migrate/index.ts';
+import { checkpointNames } from '../../storage/checkpoint/read.ts';
 import { findLeaseHolder } from '../../storage/disk/lease.ts';
 import { recentEvents } from '../../storage/run/condense.ts';
-import { addEvaluationLine, addLossLine, createCurveStore } from '../../storage/run/curve-store.ts';
+import {
+  addEvaluationLine,
+  addLossLine,
+  createCurveStore,
+  type CurveStore,
+} from '../../storage/run/curve-store.ts';
 import {
   type Bookmark,
   compareWithBookmark,
   readSavedHistory,
+  speedCurveOf,
 } from '../../storage/run/history-file.ts';
 import { evaluationsName, eventsName, lossesName } from '../../storage/run/line-files.ts';
 import { eventRow } from './event-text.ts';
@@ -57,6 +64,7 @@ export async function openRunFiles(path: string) {
   const events = createEvents();
   for (const entry of saved.events?.entries ?? []) events.take(entry);
   let step = saved.losses?.lastStep ?? 0;
+  let speed: { readonly checkpoint: string; readonly curve: CurveStore } | undefined;
 
   function takeLoss(line: Line): void {
     if (typeof line['step'] === 'number') step = Math.max(step, line['step']);
@@ -73,6 +81,15 @@ export async function openRunFiles(path: string) {
   return {
     curves,
     evaluations,
+    /** The curve of the speed, as far as the newest checkpoint has it. */
+    async savedSpeed(): Promise<CurveStore> {
+      const [name] = await checkpointNames(join(path, 'checkpoints'));
+      // A run that has gone back writes checkpoints of the same names again.
+      const checkpoint = `${events.found().startTime} ${name}`;
+      if (speed?.checkpoint !== checkpoint)
+        speed = { checkpoint, curve: speedCurveOf(await readSavedHistory(path)) };
+      return speed.curve;
+    },
     /**
      * Reads what is new in the run's files. Resolves with undefined if a resumed run has cut or
      * replaced them: open them again.
@@ -80,10 +97,11 @@ export async function openRunFiles(path: string) {
     async refresh() {
       for (const { read, take } of tails)
         if (!(await read((text) => take(objectIn(text) ?? {})))) return undefined;
-      const { rows, end, startStep, ...found } = events.found();
+      const { rows, end, ...found } = events.found();
       // Until its first worker joins, a coordinator may still remove the previews of later steps.
       const isStarting = end === undefined && found.workers.length === 0;
-      const isKept = (each: number): boolean => !isStarting || each <= startStep;
+      const isKept = (each: number): boolean =>
+        !isStarting || each <= (found.startStep ?? Infinity);
       const head: Head = {
         name: basename(path),
         step,
@@ -114,7 +132,7 @@ function createEvents() {
   let rows: readonly EventRow[] = [];
   let runId = '';
   let startTime = '';
-  let startStep = Infinity;
+  let startStep: number | undefined;
   let best: Head['best'];
   /** How the run's last coordinator ended; undefined while one runs. */
   let end: Pick<Head, 'state' | 'reason'> | undefined;

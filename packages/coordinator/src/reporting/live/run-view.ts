@@ -2,7 +2,7 @@
  * A run as the live page shows it, from its files. The coordinator that trains the run adds what no
  * file holds.
  */
-import { createCurveStore, type CurveStore } from '../../storage/run/curve-store.ts';
+import type { CurveStore } from '../../storage/run/curve-store.ts';
 import type { Head, RunParts } from './messages.ts';
 import { openRunFiles } from './run-files.ts';
 
@@ -32,10 +32,10 @@ function joinHeads(stored: Head, live?: Partial<Head>, end?: Pick<Head, 'state' 
 export function createRunView(path: string, coordinated?: LiveRunSource) {
   let files: Awaited<ReturnType<typeof openRunFiles>> | undefined;
   let shown: Omit<RunParts, 'curves' | 'evaluations' | 'speed'> | undefined;
-  const speed = coordinated?.speed ?? createCurveStore();
+  let speed: CurveStore | undefined;
   const sent = new Map<string, string>();
   const curves = () =>
-    Object.entries({ curves: files!.curves, evaluations: files!.evaluations, speed });
+    Object.entries({ curves: files!.curves, evaluations: files!.evaluations, speed: speed! });
   /** Reads what is new in the run's files. Call it before `all` and `news`. */
   async function refresh(): Promise<void> {
     files ??= await openRunFiles(path);
@@ -44,6 +44,7 @@ export function createRunView(path: string, coordinated?: LiveRunSource) {
       files = await openRunFiles(path);
       return refresh();
     }
+    speed = coordinated?.speed ?? (await files.savedSpeed());
     const { head, end, ...others } = found;
     shown = { ...others, head: joinHeads(head, coordinated?.head(), end) };
   }

@@ -70,7 +70,8 @@ const kinds: readonly ChartKind[] = [
     shows: (name) => name !== fid && name !== coverage,
   },
   {
-    title: ([rate = '']) => perSecond(rate.replace('PerSecond', '')),
+    title: ([rate = '', ...others]) =>
+      others.length > 0 ? 'Speed' : perSecond(rate.replace('PerSecond', '')),
     curves: (run) => run.speed,
     prefix: '',
     isExact: true,

@@ -1,6 +1,6 @@
 /**
  * The images or texts of each run, and the slider through their steps. It follows the newest
- * until somebody moves it.
+ * until somebody moves it, and again once the chosen step is discarded.
  */
 import { byId, copyOf, element, keepChildren, setText } from './elements.ts';
 import { formatCount } from './format.ts';
@@ -15,7 +15,8 @@ export function createImages() {
   let runs: readonly Run[] = [];
   let figures: readonly HTMLElement[] = [];
   let steps: readonly number[] = [];
-  let follows = true;
+  /** The step on which the slider was left. Undefined while it follows the newest. */
+  let chosen: number | undefined;
 
   function show(): void {
     const step = steps[slider.valueAsNumber];
@@ -27,12 +28,12 @@ export function createImages() {
   /** Moves the slider and shows the images of its step. Returns whether there are later steps. */
   function move(to: number): boolean {
     slider.valueAsNumber = to;
-    follows = slider.value === slider.max;
+    chosen = slider.value === slider.max ? undefined : steps[slider.valueAsNumber];
     show();
-    return !follows;
+    return chosen !== undefined;
   }
   const stop = createPlayer(
-    () => follows && move(0),
+    () => chosen === undefined && move(0),
     () => move(slider.valueAsNumber + 1),
   );
   slider.addEventListener('input', () => {
@@ -46,20 +47,23 @@ export function createImages() {
       if (idsOf(now) !== idsOf(runs)) {
         // Other runs are served at this address now.
         stop();
-        follows = true;
+        chosen = undefined;
         byId('images').replaceChildren();
       }
+      const hasDiscarded = (
+        { head: { startTime, startStep = Infinity } }: Run,
+        index: number,
+      ): boolean => startTime !== runs[index]?.head.startTime && startStep < (chosen ?? 0);
+      if (now.every(hasDiscarded)) chosen = undefined;
       runs = now;
       figures = keepChildren(byId('images'), runs.length, () => copyOf('image'));
       setText(byId('images-title'), titleOf(runs));
-      const shown = steps[slider.valueAsNumber] ?? 0;
       steps = [...new Set(runs.flatMap(stepsOf))].toSorted((a, b) => a - b);
       byId('scrubber').hidden = steps.length < 2;
       byId('images-section').hidden = steps.length === 0;
-      const newest = Math.max(0, steps.length - 1);
-      const same = steps.findLastIndex((step) => step <= shown);
-      slider.max = String(newest);
-      slider.valueAsNumber = follows ? newest : Math.max(0, same);
+      const shown = steps.findLastIndex((step) => step <= (chosen ?? Infinity));
+      slider.max = String(Math.max(0, steps.length - 1));
+      slider.valueAsNumber = Math.max(0, shown);
       show();
     },
   };

@@ -204,7 +204,7 @@ function drawFigures(head: Head): void {
   progress.value = step;
   const share = steps === undefined ? '' : ` ${Math.floor((step / steps) * 100)} %`;
   document.title = `${states[head.state].word}${share} · ${head.name} · Lockstep`;
-  const live = workers.filter(({ state }) => state !== 'gone').length;
+  const ready = workers.filter(({ state }) => state !== 'gone' && state !== 'joining').length;
   const wanted = workersWanted === undefined ? '' : ` of ${workersWanted}`;
   const figures = Object.entries({
     Step: stepOf(head),
@@ -217,7 +217,7 @@ function drawFigures(head: Head): void {
       best === undefined
         ? ''
         : `${best.metric} ${formatFigure(best.value)}, step ${formatCount(best.step)}`,
-    Workers: isOver(head) || head.state === 'quiet' ? '' : `${live}${wanted}`,
+    Workers: isOver(head) || head.state === 'quiet' ? '' : `${ready}${wanted}`,
     Recipe: head.recipe,
     Seed: String(head.seed ?? ''),
   }).filter(([, value]) => value !== '');

@@ -10,7 +10,7 @@ import { historyFileName, maximumHeaderBytes } from '../checkpoint/header.ts';
 import { parseCheckpointName } from '../checkpoint/name.ts';
 import { checkpointNames } from '../checkpoint/read.ts';
 import type { KeptEvaluation } from './condense.ts';
-import type { SavedCurves } from './curve-store.ts';
+import { createCurveStore, type CurveStore, type SavedCurves } from './curve-store.ts';
 import type { EventLine } from './line-files.ts';
 import type { LossState } from './loss-watch.ts';
 import type { ScoreState } from './score-watch.ts';
@@ -86,6 +86,16 @@ export async function readSavedHistory(
     if (history?.step === step) return history;
   }
   return undefined;
+}
+
+/**
+ * The curve of the speed up to the step of a history. Training goes on while a checkpoint is written,
+ * so the file may have later points.
+ */
+export function speedCurveOf(history: SavedHistory | undefined): CurveStore {
+  const { speed, step = 0 } = history ?? {};
+  const kept = speed && { ...speed, steps: speed.steps.filter((each) => each <= step) };
+  return createCurveStore(undefined, kept);
 }
 
 const seamBytes = 256;

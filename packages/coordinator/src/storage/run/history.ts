@@ -26,6 +26,7 @@ import {
   type LossSummary,
   readSavedHistory,
   type SavedHistory,
+  speedCurveOf,
 } from './history-file.ts';
 import {
   evaluationsName,
@@ -95,7 +96,7 @@ function createHistory(
     take: takeEvent,
     condense: (summary) => void (summary.entries = condenseEvents(summary.entries)),
   });
-  const speed = createCurveStore(undefined, saved?.speed);
+  const speed = speedCurveOf(saved);
   return {
     /** The speed at each step, which no line file has. The live page adds to it. */
     speed,
