@@ -22,14 +22,15 @@ import { cacheIn, trainHere } from '../support/here.ts';
 import { wasm } from '../support/numerics.ts';
 
 const towns = ['Celle', '<i>Zürich</i>', 'New  York'];
-const inputs = ['town', 'Größe <b>価格</b>', 'sold', 'a_name_without_any_gap_'.repeat(3)];
+const inputs = ['town', 'Größe <b>価格</b>', 'sold', 'a_name_without_any_gap_'.repeat(3), 'at'];
 const price = '<u>price</u> €';
 const homes = Array.from({ length: 120 }, (_, row) => {
   const area = 40 + ((row * 13) % 70);
   const sold = `${1 + (row % 28)}/${1 + (row % 12)}/${2019 + (row % 3)}`;
   const cost = 2500 * area + 9000 * (row % 3);
   const kind = area > 70 ? '<s>house</s>' : 'flat';
-  return [towns[row % 3], `${area},5 m²`, sold, `${(row * 29) % 1500},25`, `${cost},5`, kind];
+  const time = `${8 + (row % 11)}:${10 + (row % 47)}`;
+  return [towns[row % 3], `${area},5 m²`, sold, `${(row * 29) % 1500},25`, time, `${cost},5`, kind];
 });
 const csvOf = (rows: readonly (readonly unknown[])[]): string =>
   rows.map((cells) => `${cells.join(';')}\n`).join('');
@@ -39,7 +40,7 @@ async function trainAndExport(t: TestContext, target: string) {
   const folder = await temporaryDirectory(t);
   cacheIn(t, folder);
   const data = join(folder, 'homes.csv');
-  const rows = homes.map((cells) => [...cells.slice(0, 4), cells[target === price ? 4 : 5]]);
+  const rows = homes.map((cells) => [...cells.slice(0, 5), cells[target === price ? 5 : 6]]);
   await writeFile(data, csvOf([[...inputs, target], ...rows]));
   const args = ['--recipe', 'numbers', '--data', data, '--target', target, '--steps', '10'];
   const ofRun = ['--run-dir', (await trainHere(t, { backendOf: wasm, args })).directory];
@@ -64,7 +65,8 @@ async function submit(page: Page, [town, ...typed]: readonly string[]) {
   await page.keyboard.press('Enter');
   await page.locator('#result > :not(:empty)').first().waitFor();
   const textOf = async (id: string): Promise<string> => (await page.locator(id).textContent())!;
-  return { prediction: await textOf('#prediction'), notes: await textOf('#notes') };
+  const readings = await page.locator('#readings li').allTextContents();
+  return { prediction: await textOf('#prediction'), notes: await textOf('#notes'), readings };
 }
 
 describe("the form of a table's model", { skip: noChromium, concurrency: 1 }, () => {
@@ -72,28 +74,53 @@ describe("the form of a table's model", { skip: noChromium, concurrency: 1 }, ()
   before(async () => (browser = await startBrowser()));
   after(() => browser.close());
 
-  test('reads, warns and refuses as coordinator predict does', async (t) => {
+  test('reads as coordinator predict does, shows how, and refuses the rest', async (t) => {
     const { url, predict } = await trainAndExport(t, price);
     const { page, errors } = await openPage(t, browser, url);
-    for (const [cells, note] of [
+    for (const [cells, read] of [
       // As in training: a decimal comma, and the day first.
-      [[towns[1]!, '55 m²', '03/04/2020', '1.250'], /^$/],
+      [
+        [towns[1]!, '55 m²', '03/04/2020', '1.250', '9:05 pm'],
+        ['55 m2', '3 April 2020', '1\u00a0250', '21:05'],
+      ],
       // As in another country.
-      [[towns[2]!, ' 101.5 ', '04/23/2020', '1250.5'], /^$/],
-      [['', 'unknown', '', 'NA'], /'Größe <b>価格<\/b>'.*'unknown'.*read as missing/],
+      [
+        [towns[2]!, ' 101.5 ', '04/23/2020 7:30', '1250.5', '0:00'],
+        ['101.5 m2', '23 April 2020, 07:30', '1\u00a0250.5', '00:00'],
+      ],
+      [
+        ['', '1,234', '', 'NA', ''],
+        ['1.2340 m2', '', 'missing', ''],
+      ],
     ] as const) {
-      const { prediction, notes } = await submit(page, cells);
+      const { prediction, notes, readings } = await submit(page, cells);
       const [wanted] = await predict(cells);
       const found = Number(prediction.replace(`${price}: `, ''));
       assert.ok(Math.abs(found / Number(wanted) - 1) < 1e-5, `${prediction} is not ${wanted}`);
-      assert.match(notes, note);
+      assert.equal(notes, '');
+      assert.deepEqual(
+        readings,
+        read.flatMap((text, at) => (text === '' ? [] : `${inputs[at + 1]}: read as ${text}`)),
+      );
     }
-    const otherUnit = ['Celle', '600 sqft', '2020-04-03', '7'];
-    const refusal = /cannot read the column 'Größe <b>価格<\/b>'.*numbers in m2/;
-    await assert.rejects(predict(otherUnit), refusal);
-    const { prediction, notes } = await submit(page, otherUnit);
-    assert.equal(prediction, '');
-    assert.match(notes, refusal);
+    const otherUnit = ['Celle', '600 sqft', '2020-04-03', '7', ''];
+    await assert.rejects(
+      predict(otherUnit),
+      /cannot read the column 'Größe <b>価格<\/b>'.*numbers in m2/,
+    );
+    const advice = 'or empty it if the value is unknown.';
+    for (const [cells, notes] of [
+      [otherUnit, `The field '${inputs[1]}' holds '600 sqft'. Write a number, in m2, ${advice}`],
+      [['', 'abc'], `The field '${inputs[1]}' holds 'abc'. Write a number, in m2, ${advice}`],
+      [['', '', '', '', 'noon'], `The field 'at' holds 'noon'. Write a time, as 14:30, ${advice}`],
+      [['', ' ', '', '', ''], 'The form is empty. Fill in what you know.'],
+    ] as const)
+      assert.deepEqual(await submit(page, cells), { prediction: '', notes, readings: [] });
+    for (const [name, hint] of Object.entries({
+      sold: 'a date, as 2021-11-30',
+      at: 'a time, as 14:30',
+    }))
+      assert.equal(await page.getByLabel(name, { exact: true }).getAttribute('placeholder'), hint);
     const doubtful = await submit(page, ['Celle', '101.5', '2020-04-03', '1.250']);
     assert.match(doubtful.notes, /'1\.250'.*Write all numbers with a decimal comma/);
     assert.equal(await page.locator('b, i, u').count(), 0, 'names stay text');
@@ -108,7 +135,7 @@ describe("the form of a table's model", { skip: noChromium, concurrency: 1 }, ()
       isMobile: true,
       colorScheme: 'dark',
     });
-    const cells = ['Celle', '99,5', '2020-04-03', 'many'];
+    const cells = ['Celle', '99,5', '2020-04-03', '12', '9:30'];
     const { prediction } = await submit(page, cells);
     const [kind, probability] = await predict(cells);
     assert.equal(prediction, `kind: ${kind}`);

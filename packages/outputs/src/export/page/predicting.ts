@@ -1,5 +1,5 @@
 /** The part of the page that predicts for a row of a table, from a form. It stays in the browser. */
-import { type FormColumn, readForm } from '@lockstep/data/inputs';
+import { type FormColumn, hintOf, readForm } from '@lockstep/data/inputs';
 import { elementCount, type NumberSpec, type Recipe } from '@lockstep/shared';
 import * as tf from '@tensorflow/tfjs';
 import { answerOf } from '../../predict/predictor.ts';
@@ -44,13 +44,14 @@ export async function showPredicting(
   const fields = columns.map(addField);
   async function predict(): Promise<void> {
     const cells = fields.map(({ value }) => value);
-    const { values, warnings } = await readForm(columns, cells, separator);
+    const { values, warnings, readings } = await readForm(columns, cells, separator);
     const numbers = outputOf(values);
     const { prediction } = answerOf(target, numbers);
     const isNumber = typeof prediction === 'number';
     byId('prediction').textContent =
       `${name}: ${isNumber ? Number(prediction.toPrecision(7)) : prediction}`;
     showList('probabilities', isNumber ? [] : likeliestClasses(numbers, target.names));
+    showList('readings', readings);
     showList('notes', warnings);
   }
   // An answer never stands beside other values than its own.
@@ -96,10 +97,9 @@ function listFor({ categories }: Column): HTMLSelectElement {
 }
 
 /** Takes any text: a browser's fields for numbers and dates would read it by rules of their own. */
-function textFieldFor({ schema: { type, timeUnit, unit = timeUnit } }: Column): HTMLInputElement {
-  const number = unit === undefined ? 'a number' : `a number, in ${unit}`;
+function textFieldFor(column: Column): HTMLInputElement {
   return Object.assign(document.createElement('input'), {
-    placeholder: type === 'date' ? 'a date, as 2021-11-30' : number,
+    placeholder: hintOf(column),
     autocomplete: 'off',
     spellcheck: false,
   });
