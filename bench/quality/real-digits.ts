@@ -12,7 +12,7 @@ export async function scoreRealDigits(runDir: string): Promise<Record<string, nu
   const [training, test] = [await readDigits('train'), await readDigits('test')];
   const sets = { samples: training, training, test, shape: [side, side] } as const;
   const found: Record<string, number> = {};
-  const defaults = { step: undefined, recipe: undefined, to: undefined, seed: 0 };
+  const defaults = { step: undefined, recipe: undefined, set: undefined, to: undefined, seed: 0 };
   await withTrained(
     { ...defaults, runDir, backend: 'wasm', logLevel: 'info' },
     async ({ context }) => {

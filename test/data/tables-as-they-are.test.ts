@@ -5,10 +5,8 @@ import { join } from 'node:path';
 import { describe, test, type TestContext } from 'node:test';
 import { findTask } from '@lockstep/outputs/predict';
 import { silentLogger } from '@lockstep/shared';
-import {
-  loadPredictor,
-  readPredictingRun,
-} from '../../packages/coordinator/src/commands/predicting/load-predictor.ts';
+import { loadPredictor } from '../../packages/coordinator/src/commands/predicting/load-predictor.ts';
+import { readStoredModel } from '../../packages/coordinator/src/commands/trained/stored-run.ts';
 import { isLong, longOnly } from '../support/form.ts';
 import { wasm } from '../support/numerics.ts';
 import { start, temporaryDirectory, within } from '../support/harness.ts';
@@ -262,8 +260,8 @@ describe('generated and predicted tables', () => {
     );
 
     const { source } = findTask(
-      await readPredictingRun(
-        { runDir: directory, step: undefined, recipe: undefined },
+      await readStoredModel(
+        { runDir: directory, step: undefined, recipe: undefined, ignoresData: true },
         silentLogger,
       ),
     );

@@ -1,5 +1,5 @@
 /** Finds the runs that a command's argument names. */
-import { filePath, LockstepError, type OptionTable } from '@lockstep/shared';
+import { filePath, LockstepError, msg, option, type OptionTable } from '@lockstep/shared';
 import { listRuns, runsNear } from '../planning/origin.ts';
 import { holdsRun } from '../storage/run/run-directory.ts';
 
@@ -25,6 +25,6 @@ export async function missingRun(path: string | undefined): Promise<LockstepErro
   const meant = near.length === 0 ? '' : `, such as ${near.join(', ')}`;
   return new LockstepError(
     'usage',
-    `${path ?? 'The directory runs/'} holds no run: give the directory of one with --run-dir${meant}.`,
+    msg`${path ?? 'The directory runs/'} holds no run: give the directory of one with ${option('runDir')}${meant}.`,
   );
 }

@@ -7,5 +7,5 @@ export { formerGridFolder, migrateEvent, rollbacksAmong, type LoggedRollback } f
 export { migrateHeader, oldestFormat } from './header.ts';
 export { hasOtherTensors, isFormerSetup } from './journal.ts';
 export { fitNetwork } from './network.ts';
-export { isCodeWithHash, isSameRecipeAs } from './recipe.ts';
+export { isCodeWithHash, isSameRecipeAs, migrateModel } from './recipe.ts';
 export { keepFormerTable } from './table.ts';

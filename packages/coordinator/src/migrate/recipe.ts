@@ -27,6 +27,9 @@ export function withAllSettings(about: Stored, { recipe }: Stored): Stored {
   return { ...about, given: { ...given, settings: { ...stored, ...Object.fromEntries(missing) } } };
 }
 
+/** Turns the description of a model's folder that any release has written into one of this release. */
+export const migrateModel = (stored: Stored): Stored => withAllSettings(stored, stored);
+
 /**
  * Whether a stored hash is that of these files, called with these arguments. Up to 0.6.2, it was a
  * hash of their bytes, with the line ends of one system. 0.1.0 left out the files that they import.

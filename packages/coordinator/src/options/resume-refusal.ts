@@ -1,4 +1,4 @@
-import { LockstepError } from '@lockstep/shared';
+import { LockstepError, msg, printed, type UserMessage } from '@lockstep/shared';
 
 /** What a new run can take from one that cannot be resumed. */
 export type Reusable = 'nothing' | 'weights' | 'weights and optimizers';
@@ -9,9 +9,9 @@ export class ResumeRefusal extends LockstepError {
   readonly problem: string;
   readonly reusable: Reusable;
 
-  constructor(problem: string, reusable: Reusable, options?: ErrorOptions) {
-    super('resume-invalid', `${problem}, or start a new run.`, options);
-    this.problem = problem;
+  constructor(problem: string | UserMessage, reusable: Reusable, options?: ErrorOptions) {
+    super('resume-invalid', msg`${problem}, or start a new run.`, options);
+    this.problem = printed(problem);
     this.reusable = reusable;
   }
 }

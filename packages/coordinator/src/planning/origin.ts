@@ -10,6 +10,8 @@ import {
   decodeSettings,
   flagOf,
   LockstepError,
+  msg,
+  option,
   parseJson,
   shellWord,
   silentLogger,
@@ -97,10 +99,9 @@ export async function findOrigin(
       existsSync(nameOrPath)
     )
       continue;
-    const flag = flagOf(name);
     throw new LockstepError(
       sources[name],
-      `${path} has ${flag} ${nameOrPath}, which no longer exists: give its new location with ${flag}.`,
+      msg`${path} has ${option({ [name]: nameOrPath })}, which no longer exists: give its new location with ${option(name)}.`,
     );
   }
   if (resumes !== undefined) warnings.push(...(await checkTokenizer(commandLine, base)));

@@ -50,6 +50,7 @@ export async function planRun(flags: Options, context: PlanContext): Promise<Pre
     return {
       ...(await openPlan(flags, { ...plan, run }, recipe, data, context)),
       code: model.code,
+      definition: model.definition,
       planWith(options, isResumed) {
         checkEvaluationFlags(recipe, options, !isResumed);
         const stored = isResumed ? context.stored : undefined;

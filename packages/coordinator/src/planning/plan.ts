@@ -90,6 +90,7 @@ export interface DataDescription {
 }
 
 export interface ConfiguredModel extends LoadedRecipe {
+  readonly definition: RecipeDefinition;
   readonly needs: Needs;
   /** The description of the data for which the recipe was made. */
   readonly description: DataDescription;
@@ -195,6 +196,8 @@ export interface PreparedRun {
   readonly ownOptimizers: Recipe['optimizers'];
   /** The files of a recipe of the user's, of which the run keeps a copy. */
   readonly code?: LoadedRecipe['code'];
+  /** Makes the recipe again, for other settings. */
+  readonly definition: RecipeDefinition;
   readonly dataset: OpenData;
   /** The samples of evaluations. Undefined for a run without any. */
   readonly heldOut: HeldOut | undefined;

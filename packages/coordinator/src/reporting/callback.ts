@@ -5,7 +5,7 @@
 import type { Clock } from '@lockstep/shared';
 import type { RecordEvent, RunEvent } from './run-events.ts';
 import type { Metrics } from './metrics/metrics.ts';
-import type { Export, TrainedNetwork } from '../storage/run/results.ts';
+import type { TrainedNetwork } from '../storage/run/results.ts';
 import type { RunDirectory } from '../storage/run/run-directory.ts';
 import type { Summary } from '../storage/run/summary.ts';
 import type { EvaluationLine } from '../training/arithmetic/evaluation.ts';
@@ -32,7 +32,8 @@ export interface Callback {
   /** Adds to summary.json, and to the exported networks, of a run that has trained `steps` steps. */
   summarize?(steps: number): Promise<{
     readonly summary?: Partial<Summary>;
-    readonly exports?: readonly Export[];
+    /** The networks for best-model/. */
+    readonly bestModel?: readonly TrainedNetwork[] | undefined;
     /** The networks for model/, in place of the last ones. */
     readonly model?: readonly TrainedNetwork[] | undefined;
   }>;

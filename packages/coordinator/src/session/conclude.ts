@@ -18,16 +18,18 @@ import type { OpenRun } from '../planning/start/open-run.ts';
 import type { PlannedTraining } from '../planning/plan-training.ts';
 import { checkpointNames } from '../storage/checkpoint/read.ts';
 import {
-  areExported,
-  type Export,
-  exportsOf,
   hashesOf,
   logResults,
   type TrainedNetwork,
   trainedNetworks,
-  writeResults,
 } from '../storage/run/results.ts';
-import { readSummary } from '../storage/run/run-directory.ts';
+import {
+  isModelWritten,
+  type ModelContents,
+  writeModelFolder,
+} from '../storage/run/model-folder.ts';
+import { modelContentsOf } from '../planning/model-contents.ts';
+import { readSummary, type RunDirectory } from '../storage/run/run-directory.ts';
 import type { Summary } from '../storage/run/summary.ts';
 import { countSamples } from '../training/core/cursor.ts';
 import type { Ending } from '../training/runtime.ts';
@@ -242,13 +244,32 @@ export async function finishRun(ended: EndedRun): Promise<Summary> {
   return summary;
 }
 
-/** Returns the content of summary.json and the networks to export, with those of the callbacks. */
+/** The folders of a run's models, by their paths. */
+type Exports = ReadonlyMap<string, ModelContents>;
+
+/** Writes the models, and summary.json last: if that matches the weights, all exports are complete. */
+async function writeResults(
+  directory: RunDirectory,
+  exports: Exports,
+  summary: Summary,
+): Promise<void> {
+  for (const [path, contents] of exports) await writeModelFolder(path, contents);
+  await directory.writeSummary(summary);
+}
+
+async function areExported(exports: Exports): Promise<boolean> {
+  for (const [path, contents] of exports) if (!(await isModelWritten(path, contents))) return false;
+  return true;
+}
+
+/** Returns the content of summary.json and the models to export, with those of the callbacks. */
 async function collectResults(
-  { planned: { recipe, plan }, run, callbacks }: EndedRun,
+  { planned, run, callbacks }: EndedRun,
   steps: number,
   networks: readonly TrainedNetwork[],
   measured: Pick<Summary, 'seconds' | 'imagesPerSecond' | 'backend' | 'workers'>,
-): Promise<{ readonly summary: Summary; readonly exports: readonly Export[] }> {
+): Promise<{ readonly summary: Summary; readonly exports: Exports }> {
+  const { recipe, plan, options } = planned;
   const summary: Summary = {
     runId: run.runId,
     recipe: recipe.name,
@@ -258,15 +279,21 @@ async function collectResults(
     ...measured,
     ...(await hashesOf(networks)),
   };
-  const exports: Export[] = [];
   let model = networks;
+  let bestModel: readonly TrainedNetwork[] | undefined;
   for (const each of callbacks) {
     const added = await each.summarize?.(steps);
     Object.assign(summary, added?.summary);
-    exports.push(...(added?.exports ?? []));
+    bestModel = added?.bestModel ?? bestModel;
     model = added?.model ?? model;
   }
-  return { summary, exports: [...exportsOf(run.directory, model), ...exports] };
+  const contentsOf = (chosen: readonly TrainedNetwork[], step = steps): ModelContents =>
+    modelContentsOf(options, planned, { step, backend: measured.backend, networks: chosen });
+  const { modelPath, bestModelPath } = run.directory;
+  const exports = new Map([[modelPath, contentsOf(model, summary.model?.step)]]);
+  if (bestModel !== undefined)
+    exports.set(bestModelPath, contentsOf(bestModel, summary.best?.step));
+  return { summary, exports };
 }
 
 function rounded(value: number): number {

@@ -4,6 +4,7 @@ import { z } from 'zod';
 import type { Decision } from '../common/understanding.ts';
 import { type KnownChats, knownChatsSchema } from '../specs/chats.ts';
 import { layoutSpecSchema } from '../specs/layouts.ts';
+import { type KnownPairs, knownPairsSchema } from '../specs/pairs.ts';
 import { type KnownTable, knownTableSchema } from '../specs/tables.ts';
 import { type DatasetSpec, datasetSpecSchema } from './spec.ts';
 
@@ -72,10 +73,20 @@ export const storedDataSchema = z.object({
   ),
 });
 
+/** All that a model needs of its data's spec to read new samples, and to write its own. */
+export const knownDataSchema = z.object({
+  table: knownTableSchema.optional(),
+  chats: knownChatsSchema.optional(),
+  pairs: knownPairsSchema.optional(),
+});
+export type KnownData = z.infer<typeof knownDataSchema>;
+
 /** What a run keeps about its data. */
 export interface StoredData {
   readonly reading: number;
-  /** Only a run with an `earlier` reading may lack it. */
+  /** What a model that is used without its run has in place of a spec. No config.json has it. */
+  readonly known?: KnownData | undefined;
+  /** Absent only with `known`, or with an `earlier` reading. */
   readonly spec?: DatasetSpec | undefined;
   /** Present as long as `reading` is not the newest. */
   readonly earlier?: EarlierReading | undefined;
@@ -112,13 +123,23 @@ export const wasIndependent = ({ beganIndependent }: StoredData): boolean =>
 /** What a run knows of its table without the files. Empty for other data. */
 export function knownTableOf(run: StoredData | undefined): KnownTable {
   const reader = run?.spec?.reader;
-  if (reader === undefined) return run?.earlier?.table ?? {};
+  if (reader === undefined) return (run?.known ?? run?.earlier)?.table ?? {};
   if (reader.kind === 'pixel-table') return { ...reader, pixels: run?.spec?.pixels?.[0] };
   return reader.kind === 'table' ? reader : {};
 }
 
 /** What a run knows of its chats without their files. Empty for other data. */
-export function knownChatsOf({ spec, earlier }: StoredData): KnownChats {
-  if (spec === undefined) return earlier?.chats ?? {};
+export function knownChatsOf({ spec, known, earlier }: StoredData): KnownChats {
+  if (spec === undefined) return (known ?? earlier)?.chats ?? {};
   return spec.reader.kind === 'chats' ? spec.reader : {};
+}
+
+/** What a run knows of its pairs of images without their files. Undefined for other data. */
+export function knownPairsOf({ spec, known }: StoredData): KnownPairs | undefined {
+  if (spec === undefined) return known?.pairs;
+  const { files, reader } = spec;
+  if (files.kind !== 'pairs' || reader.kind !== 'image-pairs') return undefined;
+  const { sides, fileSizes } = files.layout;
+  const [first, second] = sides.map((side) => ('half' in side ? side.half : undefined));
+  return { fields: reader.fields, halves: first && second && [first, second], fileSizes };
 }

@@ -21,7 +21,8 @@ const folderSide = z.object({
 });
 export type FolderSide = z.infer<typeof folderSide>;
 
-const side = z.union([folderSide, z.object({ half: z.enum(['left', 'right']) })]);
+const half = z.enum(['left', 'right']);
+const side = z.union([folderSide, z.object({ half })]);
 
 /** Which files are the first and the second image of each sample. */
 export const pairLayoutSchema = z.object({
@@ -70,3 +71,12 @@ export const pairsSpecSchema = z.object({
   trimsTargets: z.boolean().optional(),
 });
 export type PairsSpec = z.infer<typeof pairsSpecSchema>;
+
+/** What a model needs to read new images as its run has read the pairs. */
+export const knownPairsSchema = z.object({
+  fields: pairsSpecSchema.shape.fields,
+  /** For pairs side by side: the half of a file that each field is. */
+  halves: z.tuple([half, half]).optional(),
+  fileSizes: pairLayoutSchema.shape.fileSizes,
+});
+export type KnownPairs = z.infer<typeof knownPairsSchema>;

@@ -3,6 +3,7 @@
  * they depend neither on the format of checkpoints nor on how a run is planned.
  */
 import type { DataRequest, StoredTokenizer } from '@lockstep/data/core';
+import type { RecipeDefinition } from '@lockstep/models/core';
 import type { Manifest } from '@lockstep/shared';
 import type { TrainedModel } from './trained-model.ts';
 
@@ -10,11 +11,14 @@ import type { TrainedModel } from './trained-model.ts';
 export interface StoredRun extends Omit<TrainedModel, 'generate' | 'scoreQuality'> {
   /** The absolute path of the recipe's file. Undefined for a built-in recipe. */
   readonly recipeFile: string | undefined;
+  /** Makes the recipe again, for other settings. */
+  readonly definition: RecipeDefinition;
   /** The backend that computed the checkpoint, such as `jit`. */
   readonly backend: string;
   readonly tokenizer: StoredTokenizer | undefined;
   /** The flags with which training read its samples. New samples must be read alike. */
   readonly dataFlags: Pick<DataRequest, 'fields' | 'pictureSize'>;
+  /** For exports, which need a run. Empty for a model without one. */
   readonly networks: readonly StoredNetwork[];
   /**
    * The networks in TF.js's format, by the name of their folder: `generator`, and

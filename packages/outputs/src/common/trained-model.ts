@@ -19,6 +19,8 @@ export interface TrainedModel extends RunDescription {
   readonly step: number;
   readonly settings: RunSettings;
   readonly dataDecisions: StoredData;
+  /** Whether it was read from a model's folder alone, whose `dataRequest` opens nothing. */
+  readonly isWithoutRun?: boolean;
   /** Whether the run began from the weights of `--init-from`. */
   readonly isFineTuned?: boolean;
   /** Computes the SHA-256 of each network's weights, and of any state and average. */

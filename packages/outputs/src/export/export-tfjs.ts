@@ -4,12 +4,12 @@ import { join } from 'node:path';
 import { recipeModules } from '@lockstep/models/core';
 import {
   type BaseSpec,
+  conditionOf,
   exists,
   hashWithArguments,
   imageInput,
   LockstepError,
   type Logger,
-  makeDirectory,
   onDisk,
   pictureGenerator,
   shellWord,
@@ -18,13 +18,13 @@ import {
   type Tf,
   tokenizerName,
   translationsOf,
-  writeDirectoryAtomically,
   writeFileAtomically,
 } from '@lockstep/shared';
 import { loadTensorFlow } from '@lockstep/tensorflow';
 import type { ExportedRun } from './exported-run.ts';
 import type { StoredRun } from '../common/stored-run.ts';
 import { imageLayout } from '../image/layout.ts';
+import { createSettingsChanger } from '../predict/sampling-settings.ts';
 import { loadTranslator } from '../predict/translator.ts';
 import { exportBases } from './export-bases.ts';
 import { exportClassifier } from './export-classifier.ts';
@@ -40,11 +40,17 @@ const lockstepModule = 'authoring.js';
 const translationWorker = 'translation-worker.js';
 const recipeFile = 'recipe.js';
 
-export async function exportForTfjs(directory: string, run: StoredRun, log: Logger): Promise<void> {
+export async function exportForTfjs(
+  directory: string,
+  run: StoredRun,
+  writeModel: (directory: string) => Promise<void>,
+  log: Logger,
+): Promise<void> {
   const classes = describeClasses(run, 'tfjs');
   const { hasPage } = await fillDirectory(directory, async (staging) => {
     if (classes !== undefined)
       await writeFileAtomically(join(staging, classesFile), encodeClasses(classes));
+    await writeModel(join(staging, 'model'));
     return writeExport(staging, run);
   });
   for (const name of run.layersModels.keys())
@@ -57,14 +63,11 @@ export async function exportForTfjs(directory: string, run: StoredRun, log: Logg
   );
 }
 
-/** Writes a run's networks, and a web page for them if a browser can load all that they need. */
+/** Writes what goes with a run's networks, and a web page for them if a browser can load all that they need. */
 async function writeExport(
   directory: string,
   run: StoredRun,
 ): Promise<{ readonly hasPage: boolean }> {
-  await makeDirectory(join(directory, 'model'));
-  for (const [name, encode] of run.layersModels)
-    await writeDirectoryAtomically(join(directory, 'model', name), encode());
   const { recipeFile: source } = run;
   if (source !== undefined) await writeRecipe(directory, source, run);
   const needsBases = Object.values<BaseSpec>(run.recipe.bases ?? {}).some(
@@ -82,6 +85,7 @@ async function writeExport(
     ...classifier,
     ...(!needsBases && (await translationOf(tf, run))),
     ...formOf(run),
+    ...(await guidanceOf(tf, run)),
     ...(await textsOf(directory, run)),
     table: exportedTableOf(run),
   };
@@ -127,6 +131,22 @@ async function translationOf(tf: Tf, run: StoredRun): Promise<Pick<ExportedRun, 
   }
   const isCropped = directions[0]?.size?.isCropped ?? true;
   return sizeSteps.length === 0 ? {} : { translates: { sizeSteps, isCropped, directions } };
+}
+
+/** Returns the entry for export.json of a model whose page can offer the setting `guidance`. */
+async function guidanceOf(tf: Tf, run: StoredRun): Promise<Pick<ExportedRun, 'guidance'>> {
+  const guidance = run.settings.recipe.given?.settings['guidance'];
+  if (typeof guidance !== 'number' || pictureGenerator(run.recipe) === undefined) return {};
+  // The built-in recipes guide towards a class or a caption.
+  if (run.recipeFile === undefined)
+    return conditionOf(run.recipe).classes?.classes === 1 ? {} : { guidance };
+  try {
+    (await createSettingsChanger(tf, run)({ guidance: guidance / 2 || 1 })).dispose();
+    return { guidance };
+  } catch (error) {
+    if (error instanceof LockstepError) return {};
+    throw error;
+  }
 }
 
 function copy(source: string, target: string): Promise<void> {

@@ -30,6 +30,8 @@ export interface ExportedRun {
     /** The numbers that stand for black and for white. */
     readonly range: readonly [number, number];
   };
+  /** The value of the setting `guidance`, if the page lets its visitors change that. */
+  readonly guidance?: number;
   /** The settings with which the page classifies images, for a recipe with `describe`. */
   readonly classifies?: {
     /** Height, width and channels of the images that the model reads. */

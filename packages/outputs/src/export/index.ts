@@ -2,6 +2,7 @@
 import type { Dtype } from '@lockstep/models';
 import { LockstepError, type Logger } from '@lockstep/shared';
 import type { StoredRun } from '../common/stored-run.ts';
+import { fillDirectory } from './export-directory.ts';
 import { exportForTfjs } from './export-tfjs.ts';
 import { defaultFormatOf, exportLanguageModel } from './language-model.ts';
 import { exportForOnnx } from './onnx/export-onnx.ts';
@@ -9,13 +10,15 @@ import { exportForOnnx } from './onnx/export-onnx.ts';
 export { checkEmpty } from './export-directory.ts';
 export type { ExportedRun } from './exported-run.ts';
 
-export const exportFormats = ['tfjs', 'onnx', 'peft', 'safetensors', 'gguf'] as const;
+export const exportFormats = ['tfjs', 'onnx', 'lockstep', 'peft', 'safetensors', 'gguf'] as const;
 
 interface ExportOptions {
   readonly directory: string;
   /** Undefined for the format that suits the run. */
   readonly format: (typeof exportFormats)[number] | undefined;
   readonly dtype: Dtype | undefined;
+  /** Writes the model into a folder, as a run does into its model/. */
+  readonly writeModel: (directory: string) => Promise<void>;
 }
 
 const refusalsOfLlama = {
@@ -28,11 +31,20 @@ const refusalsOfLlama = {
 /** Exports a run's model. Throws `usage` if the format or the dtype does not suit it. */
 export async function exportRun(
   run: StoredRun,
-  { directory, format: asked, dtype }: ExportOptions,
+  { directory, format: asked, dtype, writeModel }: ExportOptions,
   log: Logger,
 ): Promise<void> {
   const defaultFormat = defaultFormatOf(run);
   const format = asked ?? defaultFormat ?? 'tfjs';
+  if (format === 'lockstep') {
+    if ((dtype ?? 'float32') !== 'float32')
+      throw new LockstepError(
+        'usage',
+        'A model for Lockstep is written in float32: leave out --dtype.',
+      );
+    await fillDirectory(directory, writeModel);
+    return log.info(`Model: ${directory}`);
+  }
   if (dtype === 'q8_0' && defaultFormat === undefined)
     throw new LockstepError(
       'usage',
@@ -49,5 +61,6 @@ export async function exportRun(
       'usage',
       `A model for ${format === 'onnx' ? 'ONNX' : 'TensorFlow.js'} is written in float32: leave out --dtype.`,
     );
-  else await (format === 'onnx' ? exportForOnnx : exportForTfjs)(directory, run, log);
+  else if (format === 'onnx') await exportForOnnx(directory, run, log);
+  else await exportForTfjs(directory, run, writeModel, log);
 }

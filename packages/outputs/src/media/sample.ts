@@ -52,7 +52,7 @@ export async function planMedia(
   async function* files(values: Float32Array): OutputFiles {
     const samples = media.samplesIn(values, request.count, prompt);
     yield* mediaFiles(samples, media);
-    if (context.isUnlogged === true) return;
+    if (context.isUnlogged === true || model.isWithoutRun === true) return;
     // The file of --from may be training data, so only what was generated after it is checked.
     if (start !== undefined && prompt === undefined) return;
     const generated = start === undefined ? samples : media.samplesIn(values, request.count);

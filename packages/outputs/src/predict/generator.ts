@@ -1,12 +1,11 @@
 /** A trained model that generates for a program, by the plans of `coordinator sample`. */
 import { Readable } from 'node:stream';
 import { setImmediate } from 'node:timers/promises';
-import { inspect } from 'node:util';
 import {
   checkOptionValues,
   LockstepError,
-  type OptionSyntax,
   type Recipe,
+  type Settings,
   silentLogger,
   type Tf,
 } from '@lockstep/shared';
@@ -14,8 +13,10 @@ import { everyKindFlags } from '../common/flags.ts';
 import type { GeneratedImage, OutputKind } from '../common/output-kind.ts';
 import type { StoredRun } from '../common/stored-run.ts';
 import { prepareTexts } from '../text/sample.ts';
+import { throwToProgram } from './program-syntax.ts';
 import { trackRequests } from './requests.ts';
-import { openSampling } from './sampling.ts';
+import { createSettingsChanger } from './sampling-settings.ts';
+import { openTunedSampling } from './tuned-sampling.ts';
 
 /** The flags of `coordinator sample`, with the same meanings. One that does not apply is refused. */
 export interface GenerateOptions {
@@ -39,6 +40,8 @@ export interface GenerateOptions {
   readonly from?: string;
   readonly mask?: string;
   readonly strength?: number;
+  /** Other settings of the recipe, as `--set` gives them: `{ guidance: 3 }`. */
+  readonly settings?: Settings;
   /** Ends the request with an `AbortError`, after the token or the grid of samples that is under way. */
   readonly signal?: AbortSignal;
 }
@@ -64,37 +67,23 @@ export interface SampleGenerator {
   dispose(): Promise<void>;
 }
 
-/** How a program writes the options of a request. */
-const programSyntax: OptionSyntax = {
-  name: (option) => `'${option}'`,
-  values: (options) => inspect(options, { breakLength: Infinity }),
-};
-
+/** `settings`: those of the requests that do not give their own. */
 export async function createGenerator(
   tf: Tf,
-  model: StoredRun,
+  run: StoredRun,
   kind: OutputKind,
+  settings: Settings = {},
 ): Promise<SampleGenerator> {
-  if (kind.printsSamples === true) await prepareTexts(model);
-  const sampling = openSampling(tf, model);
-  const { serve, dispose } = trackRequests('generator', sampling.dispose);
-
-  const planSamples = async (...given: Parameters<OutputKind['planSamples']>) => {
-    try {
-      return await kind.planSamples(...given);
-    } catch (error) {
-      if (!(error instanceof LockstepError)) throw error;
-      throw new LockstepError(error.code, error.structured.print(programSyntax), { cause: error });
-    }
-  };
+  if (kind.printsSamples === true) await prepareTexts(run);
+  const { model, dispose: freeRecipe } = await createSettingsChanger(tf, run)(settings);
+  const sampling = openTunedSampling(tf, model);
+  const { serve, dispose } = trackRequests('generator', () => [sampling.dispose(), freeRecipe()]);
 
   /** With `pieces`, the text is pushed there as it comes, until that is destroyed. */
   async function generate(options: GenerateOptions, pieces?: Readable): Promise<Samples> {
     const flags = flagsOf(options, kind, model.recipe);
     const { seed = 0 } = flags;
     const onText = pieces && ((text: string): void => void pieces.push(text));
-    const context = { model, seed, log: silentLogger, onText, isUnlogged: true };
-    const plan = await planSamples(context, flags);
     async function onProgress(share: number): Promise<void> {
       // Lets the program answer other requests meanwhile.
       if (share < 1) await setImmediate();
@@ -106,8 +95,14 @@ export async function createGenerator(
           },
         );
     }
-    if (options.signal?.aborted === true) await onProgress(0);
-    const values = await sampling.generate({ sampleSeed: seed, ...plan.request, onProgress });
+    const { settings: own = {} } = options;
+    const { plan, values } = await sampling.withSettings(own, async (tuned, draw) => {
+      const context = { model: tuned, seed, log: silentLogger, onText, isUnlogged: true };
+      const planned = await kind.planSamples(context, flags).catch(throwToProgram);
+      if (options.signal?.aborted === true) await onProgress(0);
+      const job = { sampleSeed: seed, ...planned.request, onProgress };
+      return { plan: planned, values: await draw(job) };
+    });
     return {
       images: plan.images?.(values) ?? [],
       texts: plan.texts?.(values) ?? [],
@@ -160,12 +155,12 @@ function flagsOf(
   const table = { ...everyKindFlags, ...kind.flags.sample };
   if (typeof options !== 'object' || options === null || Array.isArray(options))
     refuse('A generator takes an object of options, such as { seed: 1 }.');
-  const { signal: _, ...given } = options;
+  const { signal: _, settings: __, ...given } = options;
   const named = Object.entries(given).filter(([, value]) => value !== undefined);
   for (const [name] of named)
     if (!Object.hasOwn(table, name))
       refuse(
-        `'${name}' is no option for the ${kind.name} of the recipe '${recipe.name}'. It takes ${Object.keys(table).join(', ')}.`,
+        `'${name}' is no option for the ${kind.name} of the recipe '${recipe.name}'. It takes ${Object.keys(table).join(', ')}, settings.`,
       );
   const typed = {
     ...((given.mix ?? given.path) === undefined && { count: 1 }),

@@ -89,19 +89,22 @@ const anyLength = 32;
 
 /** Whether two models give equal outputs for a made-up sample. False if they cannot compute it. */
 function computeAlike(tf: Tf, first: LayersModel, second: LayersModel): boolean {
+  const wanted = madeUpOutputs(tf, first);
+  return wanted !== undefined && isDeepStrictEqual(wanted, madeUpOutputs(tf, second));
+}
+
+/** A model's outputs for a made-up sample. Undefined if it cannot compute them. */
+export function madeUpOutputs(tf: Tf, model: LayersModel): ArrayLike<number>[] | undefined {
   try {
     return tf.tidy(() => {
-      const inputs = first.inputs.map(({ shape, dtype }) => {
+      const inputs = model.inputs.map(({ shape, dtype }) => {
         const sizes = [1, ...shape.slice(1).map((size) => size ?? anyLength)];
         return tf.cast(tf.randomUniform(sizes, 0, 1, 'float32', 1), dtype);
       });
-      const [wanted, found] = [first, second].map((model) =>
-        [applyOf(tf, model)(...inputs)].flat().map((output) => output.dataSync()),
-      );
-      return isDeepStrictEqual(wanted, found);
+      return [applyOf(tf, model)(...inputs)].flat().map((output) => output.dataSync().slice());
     });
   } catch {
-    return false;
+    return undefined;
   }
 }
 

@@ -122,7 +122,7 @@ async function buildNetwork(
 }
 
 /** Appends to `lists` one of the tensors that `tf.tidy` would dispose. */
-function notingTensors<Result>(tf: Tf, lists: Tensor[][], run: () => Result): Result {
+export function notingTensors<Result>(tf: Tf, lists: Tensor[][], run: () => Result): Result {
   const engine = tf.engine();
   engine.startScope();
   try {

@@ -2,7 +2,7 @@
  * How an image becomes a translation's input. It follows from what the run has stored, and is the
  * same for `evaluate`, `predict` and both exports.
  */
-import type { ImageSize } from '@lockstep/data/core';
+import { type ImageSize, knownPairsOf } from '@lockstep/data/core';
 import type { Translation } from '@lockstep/shared';
 import type { StoredRun } from '../common/stored-run.ts';
 
@@ -11,10 +11,7 @@ export function trainingSizeOf(
   { dataDecisions }: StoredRun,
   { input }: Translation,
 ): ImageSize | undefined {
-  const reader = dataDecisions.spec?.reader;
-  return reader?.kind === 'image-pairs'
-    ? reader.fields.find(({ name }) => name === input.name)?.size
-    : undefined;
+  return knownPairsOf(dataDecisions)?.fields.find(({ name }) => name === input.name)?.size;
 }
 
 /**

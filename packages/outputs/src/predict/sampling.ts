@@ -14,6 +14,7 @@ import {
   type LayersModel,
   LockstepError,
   pictureGenerator,
+  type Recipe,
   type Tensor,
   textGenerator,
   type Tf,
@@ -23,9 +24,12 @@ import type { StoredRun } from '../common/stored-run.ts';
 import { type LoadedNetworks, type Networks, openNetworks } from './load-networks.ts';
 import { openWriting } from './writing.ts';
 
-interface Sampling {
-  /** Returns what a worker does. Calls may overlap. Throws `recipe-invalid`, and what `onProgress` does. */
-  readonly generate: (job: Omit<SampleJob, 'seed'>) => Promise<Float32Array>;
+export interface Sampling {
+  /**
+   * Returns what a worker does. Calls may overlap. Throws `recipe-invalid`, and what `onProgress` does.
+   * Samples that are no tokens may come from a `recipe` with other settings and the same networks.
+   */
+  readonly generate: (job: Omit<SampleJob, 'seed'>, recipe?: Recipe) => Promise<Float32Array>;
   readonly dispose: () => void;
 }
 
@@ -44,14 +48,14 @@ export function openSampling(tf: Tf, run: StoredRun): Sampling {
     }
   }
   const { generate, dispose } = (textGenerator(recipe) ? openWriting : openDrawing)(tf, run, guard);
-  return { generate: (job) => generate({ ...job, seed: run.settings.seed }), dispose };
+  const { seed } = run.settings;
+  return { generate: (job, changed = recipe) => generate({ ...job, seed }, changed), dispose };
 }
 
 function openDrawing(tf: Tf, run: StoredRun, guard: <Result>(compute: () => Result) => Result) {
-  const { recipe } = run;
   const loaded = openNetworks(tf, run);
   let compiled: Networks | undefined;
-  const sampler: Sampler = {
+  const samplerFor = (recipe: Recipe): Sampler => ({
     tf,
     recipe,
     async infer(_, inputs, call) {
@@ -79,8 +83,11 @@ function openDrawing(tf: Tf, run: StoredRun, guard: <Result>(compute: () => Resu
         ? pictureGenerator(recipe)!(context)
         : recipe.edit!(context, source);
     },
+  });
+  return {
+    generate: (job: SampleJob, recipe: Recipe) => generateSamples(samplerFor(recipe), job),
+    dispose: loaded.dispose,
   };
-  return { generate: (job: SampleJob) => generateSamples(sampler, job), dispose: loaded.dispose };
 }
 
 /**

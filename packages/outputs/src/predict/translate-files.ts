@@ -1,7 +1,7 @@
 /** The output of `coordinator predict` for a model that translates images: a file for each. */
 import { readFile, realpath, stat } from 'node:fs/promises';
 import { extname, join, resolve, sep } from 'node:path';
-import { counted, type RasterImage, readImageFile } from '@lockstep/data/core';
+import { knownPairsOf, counted, type RasterImage, readImageFile } from '@lockstep/data/core';
 import { listImages } from '@lockstep/data/inputs';
 import {
   LockstepError,
@@ -198,13 +198,15 @@ async function createHalfRule(
   { translation }: Translator,
   path: string,
 ): Promise<(image: RasterImage) => Half> {
-  const { files, reader } = dataDecisions.spec ?? {};
-  if (files?.kind !== 'pairs' || reader?.kind !== 'image-pairs') return () => undefined;
-  const { sides, fileSizes } = files.layout;
-  const side = sides[translation.input.name === reader.fields[0].name ? 0 : 1];
-  const isInData = (await realPathOf(path)).startsWith((await realPathOf(dataRequest.path!)) + sep);
+  const pairs = knownPairsOf(dataDecisions);
+  if (pairs?.halves === undefined) return () => undefined;
+  const { fields, halves, fileSizes } = pairs;
+  const half = halves[translation.input.name === fields[0].name ? 0 : 1];
+  const isInData =
+    dataRequest.path !== undefined &&
+    (await realPathOf(path)).startsWith((await realPathOf(dataRequest.path)) + sep);
   const isPair = ({ width, height }: RasterImage): boolean =>
     fileSizes?.includes(`${width}x${height}`) ??
     (isInData && (width === 2 * height || dataFlags.fields !== undefined));
-  return (image) => ('half' in side && isPair(image) ? side.half : undefined);
+  return (image) => (isPair(image) ? half : undefined);
 }

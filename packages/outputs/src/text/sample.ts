@@ -63,11 +63,13 @@ export async function planTexts(
 function readingOnce<Content>(read: (path: string) => Promise<Content>) {
   const contents = new WeakMap<object, Promise<Content>>();
   return (model: SamplingContext['model']): Promise<Content> => {
-    if (!contents.has(model)) {
-      contents.set(model, read(model.path));
-      contents.get(model)!.catch(() => contents.delete(model));
+    // A model with other settings is another object, which shares this one.
+    const key = model.dataset;
+    if (!contents.has(key)) {
+      contents.set(key, read(model.path));
+      contents.get(key)!.catch(() => contents.delete(key));
     }
-    return contents.get(model)!;
+    return contents.get(key)!;
   };
 }
 

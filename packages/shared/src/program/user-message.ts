@@ -4,7 +4,14 @@
  */
 
 /** Text, the name of an option, or options with their values. Names are in camel case. */
-export type MessagePart = string | { readonly option: string } | { readonly options: OptionValues };
+export type MessagePart =
+  | string
+  | { readonly option: string }
+  | {
+      readonly options: OptionValues;
+      /** How the command line has them, if a shell needs quotes. */
+      readonly flags?: string;
+    };
 export type OptionValues = Readonly<Record<string, string | number>>;
 
 /** How a program's users write options. */
@@ -37,7 +44,8 @@ export class UserMessage {
   print(syntax = commandLineSyntax): string {
     const printed = this.parts.map((part) => {
       if (typeof part === 'string') return part;
-      return 'option' in part ? syntax.name(part.option) : syntax.values(part.options);
+      if ('option' in part) return syntax.name(part.option);
+      return (syntax === commandLineSyntax && part.flags) || syntax.values(part.options);
     });
     return printed.join('');
   }

@@ -108,7 +108,7 @@ export async function evaluate(argv: readonly string[]): Promise<number> {
         );
     const files = openResultFiles({ flag: '--to', log });
     const scored = opensOwnData ? options : { data: otherData };
-    const input = await describeInput(scored);
+    const input = await describeInput({ ...scored, set: options.set });
     // The scores of other data do not replace those of the test split.
     const suffix = scored.data && basename(scored.data);
     const wanted = directoryIn('evaluation', suffix);
@@ -133,7 +133,8 @@ export async function evaluate(argv: readonly string[]): Promise<number> {
     for (const line of summary) log.info(line);
     if (page.notice !== undefined) log.warn(page.notice);
     try {
-      await files.write(scoresPath, `${JSON.stringify(results, undefined, 2)}\n`, undefined, input);
+      const scores = JSON.stringify({ ...results, set: options.set }, undefined, 2);
+      await files.write(scoresPath, `${scores}\n`, undefined, input);
       await files.write(reportPath, renderReport(page), undefined, input);
     } catch (error) {
       const reason = systemErrorCode((error as Error).cause);
@@ -147,12 +148,18 @@ export async function evaluate(argv: readonly string[]): Promise<number> {
 
 const scoresName = 'evaluation.json';
 
-/** Names the data that is scored, with the flags that choose a part of it. */
-async function describeInput({ data, fields, splits }: Partial<EvaluateOptions>): Promise<string> {
+/** Names the data that is scored, with the flags that choose a part of it, or other settings. */
+async function describeInput({
+  data,
+  fields,
+  splits,
+  set,
+}: Partial<EvaluateOptions>): Promise<string> {
   return [
     data === undefined ? "the run's data" : await realpath(data).catch(() => data),
     ...(fields === undefined ? [] : [`--fields ${fields}`]),
     ...(splits === undefined ? [] : [`--splits ${splits}`]),
+    ...(set === undefined ? [] : [`--set ${set.join(' ')}`]),
   ].join(' ');
 }
 

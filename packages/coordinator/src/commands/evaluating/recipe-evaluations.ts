@@ -75,15 +75,15 @@ export async function withRecipeEvaluations(
       () => `is not for the evaluations of the recipe '${run.recipe.name}'`,
     );
   const splits = await (otherData === undefined
-    ? findOwnSplits(task.trained, ofSamples === undefined, context.log)
-    : findOtherSplits(task.trained, otherData));
+    ? findOwnSplits(task.trained!, ofSamples === undefined, context.log)
+    : findOtherSplits(task.trained!, otherData));
   const scored: Scored[] = [];
   for (const [index, request] of splits) {
     const dataset = await loadDataset(request);
     dataset.close();
     const leftOut = otherData && (await findLearnedFiles(dataset, otherData.path, task));
     const scoring = { mostSamples: flags.count, leftOut };
-    const line = await task.inference.evaluate(task.trained, index, request, scoring);
+    const line = await task.inference.evaluate(task.trained!, index, request, scoring);
     const { evaluation, samples, metrics } = line;
     scored.push({ evaluation, dataset: dataset.source, samples, metrics });
   }
@@ -202,7 +202,7 @@ async function findLearnedFiles(
   { trained, context }: CommandTask,
 ): Promise<Set<number> | undefined> {
   if (scored.fileOf === undefined) return undefined;
-  const learned = await loadDataset(trained.prepared.plan.request).catch((error: unknown) => {
+  const learned = await loadDataset(trained!.prepared.plan.request).catch((error: unknown) => {
     if (!(error instanceof LockstepError)) throw error;
     context.log.warn(
       `The run's own data cannot be read, so copies of it in ${path} are scored too.`,

@@ -1,5 +1,6 @@
 /** `coordinator export`: its flags. The formats are in packages/outputs/src/export. */
 import { resolve } from 'node:path';
+import { readTokenizerConfig } from '@lockstep/data/core';
 import { dtypes } from '@lockstep/models';
 import { checkEmpty, exportFormats, exportRun } from '@lockstep/outputs/export';
 import {
@@ -9,19 +10,25 @@ import {
   LockstepError,
   type OptionTable,
   readOptions,
+  textGenerator,
 } from '@lockstep/shared';
+import { modelContentsOf } from '../../planning/model-contents.ts';
+import { writeModelFolder } from '../../storage/run/model-folder.ts';
+import { trainedNetworks } from '../../storage/run/results.ts';
+import { runWithSettings, settingsTable } from '../trained/other-settings.ts';
 import { toStoredRun } from '../trained/stored-run.ts';
-import { readTrainedRun, trainedRunTable } from '../trained/trained-run.ts';
+import { readTrainedRun, type TrainedRun, trainedRunTable } from '../trained/trained-run.ts';
 import { samplingTable } from '../trained/with-trained.ts';
 
 const exportTable = {
   ...trainedRunTable,
+  ...settingsTable,
   to: { describe: 'Directory for the files: a new one or an empty one', check: filePath },
   format: {
     defaultDescription:
       'peft after LoRA, safetensors after fine-tuning all weights of a Llama, else tfjs',
     describe:
-      'tfjs: the model and a web page; onnx: the model for ONNX Runtime. For a fine-tuned Llama, peft: the LoRA adapter; safetensors: the merged model, for transformers; gguf: the merged model, for llama.cpp and Ollama',
+      'tfjs: the model and a web page; onnx: the model for ONNX Runtime; lockstep: what a run has in model/, for sample, predict and services. For a fine-tuned Llama, peft: the LoRA adapter; safetensors: the merged model, for transformers; gguf: the merged model, for llama.cpp and Ollama',
     check: choice(exportFormats),
   },
   dtype: {
@@ -55,7 +62,11 @@ const usage = {
 } as const;
 
 export async function exportModel(argv: readonly string[]): Promise<number> {
-  const { to, format, dtype, logLevel, ...request } = await readOptions(argv, exportTable, usage);
+  const { to, format, dtype, logLevel, set, ...request } = await readOptions(
+    argv,
+    exportTable,
+    usage,
+  );
   if (to === undefined)
     throw new LockstepError(
       'usage',
@@ -64,7 +75,26 @@ export async function exportModel(argv: readonly string[]): Promise<number> {
   const log = createLogger({ level: logLevel });
   const directory = resolve(to);
   await checkEmpty(directory);
-  const run = toStoredRun(await readTrainedRun(request, log));
-  await exportRun(run, { directory, format, dtype }, log);
+  const run = await runWithSettings(await readTrainedRun(request, log), { set, backend: 'wasm' });
+  const writeModel = (folder: string): Promise<void> => writeModelOf(run, folder);
+  await exportRun(toStoredRun(run), { directory, format, dtype, writeModel }, log);
   return 0;
+}
+
+async function writeModelOf(
+  { options, prepared, checkpoint }: TrainedRun,
+  folder: string,
+): Promise<void> {
+  const { tokenizer, recipe } = prepared;
+  // A plan has this only if its chats were opened.
+  const hasTemplate = tokenizer !== undefined && textGenerator(recipe)?.decode !== undefined;
+  const tokenizerConfig = hasTemplate
+    ? JSON.stringify(await readTokenizerConfig(tokenizer))
+    : undefined;
+  const { backend, cursor } = checkpoint;
+  const weights = { step: cursor.step, backend, networks: trainedNetworks(checkpoint) };
+  await writeModelFolder(
+    folder,
+    modelContentsOf(options, { ...prepared, tokenizerConfig }, weights),
+  );
 }

@@ -1,4 +1,4 @@
-/** Opens a run directory for predictions, which packages/outputs/src/predict computes. */
+/** Opens a run or a model's folder for predictions, which packages/outputs/src/predict computes. */
 import type { StoredRun } from '@lockstep/outputs';
 import {
   createImagePredictor,
@@ -7,16 +7,17 @@ import {
   findTranslation,
   type Predictor,
   servePredictor,
+  throwToProgram,
 } from '@lockstep/outputs/predict';
-import { type Logger, silentLogger, type Tf } from '@lockstep/shared';
-import { toStoredRun } from '../trained/stored-run.ts';
-import { readTrainedRun, type TrainedRunRequest } from '../trained/trained-run.ts';
+import type { Tf } from '@lockstep/shared';
+import { readForProgram } from '../trained/read-for-program.ts';
 
 /**
  * Loads the model of a run, which answers for new rows or images. They are read and scaled as in
- * training. It takes the checkpoint of `step`, or else the best after `keepBest` or a collapse, or
- * else the newest. `recipe` is where the run's recipe file is, if it has moved. `reverse` translates
- * images in the other direction. Throws `LockstepError`.
+ * training. `runDir` is the run's directory, or a copy of its `model/`. Of a run, it takes the
+ * checkpoint of `step`, or else the best after `keepBest` or a collapse, or else the newest. `recipe`
+ * is the recipe's file, if that has moved or is not trusted yet. `base` is where the frozen base of a
+ * copy is. `reverse` translates images in the other direction. Throws `LockstepError`.
  *
  * @example
  * import { loadPredictor, loadTensorFlow } from 'lockstep';
@@ -28,22 +29,22 @@ import { readTrainedRun, type TrainedRunRequest } from '../trained/trained-run.t
 export async function loadPredictor(
   tf: Tf,
   runDir: string,
-  options: { step?: number; recipe?: string; reverse?: boolean } = {},
+  options: {
+    step?: number;
+    recipe?: string;
+    base?: string | readonly string[];
+    reverse?: boolean;
+  } = {},
 ): Promise<Predictor> {
-  const { step, recipe, reverse = false } = options;
-  const run = await readPredictingRun({ runDir, step, recipe }, silentLogger);
+  const run = await readForProgram(runDir, { ...options, ignoresData: true });
+  return open(tf, run, options.reverse ?? false).catch(throwToProgram);
+}
+
+async function open(tf: Tf, run: StoredRun, reverse: boolean): Promise<Predictor> {
   const translation = findTranslation(run.recipe, reverse);
   return servePredictor(
     translation === undefined
       ? await createPredictor(tf, findTask(run))
       : await createImagePredictor(tf, run, translation),
   );
-}
-
-/** Reads a run, but not its data. */
-export async function readPredictingRun(
-  request: TrainedRunRequest,
-  log: Logger,
-): Promise<StoredRun> {
-  return toStoredRun(await readTrainedRun({ ...request, ignoresData: true }, log));
 }

@@ -32,8 +32,8 @@ import {
 import { loadForInference } from '@lockstep/tensorflow';
 import { createShareLog } from '../trained/progress-log.ts';
 import { samplingTable, tileTable } from '../trained/with-trained.ts';
-import { trainedRunTable } from '../trained/trained-run.ts';
-import { readPredictingRun } from './load-predictor.ts';
+import { readStoredModel } from '../trained/stored-run.ts';
+import { modelTable, trainedRunTable } from '../trained/trained-run.ts';
 
 /** The options that only a model which translates images takes. */
 const imageTable = {
@@ -73,6 +73,7 @@ const predictTable = {
   },
   ...imageTable,
   ...trainedRunTable,
+  ...modelTable,
   encoding: {
     ...tableOptions.encoding,
     describe:
@@ -104,7 +105,7 @@ const usage = {
 
 export async function predict(argv: readonly string[]): Promise<number> {
   const options = await readOptions(argv, predictTable, usage);
-  const { data, to, reverse, encoding, sheet, backend, logLevel, runDir, step, recipe } = options;
+  const { data, to, reverse, encoding, sheet, backend, logLevel } = options;
   if (data === undefined)
     throw new LockstepError(
       'usage',
@@ -112,7 +113,8 @@ export async function predict(argv: readonly string[]): Promise<number> {
     );
   // Standard output is for the answers alone.
   const log = createLogger({ level: logLevel, destination: process.stderr });
-  const run = await readPredictingRun({ runDir, step, recipe }, log);
+  const { runDir, step, recipe, base } = options;
+  const run = await readStoredModel({ runDir, step, recipe, base, ignoresData: true }, log);
   const translation = findTranslation(run.recipe, reverse);
   if (translation !== undefined) return translate(run, translation, options, log);
   const task = findTask(run);

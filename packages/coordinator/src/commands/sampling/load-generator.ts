@@ -1,13 +1,13 @@
-/** Opens a run directory for a program's samples, which packages/outputs/src/predict computes. */
+/** Opens a run or a model's folder for a program's samples, which packages/outputs/src/predict computes. */
 import { loadOutputKind } from '@lockstep/outputs/core';
 import { createGenerator, type SampleGenerator } from '@lockstep/outputs/predict';
-import { LockstepError, silentLogger, type Tf } from '@lockstep/shared';
-import { toStoredRun } from '../trained/stored-run.ts';
-import { readTrainedRun } from '../trained/trained-run.ts';
+import { LockstepError, type Settings, type Tf } from '@lockstep/shared';
+import { readForProgram } from '../trained/read-for-program.ts';
 
 /**
  * Loads the model of a run, which may still be training, to generate what `coordinator sample` does.
- * It chooses the checkpoint as `loadPredictor` does. Throws `LockstepError`.
+ * It takes the same folders as `loadPredictor`, and its `step`, `recipe` and `base`. `settings`
+ * replace those of the training, as `--set` does. Throws `LockstepError`.
  *
  * @example
  * import { writeFile } from 'node:fs/promises';
@@ -24,15 +24,19 @@ import { readTrainedRun } from '../trained/trained-run.ts';
 export async function loadGenerator(
   tf: Tf,
   runDir: string,
-  options: { step?: number; recipe?: string } = {},
+  options: {
+    step?: number;
+    recipe?: string;
+    base?: string | readonly string[];
+    settings?: Settings;
+  } = {},
 ): Promise<SampleGenerator> {
-  const { step, recipe } = options;
-  const run = toStoredRun(await readTrainedRun({ runDir, step, recipe }, silentLogger));
+  const run = await readForProgram(runDir, options);
   const kind = run.recipe.generate && (await loadOutputKind(run.recipe));
   if (kind === undefined)
     throw new LockstepError(
       'usage',
       `The recipe '${run.recipe.name}' has no 'generate' function, so its model makes no samples. To answer for rows or images, use loadPredictor.`,
     );
-  return createGenerator(tf, run, kind);
+  return createGenerator(tf, run, kind, options.settings);
 }

@@ -9,10 +9,12 @@ import {
   systemErrorCode,
   writeFileUnflushed,
 } from '@lockstep/shared';
+import { modelTable } from '../trained/trained-run.ts';
 import { readCommandFlags, samplingTable, withTrained } from '../trained/with-trained.ts';
 
 const sampleTable = {
   ...samplingTable,
+  ...modelTable,
   count: everyKindFlags.count,
 } as const satisfies OptionTable;
 
@@ -25,6 +27,7 @@ const usage = {
   examples: [
     ['coordinator sample', 'images, numbers or a text of the newest run'],
     ['coordinator sample --run-dir runs/mine --count 100 --seed 1', 'a hundred other images'],
+    ['coordinator sample --set guidance=3', 'clearer images from the same weights'],
     ['coordinator sample --class cat --count 16', 'cats, from a model of a folder with classes'],
     [
       "coordinator sample --prompt 'a red heart' --count 16",
@@ -49,7 +52,8 @@ const usage = {
 
 export async function sample(argv: readonly string[]): Promise<number> {
   const { options, flags } = await readCommandFlags('sample', argv, sampleTable, usage);
-  return withTrained({ ...options, mayPrint: true }, async ({ kind, context, directoryIn }) => {
+  const taken = { ...options, mayPrint: true, takesModelAlone: true };
+  return withTrained(taken, async ({ kind, context, directoryIn }) => {
     const { model, seed, log } = context;
     if (kind === undefined) refuseCommand(model, undefined);
     const { noun, request, suffix, files, texts } = await kind.planSamples(context, flags);
@@ -66,9 +70,11 @@ export async function sample(argv: readonly string[]): Promise<number> {
         { cause: error },
       );
     });
-    // The default folder is Lockstep's own, and needs no record of what it wrote there.
+    // The default folder in a run is Lockstep's own, and needs no record of what it wrote there.
     const write =
-      options.to === undefined ? writeFileUnflushed : openResultFiles({ flag: '--to', log }).write;
+      options.to === undefined && model.isWithoutRun !== true
+        ? writeFileUnflushed
+        : openResultFiles({ flag: '--to', log }).write;
     const { values, backend } = await model.generate({ sampleSeed: seed, ...request });
     if (texts?.(values) !== undefined) process.stdout.write('\n');
     for await (const [name, content] of files(values)) await write(join(directory, name), content);

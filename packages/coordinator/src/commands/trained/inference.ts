@@ -4,7 +4,7 @@
  * a GPU's memory.
  */
 import type { PlanRequest, Scoring } from '@lockstep/data/core';
-import type { GenerateResult } from '@lockstep/outputs';
+import type { GenerateResult, StoredRun } from '@lockstep/outputs';
 import {
   type GenerateRequest,
   type Logger,
@@ -20,12 +20,14 @@ import type { EvaluationLine } from '../../training/arithmetic/evaluation.ts';
 import { openHeldOut } from '../../training/data/held-out.ts';
 import type { EvaluationRequest, WorkerPool } from '../../training/worker-pool.ts';
 import { type LocalPoolOptions, openLocalPool } from './local-pool.ts';
-import { isWorthGpu, openOwnSampling, type OwnSampling } from './own-sampling.ts';
+import { isWorthGpu, openOwnSampling, openSamplingHere, type OwnSampling } from './own-sampling.ts';
 import { createProgressLog } from './progress-log.ts';
 import type { TrainedRun } from './trained-run.ts';
 
 export interface Inference {
   generate(run: TrainedRun, request: GenerateRequest): Promise<GenerateResult>;
+  /** Generates with a model that is without its run, from which no worker could be planned. */
+  generateHere(model: StoredRun, request: GenerateRequest): Promise<GenerateResult>;
   /** Computes the recipe's evaluation of this index, on the first samples of the request's split. */
   evaluate(
     run: TrainedRun,
@@ -99,12 +101,18 @@ export function createInference(
     }
   }
 
+  const progressOf = ({ onToken, count }: GenerateRequest): Parameters<OwnSampling>[1] =>
+    onToken !== undefined && count <= fewTexts
+      ? undefined
+      : createProgressLog(count, options.log, systemClock);
+
   return {
+    async generateHere(model, request) {
+      const generate = await openSamplingHere(model, options.backend, closed.signal);
+      return generate(request, progressOf(request));
+    },
     async generate(run, request) {
-      const onProgress =
-        request.onToken !== undefined && request.count <= fewTexts
-          ? undefined
-          : createProgressLog(request.count, options.log, systemClock);
+      const onProgress = progressOf(request);
       const isForGpu = options.backend === 'auto' && !hasLeftGpus && (await suitsGpu(run, request));
       if (!isForGpu && request.input?.call !== 'describe' && request.input?.call !== 'predict') {
         if (!own.has(run)) own.set(run, openOwnSampling(run, options.backend, closed.signal));

@@ -1,6 +1,6 @@
 /** Generates in a command's own process, as `loadGenerator` does, unless a worker does it better. */
 import { setImmediate } from 'node:timers/promises';
-import type { GenerateResult } from '@lockstep/outputs';
+import type { GenerateResult, StoredRun } from '@lockstep/outputs';
 import {
   type BackendChoice,
   type BaseSpec,
@@ -38,10 +38,18 @@ export async function openOwnSampling(
   const weights = stored.networks.reduce((sum, { manifest }) => sum + manifest.length, 0);
   if (needsBase || weights > mostWeights) return undefined;
   const isOnJit = choice === 'jit' || (choice === 'auto' && stored.backend === 'jit');
-  if (!isOnJit) return undefined;
+  return isOnJit ? openSamplingHere(stored, choice, closed) : undefined;
+}
+
+/** Generates in this process, whatever the model. `closed` ends the requests. */
+export async function openSamplingHere(
+  stored: StoredRun,
+  choice: BackendChoice,
+  closed: AbortSignal,
+): Promise<OwnSampling> {
   const { loadForInference } = await import('@lockstep/tensorflow');
   const { openSampling } = await import('@lockstep/outputs/predict');
-  const { tf, backend } = await loadForInference(choice, 'jit');
+  const { tf, backend } = await loadForInference(choice, stored.backend);
   const { generate } = openSampling(tf, stored);
   return async (request, logProgress) => {
     async function onProgress(share: number): Promise<void> {

@@ -1,17 +1,26 @@
 /** Reads a run from its directory, which may still be training, and changes nothing there. */
+import { existsSync } from 'node:fs';
+import { readdir } from 'node:fs/promises';
 import { join, resolve } from 'node:path';
 import type { DatasetSpec } from '@lockstep/data/core';
 import {
+  commandFor,
   type DeviceKind,
   filePath,
   LockstepError,
+  listOf,
   type Logger,
+  msg,
+  option,
+  type OptionSyntax,
+  text,
   type OptionTable,
   type ValuesOf,
   whole,
 } from '@lockstep/shared';
 import type { Checkpoint } from '../../storage/checkpoint/header.ts';
 import { readChosenCheckpoint } from '../../storage/run/chosen-checkpoint.ts';
+import { modelDescriptionName } from '../../storage/run/file-table.ts';
 import { openFields, type OpenDataOptions } from '../../training/data/open-data.ts';
 import type { Options } from '../../options/option-table.ts';
 import { resolveOptions } from '../../options/resolve-options.ts';
@@ -22,6 +31,7 @@ import { resolveInitFrom } from '../../planning/initial-weights/source.ts';
 import { planRun } from '../../planning/plan-run.ts';
 import type { PreparedRun } from '../../planning/plan.ts';
 import { missingRun } from '../find-runs.ts';
+import { findModelFolder } from './model-alone.ts';
 
 export interface TrainedRun {
   /** The run directory. */
@@ -52,7 +62,21 @@ export const trainedRunTable = {
   },
 } as const satisfies OptionTable;
 
+/** The options of the commands that also take the folder of a model, without its run. */
+export const modelTable = {
+  runDir: { ...trainedRunTable.runDir, describe: "Run directory, or a copy of a run's model/" },
+  base: {
+    describe: 'For a copy of model/: where its frozen base is, unless that is from the hub',
+    placeholder: '[NAME=]PATH ...',
+    check: listOf(text),
+  },
+} as const satisfies OptionTable;
+
 export interface TrainedRunRequest extends ValuesOf<typeof trainedRunTable> {
+  /** Only the folder of a model takes it. */
+  readonly base?: readonly string[] | undefined;
+  /** How messages write options. By default, as flags. */
+  readonly syntax?: OptionSyntax;
   /** Where the data of the run is now, if it has moved. */
   readonly data?: string | undefined;
   /** Whether the command reads the run's data, which must then be unchanged. */
@@ -72,12 +96,17 @@ export async function readTrainedRun(request: TrainedRunRequest, log: Logger): P
   const given = Object.entries({ runDir, recipe, data }).filter(([, value]) => value !== undefined);
   const commandLine = { typed: Object.fromEntries(given), resume: true, step, config: undefined };
   const origin = await findOrigin(commandLine, readsData ? ['recipe', 'data'] : ['recipe'], true);
-  if (origin.resumes === undefined) throw await missingRun(runDir);
+  if (origin.resumes === undefined) throw await explainNoRun(runDir);
+  if (request.base !== undefined)
+    throw new LockstepError(
+      'usage',
+      msg`${option('base')} is for a copy of model/: a run knows where its base is. Drop it.`,
+    );
   if (origin.choice !== undefined) log.info(origin.choice);
   const path = resolve(origin.resumes);
   const options = resolveOptions(commandLine, origin.base);
-  const wish = { step: step ?? 'best', flagsFor: (other: number) => `--step ${other}` } as const;
-  const chosen = await readChosenCheckpoint(path, wish, log);
+  const flagsFor = (other: number): string => option({ step: other }).print(request.syntax);
+  const chosen = await readChosenCheckpoint(path, { step: step ?? 'best', flagsFor }, log);
   if (chosen === undefined)
     throw new LockstepError(
       'resume-invalid',
@@ -100,6 +129,23 @@ export async function readTrainedRun(request: TrainedRunRequest, log: Logger): P
   checkCheckpoint(checkpoint, from, prepared);
   const { deviceKind, fileMarks } = context.stored;
   return { path, options, prepared, checkpoint, deviceKind, fileMarks };
+}
+
+/** The error for a path without a run, which may hold a model. */
+async function explainNoRun(path: string | undefined): Promise<LockstepError> {
+  if (path === undefined) return missingRun(path);
+  if ((await findModelFolder(path)) !== undefined)
+    return new LockstepError(
+      'usage',
+      `${path} holds a model without its run, which is enough only for samples and predictions. Give the directory of the run.`,
+    );
+  const names = await readdir(path).catch(() => []);
+  if (!['', ...names].some((name) => existsSync(join(path, name, 'weights.bin'))))
+    return missingRun(path);
+  return new LockstepError(
+    'usage',
+    `${path} holds networks, but no ${modelDescriptionName}. Give the whole model/ of a run, or the run's directory. If that file is missing there too, write the folder again: ${commandFor('coordinator')} export RUN --format lockstep --to DIR`,
+  );
 }
 
 /** The spec of a run's data, without reading a checkpoint. Undefined if there is none. */

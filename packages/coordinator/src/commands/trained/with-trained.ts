@@ -18,6 +18,7 @@ import {
   errorTable,
   filePath,
   forOutput,
+  type Logger,
   logLevels,
   type OptionTable,
   parseCommandLine,
@@ -28,6 +29,8 @@ import {
 } from '@lockstep/shared';
 import { stepName } from '../../storage/checkpoint/name.ts';
 import { createInference, type Inference } from './inference.ts';
+import { findModelFolder, readModelAlone } from './model-alone.ts';
+import { modelWithSettings, runWithSettings, settingsTable } from './other-settings.ts';
 import { toStoredRun } from './stored-run.ts';
 import {
   readTrainedRun,
@@ -38,6 +41,7 @@ import {
 
 export const samplingTable = {
   ...trainedRunTable,
+  ...settingsTable,
   seed: everyKindFlags.seed,
   backend: {
     default: 'auto',
@@ -98,6 +102,8 @@ export async function readCommandFlags<Table extends OptionTable>(
 interface CommandOptions extends ValuesOf<typeof samplingTable>, TrainedRunRequest {
   /** Whether the command may print samples, so that its log must keep off standard output. */
   readonly mayPrint?: boolean;
+  /** Whether the command also takes the folder of a model, without its run. */
+  readonly takesModelAlone?: boolean;
 }
 
 export interface CommandTask {
@@ -106,10 +112,11 @@ export interface CommandTask {
   readonly context: CommandContext;
   /** The model of `context`, with its weights for use in this process. */
   readonly run: StoredRun;
-  /** The run in the form that `inference` takes. */
-  readonly trained: TrainedRun;
+  /** The run in the form that `inference` takes. Undefined only with `takesModelAlone`. */
+  readonly trained: TrainedRun | undefined;
   readonly inference: Inference;
-  /** Returns the directory for the files: --to, or a new one in this folder of the run. */
+  /** Returns the directory for the files: --to, or a new one in this folder of the run. A model
+   * without its run is left as it is, and the folder is in the current directory. */
   readonly directoryIn: (folder: string, suffix?: string) => string;
 }
 
@@ -131,8 +138,7 @@ export async function withTrained(
   const inference = createInference({ backend, log, logLevel });
   const openModel = async (request: TrainedRunRequest): Promise<TrainedModel & StoredRun> =>
     asModel(await readTrainedRun(request, log), inference);
-  const trained = await readTrainedRun(options, log);
-  const model = asModel(trained, inference);
+  const { model, trained } = await readModel(options, inference, log);
   const kind = findOutputKind(model.recipe);
   if (kind?.printsSamples !== true) output = process.stdout;
   const context: CommandContext = {
@@ -143,8 +149,14 @@ export async function withTrained(
     openModel: (runDir) => openModel({ runDir, step: undefined, recipe: undefined }),
   };
   const directoryIn = (folder: string, suffix?: string): string => {
-    const name = `${stepName(model.step)}-seed-${seed}${suffix === undefined ? '' : `-${suffix}`}`;
-    return resolve(to ?? join(model.path, folder, name));
+    // Other settings must not replace the results of the run's own.
+    const settings = options.set
+      ?.join('-')
+      .replaceAll(/[^\w.=-]/g, '_')
+      .slice(0, 100);
+    const parts = [`${stepName(model.step)}-seed-${seed}`, suffix, settings];
+    const name = parts.filter((part) => part !== undefined).join('-');
+    return resolve(to ?? join(trained?.path ?? '', folder, name));
   };
   const working = work({ kind, context, run: model, trained, inference, directoryIn });
   try {
@@ -153,6 +165,20 @@ export async function withTrained(
   } finally {
     await inference.close();
   }
+}
+
+async function readModel(
+  options: CommandOptions,
+  inference: Inference,
+  log: Logger,
+): Promise<{ readonly model: TrainedModel & StoredRun; readonly trained?: TrainedRun }> {
+  const folder = options.takesModelAlone ? await findModelFolder(options.runDir) : undefined;
+  if (folder === undefined) {
+    const trained = await runWithSettings(await readTrainedRun(options, log), options);
+    return { model: asModel(trained, inference), trained };
+  }
+  const alone = await modelWithSettings(await readModelAlone(folder, options, log), options);
+  return { model: { ...alone, generate: (request) => inference.generateHere(alone, request) } };
 }
 
 function asModel(run: TrainedRun, inference: Inference): TrainedModel & StoredRun {

@@ -89,7 +89,10 @@ export function baseNamedBy(
 }
 
 /** Where a recipe says that a base is. A path is relative to the recipe's file. */
-function nameOrPathOf({ from }: BaseSpec, { recipeFile }: BaseSources): string | undefined {
+export function nameOrPathOf(
+  { from }: BaseSpec,
+  { recipeFile }: Pick<BaseSources, 'recipeFile'>,
+): string | undefined {
   return from === undefined || isRemote(from) ? from : resolve(dirname(recipeFile ?? '.'), from);
 }
 

@@ -10,7 +10,16 @@ import {
   readRecipeFiles,
   type RecipeFiles,
 } from '@lockstep/models/core';
-import { commandFor, decodeText, exists, LockstepError, sha256, shellWord } from '@lockstep/shared';
+import {
+  commandFor,
+  decodeText,
+  exists,
+  LockstepError,
+  msg,
+  pathOption,
+  sha256,
+  shellWord,
+} from '@lockstep/shared';
 import { isCodeWithHash } from '../../migrate/index.ts';
 import type { CommandLine } from '../../options/command-line.ts';
 import type { Base } from '../../options/resolve-options.ts';
@@ -94,6 +103,7 @@ export async function chooseCode(
   }
   const path = pathIn(base.file.recipe);
   if (path === undefined || replaced.recipe !== undefined) return { base };
+  const subject = `The run in ${shortPath(run)}`;
   const original = await readCode(path);
   const isGone = !(await exists(path));
   const isUsable = !isGone && (!needsSameCode || (original && isCodeOfRun(original, base)));
@@ -102,19 +112,20 @@ export async function chooseCode(
   if (copy === undefined) {
     // Whoever loads the file says that it is gone, or has changed.
     if (isGone || (await isTrusted({ path, hash: original?.hash }, run))) return { base };
-    throw untrusted(base, resolve(path));
+    throw untrusted(subject, resolve(path));
   }
-  if (!(await isTrusted({ ...copy, isCopy: true }, run))) throw untrusted(base, copy.path);
+  if (!(await isTrusted({ ...copy, isCopy: true }, run))) throw untrusted(subject, copy.path);
   return {
     base: { ...base, file: { ...base.file, recipe: resolve(copy.path) } },
     remark: `${shortPath(path)} ${isGone ? 'is gone' : 'has changed'}, so the run's copy of it is used: ${shortPath(copy.path)}.`,
   };
 }
 
-function untrusted({ path }: Base, recipe: string): LockstepError {
+/** `subject`: the run or the model that needs the recipe. */
+export function untrusted(subject: string, recipe: string): LockstepError {
   return new LockstepError(
     'recipe-invalid',
-    `The run in ${shortPath(dirname(path))} needs the recipe ${shortPath(recipe)}, which is code that you have not run before. Read it and the files that it imports. If you trust it, add --recipe ${shellWord(shortPath(recipe))} once.`,
+    msg`${subject} needs the recipe ${shortPath(recipe)}, which is code that you have not run before. Read it and the files that it imports. If you trust it, add ${pathOption('recipe', shortPath(recipe))} once.`,
   );
 }
 

@@ -38,7 +38,7 @@ export async function configureModel(
     : await planTokenRows(fitted, needs, sources, description.tokenizer, context);
   const args = rows.given ?? fitted;
   const loaded = args === trial.given ? trial : definition.make(args);
-  return { ...loaded, needs, description, fittingRows: fit?.rows, bases: rows.bases };
+  return { ...loaded, definition, needs, description, fittingRows: fit?.rows, bases: rows.bases };
 }
 
 function checkFlagsApply(

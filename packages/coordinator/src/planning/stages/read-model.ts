@@ -1,6 +1,6 @@
 /** Makes the recipe of a stored run with the arguments in its config.json. It decides nothing. */
 import { openRecipe, recipeNames, defaultRecipes } from '@lockstep/models/core';
-import { LockstepError } from '@lockstep/shared';
+import { LockstepError, msg, option } from '@lockstep/shared';
 import type { Options } from '../../options/option-table.ts';
 import type { ConfiguredModel, ResolvedDataFlags } from '../plan.ts';
 import { recipeNeeds } from '../recipe-needs.ts';
@@ -19,10 +19,11 @@ export async function readModel(
   if (isFile && unknown !== undefined)
     throw new LockstepError(
       'resume-invalid',
-      `The recipe ${recipe} is not the one that the run began with, which had no setting '${unknown}'. Restore it, give its location with --recipe, or start a new run.`,
+      msg`The recipe ${recipe} is not the one that the run began with, which had no setting '${unknown}'. Restore it, give its location with ${option('recipe')}, or start a new run.`,
     );
   return {
     ...definition.make(given),
+    definition,
     needs: recipeNeeds(definition, given?.base),
     description: { given, resolvedFlags: { set, pictureSize, target, columns }, decisions: [] },
     bases,

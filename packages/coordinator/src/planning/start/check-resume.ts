@@ -3,6 +3,9 @@ import { isDeepStrictEqual } from 'node:util';
 import {
   flagOf,
   LockstepError,
+  msg,
+  option,
+  type UserMessage,
   type RunSettings,
   type SettingName,
   settingNames,
@@ -84,9 +87,9 @@ export function checkSources(
   path: string,
   { plan: { run, recipeFile, dataDecisions }, dataset, code }: PreparedRun,
 ): void {
-  const refuse = (what: string, remedy: string, reusable: Reusable): never => {
+  const refuse = (what: string, remedy: string | UserMessage, reusable: Reusable): never => {
     throw new ResumeRefusal(
-      `${path} cannot be resumed: the ${what} is not the one that the run began with. ${remedy}`,
+      msg`${path} cannot be resumed: the ${what} is not the one that the run began with. ${remedy}`,
       reusable,
     );
   };
@@ -95,7 +98,7 @@ export function checkSources(
       `recipe '${run.recipe.name}'`,
       recipeFile === undefined
         ? "Restore the run's config.json"
-        : 'Restore it, give its location with --recipe',
+        : msg`Restore it, give its location with ${option('recipe')}`,
       recipeFile === undefined ? 'nothing' : 'weights',
     );
   if (

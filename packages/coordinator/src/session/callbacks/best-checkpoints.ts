@@ -12,12 +12,7 @@ import {
 import { findBestEvaluations } from '../../storage/run/best-evaluations.ts';
 import { type Best, createBest } from '../../storage/run/best.ts';
 import { type CollapseWatch, createCollapseWatch } from '../../storage/run/collapse.ts';
-import {
-  exportsOf,
-  hashesOf,
-  type TrainedNetwork,
-  trainedNetworks,
-} from '../../storage/run/results.ts';
+import { hashesOf, type TrainedNetwork, trainedNetworks } from '../../storage/run/results.ts';
 import type { RunDirectory } from '../../storage/run/run-directory.ts';
 import type { Callback } from '../../reporting/callback.ts';
 import type { Watched } from './watched.ts';
@@ -73,7 +68,7 @@ export function keepBestCheckpoints(
           ...(model && { model: { step: model.step, ...(await hashesOf(model.networks)) } }),
           ...(best && { best: { ...best.evaluation!, ...(await hashesOf(best.networks)) } }),
         },
-        exports: exportsOf({ modelPath: directory.bestModelPath }, best?.networks ?? []),
+        bestModel: best?.networks,
         model: model?.networks,
       };
     },

@@ -1,5 +1,5 @@
 /** Names of checkpoints and of other files made after a step, and their order. Pure. */
-import { LockstepError } from '@lockstep/shared';
+import { LockstepError, msg, option } from '@lockstep/shared';
 import { stepName } from '../../options/step-name.ts';
 
 export { stepName };
@@ -65,7 +65,7 @@ export function missingStep(
     names.length === 0
       ? 'has no checkpoint'
       : `has these checkpoints: ${names.toSorted(compareNames).join(', ')}`;
-  const sentence = `There is no checkpoint of step ${step}: ${directory} ${found}. --keep and --keep-older say how many are kept.`;
+  const sentence = msg`There is no checkpoint of step ${step}: ${directory} ${found}. ${option('keep')} and ${option('keepOlder')} say how many are kept.`;
   return new LockstepError('resume-invalid', sentence);
 }
 

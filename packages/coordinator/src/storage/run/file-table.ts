@@ -23,6 +23,8 @@ export const mirrorStateName = 'mirror-state.json';
 export const basesFolder = 'bases';
 /** The folder with the run's copy of its recipe, if that is a file. */
 export const recipeFolder = 'recipe-copy';
+/** In model/ and best-model/: describes the model, so that it loads without its run. */
+export const modelDescriptionName = 'lockstep-model.json';
 /** Holds a run directory for each rollback, with the steps that it gave up. */
 export const setAsideFolder = 'set-aside';
 export const previewFolders = { png: 'grids', txt: 'texts' } as const;
@@ -42,7 +44,11 @@ const fileTable = {
   /** What `sample` and `evaluate` made of a checkpoint. Somebody asked for it, so it is never deleted. */
   report: [/^(samples|evaluation)\/step-\d{6,15}-seed-\d+[^/]*\//],
   /** Written at the end of a run, the summary last. */
-  result: [summaryName, /^(best-)?model\/[^/]+\/(model\.json|weights\.bin|state\.bin)$/],
+  result: [
+    summaryName,
+    /^(best-)?model\/[^/]+\/(model\.json|weights\.bin|state\.bin)$/,
+    /^(best-)?model\/((lockstep-model|tokenizer|tokenizer_config)\.json$|recipe-copy\/)/,
+  ],
   log: [
     logName,
     /^(coordinator\.log\.1|workers\/[^/]+\.log(\.1)?)$/,

@@ -6,7 +6,12 @@ import type { Manifest } from '@lockstep/shared';
 import { elementCount } from '@lockstep/shared';
 import * as tf from '@tensorflow/tfjs';
 import { scratchDirectory } from '../../../../shared/src/disk/testing.ts';
-import { exportNetwork, isExported } from './model-export.ts';
+import { exportNetwork, filesOf, holdsFiles } from './model-export.ts';
+
+const isExported = (
+  directory: string,
+  ...[manifest, weights, state]: [Manifest, Float32Array, (Float32Array | undefined)?]
+): Promise<boolean> => holdsFiles(directory, filesOf(manifest, weights, state));
 
 function smallModel(): tf.LayersModel {
   return tf.sequential({

@@ -17,14 +17,15 @@ import { roleOf } from './file-table.ts';
 
 /**
  * Writes or replaces a network's TF.js model in `directory`. Throws `disk`; the old export is then
- * as it was. Other files there stay, such as a model that somebody has converted.
+ * as it was. Other files there stay, such as a model that somebody has converted. Returns the
+ * files that it has written.
  */
 export async function exportNetwork(
   directory: string,
   manifest: Manifest,
   weights: Float32Array,
   state?: Float32Array,
-): Promise<void> {
+): Promise<ReadonlyMap<string, Uint8Array>> {
   await makeDirectory(dirname(directory));
   const complete = async (next: string): Promise<void> => {
     for (const name of await readdir(directory).catch(() => []))
@@ -34,16 +35,16 @@ export async function exportNetwork(
           preserveTimestamps: true,
         });
   };
-  await writeDirectoryAtomically(directory, filesOf(manifest, weights, state), { complete });
+  const files = filesOf(manifest, weights, state);
+  await writeDirectoryAtomically(directory, files, { complete });
+  return files;
 }
 
-export async function isExported(
+export async function holdsFiles(
   directory: string,
-  manifest: Manifest,
-  weights: Float32Array,
-  state?: Float32Array,
+  files: ReadonlyMap<string, Uint8Array>,
 ): Promise<boolean> {
-  for (const [name, content] of filesOf(manifest, weights, state)) {
+  for (const [name, content] of files) {
     // A file that cannot be read is written again, and an error is reported then.
     const found = await readFile(join(directory, name)).catch(() => undefined);
     if (found?.equals(content) !== true) return false;

@@ -1,9 +1,8 @@
-import { join } from 'node:path';
 import type { Logger, Manifest } from '@lockstep/shared';
 import { shortPath } from '../../options/short-path.ts';
 import type { Checkpoint } from '../checkpoint/header.ts';
 import type { BestEvaluation } from './best-evaluations.ts';
-import { appendConstants, exportNetwork, isExported } from './model-export.ts';
+import { appendConstants } from './model-export.ts';
 import type { RunDirectory } from './run-directory.ts';
 import { flatSha256, type Summary, type WeightHashes } from './summary.ts';
 
@@ -24,40 +23,17 @@ export function trainedNetworks({ networks }: Pick<Checkpoint, 'networks'>): Tra
  * A network to export to a directory of its name: `generator`, or `generator-average` with the
  * average of the weights.
  */
-export interface Export extends Pick<TrainedNetwork, 'manifest' | 'weights' | 'state'> {
+interface Export extends Pick<TrainedNetwork, 'manifest' | 'weights' | 'state'> {
   readonly directory: string;
 }
 
-export function exportsOf(
-  { modelPath }: Pick<RunDirectory, 'modelPath'>,
-  networks: readonly TrainedNetwork[],
-): Export[] {
+export function exportsOf(networks: readonly TrainedNetwork[]): Export[] {
   return networks.flatMap(({ name, manifest, weights, state, average }) => [
-    { directory: join(modelPath, name), manifest, weights, state },
+    { directory: name, manifest, weights, state },
     ...(average === undefined
       ? []
-      : [{ directory: join(modelPath, `${name}-average`), manifest, weights: average, state }]),
+      : [{ directory: `${name}-average`, manifest, weights: average, state }]),
   ]);
-}
-
-/**
- * Writes the exported networks, and summary.json last: if that matches the weights, all exports are
- * complete.
- */
-export async function writeResults(
-  directory: RunDirectory,
-  exports: readonly Export[],
-  summary: Summary,
-): Promise<void> {
-  for (const { directory: path, manifest, weights, state } of exports)
-    await exportNetwork(path, manifest, weights, state);
-  await directory.writeSummary(summary);
-}
-
-export async function areExported(exports: readonly Export[]): Promise<boolean> {
-  for (const { directory, manifest, weights, state } of exports)
-    if (!(await isExported(directory, manifest, weights, state))) return false;
-  return true;
 }
 
 export async function hashesOf(networks: readonly TrainedNetwork[]): Promise<WeightHashes> {

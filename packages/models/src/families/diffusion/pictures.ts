@@ -92,7 +92,9 @@ export const pictures = defineRecipe(recipeFor, defaults, { optionalClasses: tru
 
 function recipeFor({ data, samples, settings }: RecipeArguments<typeof defaults>): Recipe {
   const { label } = data;
-  const { temperature, gate } = settings;
+  const { temperature, drawingSteps, gate } = settings;
+  if (!(Number.isInteger(drawingSteps) && drawingSteps > 0))
+    throw new Error(`drawingSteps must be a whole number of at least 1, not ${drawingSteps}`);
   if (!(temperature > 0 && temperature <= 1))
     throw new Error(`temperature must be above 0 and at most 1, not ${temperature}`);
   const predictor = (tf: Tf, { change }: { readonly change: Apply }): Predict =>

@@ -20,6 +20,7 @@ import type { ExportedRun } from '../exported-run.ts';
 import { showClassifying } from './classifying.ts';
 import { combination, mainDirections, orthonormal } from './directions.ts';
 import { fetchFile } from './fetch-file.ts';
+import { offerGuidance } from './guidance.ts';
 import { type Latent, latentOf } from './latent.ts';
 import { classesOf, loadModel, type Model } from './model.ts';
 import { showImage } from './image.ts';
@@ -40,10 +41,16 @@ const lastNumber = 2 ** 32 - 1;
 
 async function start(): Promise<void> {
   const run = (await (await fetchFile('export.json')).json()) as ExportedRun;
-  const recipe = await recipeOf(tf, run);
+  const trained = await recipeOf(tf, run);
+  const media = generatedMedium(trained);
+  const recipe = offerGuidance(
+    tf,
+    trained,
+    run,
+    byId(media === undefined ? 'class' : 'media-class'),
+  );
   byId('title').textContent = `${run.recipe}, step ${run.step.toLocaleString('en')}`;
   const { pictures, texts } = run;
-  const media = generatedMedium(recipe);
   if (media !== undefined) {
     byId('about').textContent =
       `Generated here, by TensorFlow.js on ${await showPlaying(recipe, run, withOutput(media))}.`;
@@ -89,7 +96,7 @@ async function start(): Promise<void> {
   const isRowByRow = hasClasses && recipe.conditionedOn === undefined;
   const same = isRowByRow
     ? ''
-    : ` "coordinator sample${option}" with the same seed gives the same image.`;
+    : ` "coordinator sample${option}" with the same seed${run.guidance === undefined ? '' : ' and guidance'} gives the same image.`;
   byId('about').textContent = `Generated here, by TensorFlow.js on ${model.backend}.${same}`;
   showModels(run);
 }
