@@ -11,7 +11,7 @@ const crossEntropy = 'tf.losses.softmaxCrossEntropy(tf.oneHot(label, 10), networ
 const frozenLayer = "tf.layers.dense({ name: 'fixed', units: 4, trainable: false })";
 
 /** Returns the flags for a classifier with these hidden layers. */
-async function writeRecipe(t: TestContext, hidden: string, loss = crossEntropy) {
+async function writeRecipe(t: TestContext, hidden: string, loss = crossEntropy, more = '') {
   const file = join(await temporaryDirectory(t), 'model.mjs');
   await writeFile(
     file,
@@ -21,7 +21,7 @@ async function writeRecipe(t: TestContext, hidden: string, loss = crossEntropy) 
         tf.layers.flatten({ inputShape: [...data.image.shape] }), ${hidden}, tf.layers.dense({ name: 'out', units: 10 }),
       ] }) },
       phases: [{ loss: ({ tf, networks, image, label }) => ${loss} }],
-      optimizers: { net: { kind: 'sgd', learningRate: 0.1 } },
+      optimizers: { net: { kind: 'sgd', learningRate: 0.1 } }, ${more}
     });`,
   );
   return ['--recipe', file];
@@ -60,6 +60,17 @@ describe('--dry-run', () => {
     const broken = await writeRecipe(t, frozenLayer, crossEntropy.replace('10', '7'));
     assert.match(await outputOf(t, [...dryRun, ...broken], 5), /failed in .*model\.mjs:6/);
   });
+
+  test('tries generate, and names the lookups that an index misses', async (t) => {
+    const layer = `tf.layers.embedding({ inputDim: 10, outputDim: 1 }), tf.layers.flatten()`;
+    const generate = `inputs: { coin: { shape: [], distribution: 'uniform' } },
+      generate: ({ tf, coin }) => tf.gather(tf.zeros([10, 28, 28, 1]), coin.add(10).toInt()),`;
+    const recipe = await writeRecipe(t, layer, crossEntropy, generate);
+    assert.match(
+      await outputOf(t, [...dryRun, ...recipe], 5),
+      /generate failed.*: layer 'embedding_Embedding1' \(Embedding\) .*has got the index 1\d, and takes only 0 to 9/,
+    );
+  });
 });
 
 describe('inspect', () => {
@@ -92,7 +103,7 @@ describe('inspect', () => {
     const recipe = await writeRecipe(t, frozenLayer);
     const args = [...recipe, ...fewDigits, '--steps', '1', '--epsilon', '3'];
     const { directory } = await trainBare(t, { args });
-    const output = await outputOf(t, ['inspect', '--run-dir', directory, ...recipe]);
+    const output = await outputOf(t, ['inspect', directory, ...recipe]);
     assert.match(output, /A private run shows no gradients/);
     assert.match(output, /^ out\/kernel \[4, 10\] [\d.]+$/m);
   });

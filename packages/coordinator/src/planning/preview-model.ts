@@ -24,7 +24,10 @@ interface Preview {
   readonly summary: ModelSummary | undefined;
 }
 
-/** Throws `recipe-invalid` where the real run would. */
+/** The faults of the recipe itself. The second is that of a function that draws random numbers. */
+const refusals: readonly string[] = ['recipe-invalid', 'numerics-mismatch'];
+
+/** Throws `recipe-invalid` and `numerics-mismatch` where the real run would. */
 export async function previewModel(
   planned: PlannedTraining,
   checkpoint: Checkpoint | undefined,
@@ -41,7 +44,7 @@ export async function previewModel(
     const { recipeFile } = plan;
     summary = await summarize({ ask: 'summary', run: lacksBases ? plan.run : run, recipeFile });
   } catch (error) {
-    if (!(error instanceof LockstepError) || error.code === 'recipe-invalid') throw error;
+    if (!(error instanceof LockstepError) || refusals.includes(error.code)) throw error;
     log.warn(`The layers are not listed, and the run may get other shards. ${error.message}`);
     return { planned, summary: undefined };
   }

@@ -48,6 +48,35 @@ export function parseFile(text: string): SyntaxNode[] {
  * if it is not valid on its own in strict mode, as that of a native function is not.
  */
 export function parseFunction(text: string): FunctionSyntax | undefined {
+  const parsed = tryParsing(text);
+  return 'nodes' in parsed ? parsed : undefined;
+}
+
+/**
+ * Says why `parseFunction` refuses a text, in the parser's words, with the code at that place.
+ * Undefined if it takes the text, and for a native function.
+ */
+export function explainSyntax(text: string): string | undefined {
+  const parsed = tryParsing(text);
+  if ('nodes' in parsed || /\{\s*\[native code\]\s*\}\s*$/.test(text)) return undefined;
+  const { message, position } = parsed;
+  const start = Math.max(position - quotedCharacters, text.lastIndexOf('\n', position) + 1);
+  const code = text
+    .slice(start, position + quotedCharacters)
+    .split('\n')[0]!
+    .trim();
+  // The line and the column would be those within the function.
+  return `${message.replace(/ \(\d+:\d+\)$/, '')}, in \`${code}\``;
+}
+
+/** So much of the code is quoted on each side of a mistake. */
+const quotedCharacters = 40;
+
+/** Returns the syntax, or else the error of the attempt that got further. */
+function tryParsing(
+  text: string,
+): FunctionSyntax | { readonly message: string; readonly position: number } {
+  let failure = { message: '', position: -Infinity };
   for (const isMethod of [false, true]) {
     const before = isMethod ? '(class { ' : '(';
     const tokens: acorn.Token[] = [];
@@ -69,9 +98,11 @@ export function parseFunction(text: string): FunctionSyntax | undefined {
       return { nodes, tokens, comments, isMethod };
     } catch (error) {
       if (!(error instanceof SyntaxError)) throw error;
+      const position = (error as SyntaxError & { readonly pos: number }).pos - before.length;
+      if (position > failure.position) failure = { message: error.message, position };
     }
   }
-  return undefined;
+  return failure;
 }
 
 /** The value of a string that is written out, in quotes or in backticks. */

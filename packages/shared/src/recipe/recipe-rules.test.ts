@@ -83,7 +83,7 @@ const cases: readonly [path: (string | number)[], value: unknown, says: RegExp][
   [['networks', 'a/b'], loss, /networks\["a\/b"\] has a bad name/],
   [['networks', 'g'], 'dense', /networks\.g must be a function/],
   [['networks'], {}, /networks must name 1 to 32/],
-  [['phases'], [], /phases cannot be this list/],
+  [['phases'], [], /phases must list at least 1, and has none\./],
   [
     ['phases', 0, 'updates'],
     'x',

@@ -257,7 +257,10 @@ const fields = z.strictObject({
   data: record(field, 0, maximumFields, 'fields').optional(),
   real: z.strictObject({ shape, range, augment }).optional(),
   inputs: record(
-    z.strictObject({ shape, distribution: z.enum(['normal', 'uniform']) }),
+    z.strictObject({
+      shape: z.array(shape.element).max(6),
+      distribution: z.enum(['normal', 'uniform']),
+    }),
     0,
     maximumInputs,
     'inputs',
@@ -595,6 +598,10 @@ function problemOf(issue: z.core.$ZodIssue, found: unknown): string {
   if (found === undefined) return 'is missing';
   if (issue.code === 'invalid_type' && issue.expected === 'int')
     return `must be a whole number, not ${shown(found)}`;
+  if (issue.code === 'too_small' && Array.isArray(found))
+    return `must list at least ${issue.minimum}, and has ${found.length || 'none'}`;
+  if (issue.code === 'too_big' && Array.isArray(found))
+    return `must list at most ${issue.maximum}, and has ${found.length}`;
   return `cannot be ${shown(found)}: ${issue.message.replace(/^[^:.]*[:.] /, '').toLowerCase()}`;
 }
 

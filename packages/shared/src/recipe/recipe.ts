@@ -44,7 +44,7 @@ export interface Apply {
  * A random input: each sample of a batch gets numbers of its own, which depend on the run's seed.
  */
 export interface InputSpec {
-  /** Shape of one sample of this random input of the recipe, without the batch axis. */
+  /** Shape of one sample of this random input of the recipe, without the batch axis. `[]` is one number. */
   readonly shape: readonly number[];
   /**
    * Distribution of the random numbers. `normal`: mean 0, deviation 1. `uniform`: from 0 to below 1.

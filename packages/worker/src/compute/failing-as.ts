@@ -38,13 +38,18 @@ export async function failingAs<T>(
       throw new LockstepError('compute-failed', `The backend failed in ${what}: ${message}`, {
         cause: error,
       });
-    const layers = Object.values(networks).flatMap((network) => network.layers ?? []);
     const subject = isFromScript
       ? 'The model failed'
       : `The recipe's ${what} failed${whereIn(error)}`;
-    const reason = explainMissingIndex(message, layers) ?? message;
+    const reason = explainIndex(message, networks) ?? message;
     throw new LockstepError('recipe-invalid', `${subject}: ${reason}`, { cause: error });
   }
+}
+
+/** Says where in these networks, or in their recipe, an index is out of range. Undefined for other errors. */
+export function explainIndex(message: string, networks: Networks): string | undefined {
+  const layers = Object.values(networks).flatMap((network) => network.layers ?? []);
+  return explainMissingIndex(message, layers, networks);
 }
 
 /**

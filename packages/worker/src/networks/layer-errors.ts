@@ -3,8 +3,8 @@
  * in the backward passes, which run long after the layer has returned.
  */
 import { builtInClassOf, isAutomaticName, type Layer } from '@lockstep/models/core';
-import { LockstepError, type Tensor, type Tf } from '@lockstep/shared';
-import { findMissingIndex, noteTable } from './table-lookups.ts';
+import { LockstepError, type Recipe, type Tensor, type Tf } from '@lockstep/shared';
+import { findMissingIndex, listLookups, noteTable } from './table-lookups.ts';
 
 type Shape = readonly (number | null)[];
 type Apply = (this: Layer, inputs: unknown, ...rest: unknown[]) => unknown;
@@ -102,20 +102,51 @@ function mayBeOfLayer(error: unknown): error is Error {
 /** Whether an error has come out of a layer, and names it. */
 export const isOfLayer = (error: unknown): boolean => attributed.has(error as object);
 
-export function nameOf(layer: Layer): string {
-  const className = layer.getClassName();
-  // TF.js numbers its names by process, so they would tell the user nothing.
-  return isAutomaticName(layer.name, className)
-    ? `an unnamed ${className} layer`
-    : `layer '${layer.name}' (${className})`;
+const subjects = new WeakMap<Layer, string>();
+
+/**
+ * Notes what to call the layers of a network that TF.js has named. It numbers them by process, so only
+ * the layers of a script have the names that the user sees. Others are called as their weights are, or
+ * else by their place.
+ */
+export function nameLayers(layers: readonly Layer[], recipe: Recipe, network: string): void {
+  const within = Object.keys(recipe.networks).length > 1 ? ` of '${network}'` : '';
+  const counts = new Map<string, number>();
+  for (const layer of layers) {
+    const className = layer.getClassName();
+    counts.set(className, (counts.get(className) ?? 0) + 1);
+    if (!isAutomaticName(layer.name, className)) continue;
+    const owner = layer.weights[0]?.originalName.split('/')[0] ?? '';
+    const name = recipe.isFromScript ? layer.name : isAutomaticName(owner, className) && owner;
+    const subject = name
+      ? `layer '${name}' (${className})`
+      : `${className} layer number ${counts.get(className)}`;
+    subjects.set(layer, subject + within);
+  }
 }
 
-/** Says which of these layers has got an index outside its table. Undefined for other errors. */
-export function explainMissingIndex(message: string, all: readonly Layer[]): string | undefined {
-  const { index, size, layers } = findMissingIndex(message, all) ?? {};
-  if (layers === undefined || layers.length === 0) return undefined;
-  const subject = [...new Set(layers.map(nameOf))].slice(0, 3).join(' or ');
-  const isEmbedding = layers.every((layer) => builtInClassOf(layer) === 'Embedding');
+export function nameOf(layer: Layer): string {
+  const className = layer.getClassName();
+  if (!isAutomaticName(layer.name, className)) return `layer '${layer.name}' (${className})`;
+  // Its network may still be being built.
+  return subjects.get(layer) ?? `an unnamed ${className} layer`;
+}
+
+/**
+ * Says which of these layers has got an index outside its table, or which lookup outside of layers
+ * in a function of `networks`. Undefined for other errors.
+ */
+export function explainMissingIndex(
+  message: string,
+  all: readonly Layer[],
+  networks?: object,
+): string | undefined {
+  const { index, size, layers = [] } = findMissingIndex(message, all) ?? {};
+  const lookups = size === undefined || networks === undefined ? [] : listLookups(networks, size);
+  if (layers.length + lookups.length === 0) return undefined;
+  const subject = [...new Set([...layers.map(nameOf), ...lookups])].slice(0, 3).join(' or ');
+  const isEmbedding =
+    lookups.length === 0 && layers.every((layer) => builtInClassOf(layer) === 'Embedding');
   const remedy =
     isEmbedding && index! > 0 ? `, or raise its inputDim to at least ${index! + 1}` : '';
   return `${subject} has got the index ${index}, and takes only 0 to ${size! - 1}. Correct the data${remedy}`;

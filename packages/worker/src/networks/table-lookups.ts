@@ -11,6 +11,19 @@ export function noteTable(layer: Layer, shape: readonly number[]): void {
   tableSizes.set(layer, new Set([...(tableSizes.get(layer) ?? []), ...shape]));
 }
 
+/** By the networks of a recipe, and by the size of the table: the lookups in its own functions. */
+const lookups = new WeakMap<object, Map<number, Set<string>>>();
+
+/** Notes a lookup outside of layers. `subject` has its place: 'gather in flow.ts:12'. */
+export function noteLookup(networks: object, size: number, subject: string): void {
+  const bySize = lookups.get(networks) ?? new Map<number, Set<string>>();
+  lookups.set(networks, bySize.set(size, new Set([...(bySize.get(size) ?? []), subject])));
+}
+
+export const listLookups = (networks: object, size: number): string[] => [
+  ...(lookups.get(networks)?.get(size) ?? []),
+];
+
 /** The errors of TF.js's kernels and Lockstep's, and that of TensorFlow. */
 const outOfRange =
   /(?:index value|index|id|\] =) (-?\d+) is (?:not in|out of range) \[0, (\d+)([\])])/;

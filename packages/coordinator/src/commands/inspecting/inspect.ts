@@ -96,16 +96,15 @@ const inspectTable = {
 
 const usage = {
   name: 'coordinator inspect',
+  synopsis: '[RUN] [OPTIONS]',
+  positional: 'runDir',
   purpose: 'Shows how a data set is read, and some samples as the model gets them. Trains nothing.',
   examples: [
     [
       'coordinator inspect --data archive.zip --out samples.png',
       'files, splits, classes and captions, and a grid of some samples',
     ],
-    [
-      'coordinator inspect --run-dir runs/mine',
-      "the data of a run, and its weights' norms and gradients",
-    ],
+    ['coordinator inspect runs/mine', "the data of a run, and its weights' norms and gradients"],
   ],
 } as const;
 

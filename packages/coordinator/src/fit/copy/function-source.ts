@@ -103,7 +103,8 @@ const sources = new Map<string, Source | undefined>();
 
 /**
  * Turns the text of a function or a class into an `expression` that a worker can evaluate on its own.
- * Undefined for a bound or a native function, which has no text. The text is kept, except that:
+ * Undefined for a bound or a native function, which has no text, and for one that is not valid
+ * on its own in strict mode. The text is kept, except that:
  *
  * - a private name that is used, `#x`, becomes `$private_x`, and is listed in `privateNames` in that
  *   new form;

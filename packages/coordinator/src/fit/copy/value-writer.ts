@@ -5,6 +5,7 @@
  * farthest are refused when a limit is reached.
  */
 import {
+  explainSyntax,
   type Accessors,
   type CopiedValues,
   type Entry,
@@ -34,6 +35,7 @@ import {
   parentVariable,
   privateName,
   sourceOf,
+  textOf,
 } from './function-source.ts';
 import { fieldsOfLayer, isSpent, scratchFields } from './layer-fields.ts';
 import { isLibraryCode } from './library-code.ts';
@@ -484,6 +486,13 @@ export class ValueWriter implements CopiedValues {
     if (isOfNode(value)) return refused(what, 'is a part of Node', takePlainValues);
     const source = sourceOf(value);
     if (source === undefined) {
+      const mistake = explainSyntax(textOf(value));
+      if (mistake !== undefined)
+        return refused(
+          what,
+          'is not valid on its own in strict mode',
+          ` The parser says: ${mistake}. Write that in another way.`,
+        );
       const bound = bindingOf(value);
       if (bound === undefined) return refused(what, 'is a native function');
       const given = this.referToAll(bound.given, `An argument of ${lower(what)}`);

@@ -65,6 +65,7 @@ export class LearningWatch {
       totalSteps,
       warmupSteps: 0,
       classes: countClasses(model, rows),
+      isClassifier: true,
       isPretrained: context.trainer.steps > 0 || !unwatched(() => isUntrained(model)),
       isBuiltIn: false,
       isFromScript: true,

@@ -104,6 +104,25 @@ describe('the verdict on whether a run learns', () => {
     for (const floor of [Math.LN2, 0.8]) assert.match(verdictAt(floor)!, /guessing among 2/);
   });
 
+  test('finds a classifier that guesses, wherever its loss began', () => {
+    const verdictOf = (first: number, floor: number, known: object, evidence = healthy) => {
+      const state = stateAfter(
+        1000,
+        (step) => Math.LN10 * (floor + (first - floor) * 0.98 ** step),
+      );
+      return findVerdict(state, { ...classifier, ...known }, evidence) ?? 'none';
+    };
+    const layers = [{ network: 'net', subject: 'last', units: 10, zeroUnits: 0 }];
+    const withLogits = { ...healthy, replay: { ...healthy.replay!, layers } };
+    for (const first of [0.85, 1.3, 3]) {
+      assert.match(verdictOf(first, 1.03, { isClassifier: true }), /guessing among 10/);
+      assert.match(verdictOf(first, 1.03, {}, withLogits), /guessing among 10/);
+      assert.equal(verdictOf(first, 1.03, {}), 'none', 'a model that only gets the classes');
+      assert.equal(verdictOf(first, 0.8, { isClassifier: true }), 'none');
+    }
+    assert.equal(verdictOf(3, 1.5, { isClassifier: true }), 'none', 'a loss with a penalty');
+  });
+
   test('tells a negated loss from one that is rightly negative', () => {
     const negated = stateAfter(200, (step) => -2.3 - step ** 2 / 20);
     assert.match(findVerdict(negated, classifier, {})!, /Check the sign/);

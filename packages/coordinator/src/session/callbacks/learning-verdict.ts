@@ -21,8 +21,11 @@ const guessingSteps = { fewest: 300, most: 2000 };
  * have lowered it, by learning the mean of the targets. Above `unmoved`, it is where it began.
  */
 const lossShares = { unmoved: 0.97, flat: 0.9, slow: 0.25 };
-/** Multiples of ln(classes): the range of an untrained classifier's loss, and that of a guess. */
-const crossEntropy = { from: 0.9, to: 1.2, guess: 0.99, worstGuess: 1.02 };
+/**
+ * Multiples of ln(classes): the range of the loss of an untrained classifier with small logits, and
+ * that of a guess. One that began with large logits comes down to `settled` at least.
+ */
+const crossEntropy = { from: 0.9, to: 1.2, guess: 0.99, worstGuess: 1.02, settled: 1.05 };
 /**
  * A loss that grows so many times in the first steps shows a learning rate that is too high. Less
  * is enough if it never comes down again, since a cross-entropy of probabilities is clipped at 16.
@@ -53,6 +56,8 @@ export interface Expectation {
   readonly warmupSteps: number;
   /** The number of classes, if the model may be a classifier. */
   readonly classes: number | undefined;
+  /** Whether it is known to predict these classes, and does not only get them. */
+  readonly isClassifier?: boolean;
   /** Whether the run starts from trained weights, whose loss need not fall. */
   readonly isPretrained: boolean;
   /** Whether the networks are Lockstep's own, which have no dead layers at their start. */
@@ -76,7 +81,7 @@ export function expectationOf({
   data = {},
   predict,
   optimizers,
-}: Recipe): Pick<Expectation, 'classes' | 'warmupSteps'> {
+}: Recipe): Pick<Expectation, 'classes' | 'isClassifier' | 'warmupSteps'> {
   const fields = predict === undefined ? (phases[0]?.inputs ?? []) : [predict.target];
   const counts = fields.flatMap((name) => {
     const field = data[name];
@@ -84,7 +89,7 @@ export function expectationOf({
   });
   const warmups = Object.values(optimizers).map(({ schedule }) => schedule?.warmupSteps ?? 0);
   const classes = new Set(counts).size === 1 && counts[0]! > 1 ? counts[0] : undefined;
-  return { classes, warmupSteps: Math.max(0, ...warmups) };
+  return { classes, isClassifier: predict !== undefined, warmupSteps: Math.max(0, ...warmups) };
 }
 
 /** How a single, positive loss has gone, in a run that trains from scratch. */
@@ -100,7 +105,7 @@ interface Course {
   readonly isGuessing: boolean;
 }
 
-function findCourse(state: LossState, expected: Expectation): Course | undefined {
+function findCourse(state: LossState, expected: Expectation, replay?: Replay): Course | undefined {
   const { start = [], lastBlock, lowestMedian } = state;
   const [first] = start;
   if (first === undefined || lastBlock === undefined) return undefined;
@@ -118,14 +123,21 @@ function findCourse(state: LossState, expected: Expectation): Course | undefined
     jump === undefined &&
     times > crossEntropy.worstGuess &&
     lowestMedian! < lossShares.unmoved * mean;
+  // The first loss of a classifier may be any, so where it has settled counts too. Other losses pass
+  // that value by chance.
+  const isClassifier =
+    expected.isClassifier === true ||
+    (replay !== undefined && replay.layers.at(-1)?.units === expected.classes);
+  const isCrossEntropy =
+    (isUntrainedCrossEntropy(first, expected) && !mayBeRegression) ||
+    (isClassifier && times < crossEntropy.settled);
   return {
     ...lastBlock,
     first,
     jump,
     isFlat: lowestMedian! > lossShares.flat * mean,
     isSlow: lastBlock.median > lossShares.slow * Math.min(first, mean),
-    isGuessing:
-      isUntrainedCrossEntropy(first, expected) && times > crossEntropy.guess && !mayBeRegression,
+    isGuessing: isCrossEntropy && times > crossEntropy.guess,
   };
 }
 
@@ -163,7 +175,7 @@ export function findVerdict(
   expected: Expectation,
   evidence: Evidence,
 ): string | undefined {
-  const course = findCourse(state, expected);
+  const course = findCourse(state, expected, evidence.replay);
   return (
     describeWin(state) ??
     describeWrongSign(state, expected) ??

@@ -38,16 +38,19 @@ async function summarize(inspection: Inspection): Promise<ModelSummary> {
   return { layers, manifests, split: run.checksSplit ? await prove(backend, inspection) : {} };
 }
 
+/** Also tries the recipe's `generate`, which the proof does not call. */
 async function prove(backend: Backend, { run, recipeFile }: Inspection): Promise<Split> {
   const split = await judgeSplit(backend, run, recipeFile);
-  if (split.obstacle?.includes(untraceable) !== true) return split;
-  // The loss may simply have a mistake. A worker's own check then throws the error that names it.
+  const recipe = await findRecipe(run.recipe, recipeFile);
+  const isUntraceable = split.obstacle?.includes(untraceable) === true;
+  if (!isUntraceable && recipe.generate === undefined) return split;
   const compute = await createCompute({
     backend: backendFor(run, backend),
-    recipe: await findRecipe(run.recipe, recipeFile),
+    recipe,
     run: { ...run, shardCount: 1 },
   });
-  await compute.fingerprint();
+  // The loss may simply have a mistake. A worker's own check then throws the error that names it.
+  await (isUntraceable ? compute.fingerprint() : compute.tryGenerate());
   return split;
 }
 

@@ -19,6 +19,8 @@ import type { ForwardPass } from '../../networks/pass.ts';
 import { subjectOf } from '../../networks/subjects.ts';
 import type { StateWatch } from './state-watch.ts';
 import { withWeight } from '../inputs/tensors.ts';
+import { recipeNames } from '@lockstep/models/core';
+import { watchLookups } from './watch-lookups.ts';
 
 export type Networks = Readonly<Record<string, Network>>;
 export type WeightsByNetwork = Readonly<Record<string, Weights>>;
@@ -70,7 +72,7 @@ export const isOfRecipeFunction = (error: unknown): boolean =>
  * given, the error names it: TF.js's own says only that something is null.
  */
 function callWith<Result>(
-  { tf, recipe, watch }: Model,
+  { tf, recipe, watch, networks: built }: Model,
   what: string,
   networks: Record<string, Apply>,
   inputs: Readonly<Record<string, Tensor>>,
@@ -90,7 +92,11 @@ function callWith<Result>(
       Object.defineProperty(context, name, { get: () => void absent.add(name) });
   try {
     // The recipe names its inputs, and the types of an arbitrary recipe cannot know them.
-    const run = (): Result => call(context as never);
+    const own = (): Result => call(context as never);
+    const run =
+      recipe.isFromScript || recipeNames.includes(recipe.name)
+        ? own
+        : () => watchLookups(tf, built, what, own);
     return watch === undefined ? run() : watch.call(what, inputs, run);
   } catch (thrown) {
     const error = typeof thrown === 'string' ? new Error(thrown) : thrown;
