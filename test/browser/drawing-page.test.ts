@@ -374,11 +374,11 @@ describe(
       assert.deepEqual(errors, []);
     });
 
-    test('generates an image for a typed prompt like coordinator sample --prompt', async (t) => {
+    test('generates an image for a typed prompt and guidance like coordinator sample', async (t) => {
       const data = join(await temporaryDirectory(t), 'captioned');
       await writeCaptioned(data);
       const settings = '--recipe pictures --set width=8 --set drawingSteps=2'.split(' ');
-      const exported = await trainAndExport(t, [...settings, '--data', data]);
+      const exported = await trainAndExport(t, [...settings, '--data', data, '--learning-rate=1']);
       const { page, errors } = await openPage(t, browser, exported.url);
       await state(page, "Image 0 of 'black sea'.");
       await page.locator('#caption').fill('The green sky');
@@ -394,6 +394,14 @@ describe(
         2,
       );
       assertSame(await pixels(page), expected, 'green sky');
+      await page.locator('#guidance').fill('50');
+      await page.evaluate(`document.getElementById('state').textContent = ''`);
+      await page.keyboard.press('Enter');
+      await state(page, "Image 0 of 'the green sky'");
+      const flags = ['--prompt', 'green sky', '--set', 'guidance=50'];
+      const guided = bytesOf(await sampled(t, exported, 0, 16 * 16 * 3, flags), -2, 3, 2);
+      assertSame(await pixels(page), guided, 'guided');
+      assert.throws(() => assertSame(guided, expected, 'unguided'));
       assert.deepEqual(errors, []);
     });
 

@@ -32,6 +32,8 @@ test('export writes buffers and averaged weights, and restores them if missing',
     'discriminator',
     'generator',
     'generator-average',
+    'lockstep-model.json',
+    'recipe-copy',
   ]);
   await rm(join(run.directory, 'model', 'generator-average'), { recursive: true });
   await trainHere(t, { directory: run.directory, args: ['--resume'] });

@@ -44,7 +44,7 @@ export function modelContentsOf(
       ...publishedData(dataDecisions, recipe, epsilon !== undefined),
       fields,
       pictureSize: resolvedFlags.pictureSize ?? pictureSize,
-      imageShape: image && fieldOf(image, dataset)?.shape,
+      imageShape: image && !image.spec.medium ? fieldOf(image, dataset)?.shape : undefined,
     },
   };
   return { description, networks, inputs };

@@ -180,7 +180,12 @@ function describeTraining({ recipe, given }: LoadedRecipe, needs: Needs = {}): u
     ...[optionalClasses, target, largestSide, cropSize, untrainedTokens, memory?.recompute],
     ...Object.keys(mediumOf(recipe)?.medium.settings ?? {}),
   ].map((name) => typeof name === 'string' && settings[name]);
-  const rows = base && needs.packedRows?.({ base, settings });
+  let rows: unknown;
+  try {
+    rows = base && needs.packedRows?.({ base, settings });
+  } catch {
+    rows = 'none that training could have had';
+  }
   const { data, real, phases, optimizers, spectralNormalization, batchSize, epochs } = recipe;
   const declared = { data, real, phases, optimizers, spectralNormalization, batchSize, epochs };
   // JSON leaves out the functions.

@@ -118,8 +118,8 @@ export interface Compute {
 export interface LocalCompute extends Compute {
   workAhead(job: Pick<GradientJob, 'round' | 'shards'>): void;
   version(network: string): number | undefined;
-  /** Throws what `fingerprint` would for the recipe's `generate`. */
-  tryGenerate(): Promise<void>;
+  /** Throws what `fingerprint` would for the recipe's evaluations and its `generate`. */
+  tryInference(): Promise<void>;
   /**
    * Number of tensors that the backend holds: constant from one job to the next, unless some leak.
    */

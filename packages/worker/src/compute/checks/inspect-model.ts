@@ -38,19 +38,19 @@ async function summarize(inspection: Inspection): Promise<ModelSummary> {
   return { layers, manifests, split: run.checksSplit ? await prove(backend, inspection) : {} };
 }
 
-/** Also tries the recipe's `generate`, which the proof does not call. */
+/** Also tries the recipe's `generate` and its evaluations, whose mistakes the proof passes over. */
 async function prove(backend: Backend, { run, recipeFile }: Inspection): Promise<Split> {
   const split = await judgeSplit(backend, run, recipeFile);
   const recipe = await findRecipe(run.recipe, recipeFile);
   const isUntraceable = split.obstacle?.includes(untraceable) === true;
-  if (!isUntraceable && recipe.generate === undefined) return split;
+  if (!isUntraceable && (recipe.generate ?? recipe.evaluations) === undefined) return split;
   const compute = await createCompute({
     backend: backendFor(run, backend),
     recipe,
-    run: { ...run, shardCount: 1 },
+    run: isUntraceable ? { ...run, shardCount: 1 } : run,
   });
   // The loss may simply have a mistake. A worker's own check then throws the error that names it.
-  await (isUntraceable ? compute.fingerprint() : compute.tryGenerate());
+  await (isUntraceable ? compute.fingerprint() : compute.tryInference());
   return split;
 }
 
