@@ -19,6 +19,7 @@ export const kindsOfData: Readonly<Record<string, KindOfData>> = {
       'data/src/inputs/input-origin.ts',
       'data/src/inputs/sample-source.ts',
       'data/src/loading/readers.ts',
+      'data/src/published-data.ts',
       'models/src/families/index.ts',
       'outputs/src/export/exported-table.ts',
       'outputs/src/kinds.ts',

@@ -13,11 +13,11 @@ interface TrainedWeights {
   readonly networks: readonly TrainedNetwork[];
 }
 
-export function modelContentsOf(
+export async function modelContentsOf(
   { fields, pictureSize, initFrom, epsilon }: Options,
   { plan, recipe, code, dataset, tokenizer, tokenizerConfig }: PreparedRun,
   { step, backend, networks }: TrainedWeights,
-): ModelContents {
+): Promise<ModelContents> {
   const { run, dataDecisions, resolvedFlags } = plan;
   const { seed, batchSize, shardCount } = run;
   const specs: Readonly<Record<string, BaseSpec>> = recipe.bases ?? {};
@@ -41,7 +41,7 @@ export function modelContentsOf(
     backend,
     isFineTuned: initFrom !== undefined,
     data: {
-      ...publishedData(dataDecisions, recipe, epsilon !== undefined),
+      ...(await publishedData(dataDecisions, recipe, epsilon !== undefined)),
       fields,
       pictureSize: resolvedFlags.pictureSize ?? pictureSize,
       imageShape: image && !image.spec.medium ? fieldOf(image, dataset)?.shape : undefined,

@@ -287,12 +287,12 @@ async function collectResults(
     bestModel = added?.bestModel ?? bestModel;
     model = added?.model ?? model;
   }
-  const contentsOf = (chosen: readonly TrainedNetwork[], step = steps): ModelContents =>
+  const contentsOf = (chosen: readonly TrainedNetwork[], step = steps): Promise<ModelContents> =>
     modelContentsOf(options, planned, { step, backend: measured.backend, networks: chosen });
   const { modelPath, bestModelPath } = run.directory;
-  const exports = new Map([[modelPath, contentsOf(model, summary.model?.step)]]);
+  const exports = new Map([[modelPath, await contentsOf(model, summary.model?.step)]]);
   if (bestModel !== undefined)
-    exports.set(bestModelPath, contentsOf(bestModel, summary.best?.step));
+    exports.set(bestModelPath, await contentsOf(bestModel, summary.best?.step));
   return { summary, exports };
 }
 

@@ -176,10 +176,16 @@ function makeRecipe(
 function describeTraining({ recipe, given }: LoadedRecipe, needs: Needs = {}): unknown {
   const { settings, base } = given!;
   const { optionalClasses, target, largestSide, cropSize, untrainedTokens, memory } = needs;
-  const ofData = [
-    ...[optionalClasses, target, largestSide, cropSize, untrainedTokens, memory?.recompute],
-    ...Object.keys(mediumOf(recipe)?.medium.settings ?? {}),
-  ].map((name) => typeof name === 'string' && settings[name]);
+  const named = [
+    optionalClasses,
+    target,
+    largestSide,
+    cropSize,
+    untrainedTokens,
+    memory?.recompute,
+  ];
+  const ofMedium = Object.keys(mediumOf(recipe)?.medium.settings ?? {});
+  const ofData = [...named, ...ofMedium].map((name) => typeof name === 'string' && settings[name]);
   let rows: unknown;
   try {
     rows = base && needs.packedRows?.({ base, settings });

@@ -95,6 +95,6 @@ async function writeModelOf(
   const weights = { step: cursor.step, backend, networks: trainedNetworks(checkpoint) };
   await writeModelFolder(
     folder,
-    modelContentsOf(options, { ...prepared, tokenizerConfig }, weights),
+    await modelContentsOf(options, { ...prepared, tokenizerConfig }, weights),
   );
 }

@@ -44,6 +44,11 @@ export interface Inference {
 /** So many texts are written together, and the first shows their progress as it is printed. */
 const fewTexts = 8;
 
+const progressOf = ({ onToken, count }: GenerateRequest, log: Logger): Parameters<OwnSampling>[1] =>
+  onToken !== undefined && count <= fewTexts
+    ? undefined
+    : createProgressLog(count, log, systemClock);
+
 export function createInference(
   options: Omit<LocalPoolOptions, 'onJoin' | 'keepsJitOnCpus'>,
 ): Inference {
@@ -101,18 +106,13 @@ export function createInference(
     }
   }
 
-  const progressOf = ({ onToken, count }: GenerateRequest): Parameters<OwnSampling>[1] =>
-    onToken !== undefined && count <= fewTexts
-      ? undefined
-      : createProgressLog(count, options.log, systemClock);
-
   return {
-    async generateHere(model, request) {
-      const generate = await openSamplingHere(model, options.backend, closed.signal);
-      return generate(request, progressOf(request));
-    },
+    generateHere: (model, request) =>
+      openSamplingHere(model, options.backend, closed.signal).then((generate) =>
+        generate(request, progressOf(request, options.log)),
+      ),
     async generate(run, request) {
-      const onProgress = progressOf(request);
+      const onProgress = progressOf(request, options.log);
       const isForGpu = options.backend === 'auto' && !hasLeftGpus && (await suitsGpu(run, request));
       if (!isForGpu && request.input?.call !== 'describe' && request.input?.call !== 'predict') {
         if (!own.has(run)) own.set(run, openOwnSampling(run, options.backend, closed.signal));
@@ -125,10 +125,8 @@ export function createInference(
       return { values, backend };
     },
     evaluate,
-    async scoreQuality(run) {
-      const { recipe, plan } = run.prepared;
-      return (await evaluate(run, qualityIndex(recipe), plan.request)).metrics;
-    },
+    scoreQuality: async (run) =>
+      (await evaluate(run, qualityIndex(run.prepared.recipe), run.prepared.plan.request)).metrics,
     async close() {
       closed.abort();
       await open?.pool.close();

@@ -63,10 +63,7 @@ type ClipSpec = RealSpec & {
 export const video = defineRecipe<typeof defaults>(
   ({ data, samples, settings }): Recipe => {
     const { label } = data;
-    const { drawingSteps, temperature } = settings;
-    if (!(Number.isInteger(drawingSteps) && drawingSteps > 0))
-      throw new Error(`drawingSteps must be a whole number of at least 1, not ${drawingSteps}`);
-    if (!(temperature >= 0)) throw new Error(`temperature must be at least 0, not ${temperature}`);
+    checkSettings(settings);
     // Without data, as when its settings are listed, a recipe is given no clips.
     const clip = (data['clip'] ?? { shape: [16, 4, 1] }) as ClipSpec;
     const { frames, follows } = clip.medium ?? { frames: 4, follows: true };
@@ -148,3 +145,9 @@ export const video = defineRecipe<typeof defaults>(
   defaults,
   { medium: 'video' },
 );
+
+function checkSettings({ drawingSteps, temperature }: typeof defaults): void {
+  if (!(Number.isInteger(drawingSteps) && drawingSteps > 0))
+    throw new Error(`drawingSteps must be a whole number of at least 1, not ${drawingSteps}`);
+  if (!(temperature >= 0)) throw new Error(`temperature must be at least 0, not ${temperature}`);
+}

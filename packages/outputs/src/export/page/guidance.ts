@@ -41,5 +41,5 @@ export function offerGuidance(
   });
   const generate: ReturnType<typeof pictureGenerator> = (context) =>
     pictureGenerator(current.recipe)!(context);
-  return { ...recipe, generate } as Recipe;
+  return { ...recipe, generate };
 }
