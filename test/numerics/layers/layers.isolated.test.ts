@@ -98,7 +98,7 @@ function shortened(reason: string): string {
   return sentence
     .replaceAll('|', '\\|')
     .replaceAll(/\d{3,}/g, 'N')
-    .replace(/\. This is in (an unnamed|layer) .*/, '')
+    .replace(/\. This is in (an unnamed|layer|\w+ layer number) .*/, '')
     .replace(/\.$/, '')
     .slice(0, 300);
 }

@@ -53,7 +53,7 @@ const mistakes: Record<string, readonly [RegExp, (tf: Tf) => Layer, Loss?]> = {
     (tf) => tf.layers.reshape({ name: 'grid', targetShape: [5, 2] }),
   ],
   'a wrong reshape with an open axis says what must divide': [
-    /an unnamed Reshape layer cannot reshape \[n, 2, 2, 3\] to \[n, -1, 5\]: .* a multiple of 5\./,
+    /Reshape layer number 1 cannot reshape \[n, 2, 2, 3\] to \[n, -1, 5\]: .* a multiple of 5\./,
     (tf) => tf.layers.reshape({ targetShape: [-1, 5] }),
   ],
   'a wrong shape in a function names its layer and input': [

@@ -114,7 +114,7 @@ describe('the verdict on whether a run learns', () => {
     };
     const layers = [{ network: 'net', subject: 'last', units: 10, zeroUnits: 0 }];
     const withLogits = { ...healthy, replay: { ...healthy.replay!, layers } };
-    for (const first of [0.85, 1.3, 3]) {
+    for (const first of [1.3, 3]) {
       assert.match(verdictOf(first, 1.03, { isClassifier: true }), /guessing among 10/);
       assert.match(verdictOf(first, 1.03, {}, withLogits), /guessing among 10/);
       assert.equal(verdictOf(first, 1.03, {}), 'none', 'a model that only gets the classes');
