@@ -38,7 +38,7 @@ export async function planOtherData(
     refuseData(
       `${path} is read as ${kind}, and the data of the run as ${stored.reader.kind}. Give --data samples in the format that the model was trained on.`,
     );
-  const spec = { ...stored, holdOut: undefined, hasLearnedTest: undefined };
+  const spec = { ...stored, holdOut: undefined, validation: undefined, hasLearnedTest: undefined };
   if (found.kind === 'splits' && found.train.format === 'table') {
     const test = files.kind === 'file' || 'refusal' in found.test ? found.train : found.test;
     const training = (await isOwnUnchanged()) ? await planData(own).catch(asRefusal) : undefined;

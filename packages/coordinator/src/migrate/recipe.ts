@@ -13,6 +13,7 @@ import { fieldsOf, type Stored } from './settings.ts';
 const gainedSettings: ReadonlyMap<unknown, Settings> = new Map<string, Settings>([
   ['conv-gan', { decay: false, classes: false }],
   ['pictures', { temperature: 1, gate: false }],
+  ['numbers', { pieces: 0, weightDecay: 0, average: 0 }],
   ['pix2pix', { flip: true }],
   ['cyclegan', { flip: true }],
 ]);

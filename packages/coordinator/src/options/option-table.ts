@@ -232,8 +232,15 @@ const fixedTable = {
     group: 'model',
     defaultDescription: "the data's own test split, or the last tenth of a text",
     describe:
-      'Validation split: the share of the samples that is kept for evaluations and not trained on, such as 0.1',
+      'Test split: the share of the samples that is kept for evaluations and not trained on, such as 0.1',
     check: real(1e-6, 0.999999),
+  },
+  validation: {
+    group: 'model',
+    defaultDescription: '0.1 to 0.2 for a table, without --steps and --epochs',
+    describe:
+      'Validation split: the share of the training rows that is set aside to choose the best model and stop early (0: none)',
+    check: real(0, 0.9),
   },
   groupBy: {
     group: 'model',
@@ -438,7 +445,7 @@ const changeableTable = {
   evaluateEvery: {
     group: 'progress',
     defaultDescription:
-      'never; each epoch for chats, and about ten times for GANs, music, sound and video',
+      'never; each epoch for chats, about ten times for GANs, music, sound and video, and regularly with --validation',
     describe:
       'Steps between evaluations, on held-out data or of generated images (0: only at the end), or epoch',
     check: stepsOrEpoch,

@@ -10,9 +10,23 @@ import {
   qualityMetrics,
   qualityName,
   type Recipe,
+  validationName,
 } from '@lockstep/shared';
 import type { Options } from '../options/option-table.ts';
+import type { PlannedEvaluation } from '../training/data/held-out.ts';
 import type { PreparedRun, RunPlan } from './plan.ts';
+
+/** The evaluations of a run in their order, without `quality`. */
+export function listEvaluations(
+  { evaluations = [] }: Recipe,
+  { validation }: Pick<RunPlan, 'validation'>,
+): readonly PlannedEvaluation[] {
+  if (validation === undefined) return evaluations;
+  return [
+    { ...evaluations[0]!, name: validationName, split: 'train', readsValidation: true },
+    ...(validation.hasOthers ? evaluations : []),
+  ];
+}
 
 /** Returns the name of a network whose learning rate follows evaluations (`reduceOnPlateau`). */
 export function findPlateauNetwork({ optimizers }: Recipe): string | undefined {
@@ -86,7 +100,7 @@ export async function checkBestFlags(
   flags: EvaluationFlags & Pick<Options, 'patience'>,
   isResumed: boolean,
 ): Promise<void> {
-  const lacksMetric = flags.patience !== undefined && flags.keepBest === undefined;
+  const lacksMetric = flags.patience !== undefined && plan.bestMetric === undefined;
   if (!lacksMetric && !lacksInterval(flags, plan, isResumed)) return;
   const readsHeldOut = recipe.evaluations !== undefined;
   if (!readsHeldOut && !canScoreQuality(recipe))
@@ -146,7 +160,8 @@ export function checkEvaluationFlags(recipe: Recipe, flags: EvaluationFlags, isN
   // without its metric, and is not refused.
   if (!isNew) return;
   const wanted = judgedMetric(keepBest)?.evaluation;
-  if (wanted !== undefined && !names.includes(wanted))
+  const mayValidate = wanted === validationName && recipe.earlyStopping !== undefined;
+  if (wanted !== undefined && !names.includes(wanted) && !mayValidate)
     refuse(
       `--keep-best ${keepBest}: the recipe '${name}' has no such evaluation. It has ${names.join(', ')}.`,
     );

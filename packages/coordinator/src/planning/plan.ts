@@ -25,7 +25,7 @@ import type { LocalDevices } from '../machine/local-workers/choose-devices.ts';
 import type { Options } from '../options/option-table.ts';
 import type { Secret } from '../storage/run/privacy-secret.ts';
 import type { PlannedPhase } from '../training/core/plan.ts';
-import type { HeldOut } from '../training/data/held-out.ts';
+import type { HeldOut, PlannedEvaluation } from '../training/data/held-out.ts';
 import type { OpenData, openData } from '../training/data/open-data.ts';
 import type { PrivacyPast } from '../training/core/plan.ts';
 import type { PoissonSampler } from '../training/privacy/mechanism.ts';
@@ -105,6 +105,8 @@ export interface LocatedData {
   readonly request: PlanRequest;
   /** Undefined if a stored run is used without its data. */
   readonly spec: DatasetSpec | undefined;
+  /** For a run with a validation split: whether the data has a test split too. */
+  readonly hasTestSplit?: boolean | undefined;
   /** Set if the run has just inferred its spec again, and gets other samples. */
   readonly change?: ReadingChange | undefined;
   /** Set if the runs that this one began from have just been looked up. */
@@ -117,10 +119,15 @@ export interface TrainingData extends LocatedData {
   readonly batch: Batch;
   /** The batch that other options would give. Throws `usage` if they cannot work. */
   batchFor(options: BatchFlags): Batch;
-  openHeldOut(
-    evaluations: NonNullable<Recipe['evaluations']>,
-    qualityImages: number,
-  ): Promise<HeldOut>;
+  openHeldOut(evaluations: readonly PlannedEvaluation[], qualityImages: number): Promise<HeldOut>;
+}
+
+interface Validation {
+  readonly share: number;
+  /** The metric that chooses the model without `--keep-best`. */
+  readonly metric: string;
+  /** Whether the recipe's own evaluations follow that of the validation split. */
+  readonly hasOthers: boolean;
 }
 
 export interface Schedule {
@@ -136,6 +143,11 @@ export interface Schedule {
   readonly qualityImages: number;
   /** The steps between evaluations. With 0, there is one at the end. */
   readonly evaluateEvery: number;
+  /** Set if the run has a validation split. */
+  readonly validation: Validation | undefined;
+  /** `--keep-best` and `--patience`, or their defaults with a validation split. */
+  readonly bestMetric: string | undefined;
+  readonly patience: number | undefined;
   /** The steps that learning-rate schedules span, if they depend on the length of the run. */
   readonly scheduleSteps: number | undefined;
 }

@@ -23,6 +23,8 @@ export interface Callback {
   onStart?(started: StartedRun): void;
   /** Called with every event of the session, in order. Must not throw, or make the run wait. */
   readonly onEvent?: (event: RunEvent) => void;
+  /** Returns the results that are reported and judged in place of those of an evaluation. */
+  amendEvaluation?(line: EvaluationLine): EvaluationLine;
   /** Judges an evaluation: whether its step is the best so far, and whether the run ends there. */
   onEvaluation?(line: EvaluationLine): Verdict;
   /** The steps whose checkpoints are kept however old they are. `names`: those that exist. */

@@ -102,8 +102,9 @@ export function logEvents(log: Logger, isDriven = false): Callback {
         );
     },
     // Numbers that are not finite end no run: the weights do not depend on an evaluation.
-    'complete-evaluation'({ line: { step, evaluation, metrics } }) {
-      const about = `Evaluation ${evaluation} after step ${step}`;
+    'complete-evaluation'({ line: { step, modelStep, evaluation, metrics } }) {
+      const ofKept = modelStep === undefined ? '' : `, of the model kept from step ${modelStep}`;
+      const about = `Evaluation ${evaluation} after step ${step}${ofKept}`;
       const stats = Object.entries(metrics);
       // A recipe's own metrics are known to its author, but Lockstep's scores of images are not.
       const explainsOrder = evaluation === qualityName && !hasExplainedQuality;

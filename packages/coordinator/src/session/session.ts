@@ -72,6 +72,7 @@ export async function openSession(
       freeBytes: host.freeBytes,
       isTraced: files && host.isTraced,
       emit: events.emit,
+      amend: (line) => callbacks.reduce((own, each) => each.amendEvaluation?.(own) ?? own, line),
       judge: (line) => judgeEvaluation(callbacks, line),
       giveUpCheckpoint: recording?.checkpoints?.giveUp,
       isLocal: (process) => workers?.includes(process) === true,

@@ -3,11 +3,11 @@ import { join } from 'node:path';
 import { createPreviewer, type Previewer } from '@lockstep/outputs/core';
 import {
   durationMs,
-  evaluationName,
   exists,
   type Logger,
   networksSpanningRun,
   qualityIndex,
+  qualityName,
   version,
 } from '@lockstep/shared';
 import { defaultPreviews } from '../options/option-table.ts';
@@ -16,6 +16,7 @@ import { announceStart } from '../reporting/announce-start.ts';
 import { describeRun } from '../reporting/describe-run.ts';
 import { planSplitCheck } from '../planning/check-shards.ts';
 import { specForWorkers } from '../planning/data-decisions.ts';
+import { listEvaluations } from '../planning/evaluations.ts';
 import type { OpenRun } from '../planning/start/open-run.ts';
 import { previewPath } from '../storage/run/file-table.ts';
 import { readSummary } from '../storage/run/run-directory.ts';
@@ -136,9 +137,11 @@ function planCore(
   ];
   const { count = 0, writing, input, imageSize } = previewer?.request ?? {};
   const evaluations = heldOut?.counts.map((samples, index) => ({
-    name: evaluationName(recipe, index),
+    name: listEvaluations(recipe, plan)[index]?.name ?? qualityName,
     samples,
     knownSamples: heldOut.knownCounts?.[index],
+    // Rows are quick to compute, so shards would only add their overhead to each of many evaluations.
+    ...(plan.validation && { wholeBatches: 1 }),
   }));
   return {
     run,
@@ -159,7 +162,14 @@ function planCore(
     ...(input && { previewImages: { input, imageSize } }),
     ...(evaluations === undefined
       ? {}
-      : { evaluate: { everySteps: evaluateEvery, formerEnds, evaluations } }),
+      : {
+          evaluate: {
+            everySteps: evaluateEvery,
+            formerEnds,
+            evaluations,
+            ...(plan.validation && { validates: true }),
+          },
+        }),
     mayLeaveGpus: placed.mayLeaveGpus === true,
     guessedDevices: expected.isGuess && plan.dependsOnDevices ? expected.kind : undefined,
   };

@@ -67,6 +67,8 @@ export interface RuntimeOptions extends TrainerOptions {
   readonly participants?: ((workers: State['workers']) => void) | undefined;
   /** Whether to emit the events for the timeline of `--trace`. */
   readonly isTraced?: boolean | undefined;
+  /** Gives the results that count for an evaluation, as `Callback.amendEvaluation` does. */
+  readonly amend?: ((line: EvaluationLine) => EvaluationLine) | undefined;
   /** Says whether an evaluated step is the best so far, and whether the run ends with it. */
   readonly judge?: ((line: EvaluationLine) => Verdict) | undefined;
 }
@@ -462,9 +464,10 @@ export class Runtime {
 
   private tally(effect: Do<'tally'>): Event {
     const { events } = this;
-    const { recipe, plan, judge, driver } = this.options;
-    const line = this.trainer.tally(effect);
-    if (line === undefined || driver?.evaluated(line) === false) return { type: 'tallied' };
+    const { recipe, plan, amend, judge, driver } = this.options;
+    const computed = this.trainer.tally(effect);
+    if (computed === undefined || driver?.evaluated(computed) === false) return { type: 'tallied' };
+    const line = amend?.(computed) ?? computed;
     events.emit({ do: 'complete-evaluation', line: labelEvaluation(line, driver?.suffix()) });
     const { sentences, refusal } = lowerRates(this.trainer.model()!, recipe, plan.run, line);
     for (const reason of sentences)

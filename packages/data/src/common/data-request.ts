@@ -103,6 +103,8 @@ export interface DataRequest extends DataChoices {
   /** `--data`: the path of the data; undefined for the bundled MNIST. */
   readonly path: string | undefined;
   readonly split: Split;
+  /** Of the training split, opens the samples that `--validation` sets aside, and not the others. */
+  readonly readsValidation?: boolean | undefined;
   /** `--picture-size`: the size to which images are scaled. Default: that of the recipe. */
   readonly pictureSize?: string | undefined;
   /**

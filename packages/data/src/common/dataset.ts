@@ -172,8 +172,8 @@ export interface Dataset extends Omit<DatasetInfo, 'sha256'> {
   readonly groups?:
     | { readonly keys: readonly string[]; readonly classes?: ArrayLike<number> | undefined }
     | undefined;
-  /** For a time series: whether each sample is among the latest, which are held out. */
-  readonly isLatest?: readonly boolean[] | undefined;
+  /** For a time series: the time of each sample. The latest are held out. */
+  readonly times?: readonly number[] | undefined;
   /**
    * The `hashOfContent` of a sample as its file has it, for the rows of a table in a private run.
    */

@@ -1,13 +1,14 @@
 /**
  * Options that change an opened data set: other names for its fields (`--fields`), and a held-out
- * share of its samples (`--hold-out`).
+ * share of its samples (`--hold-out`, `--validation`).
  */
-import { permutation, sha256, streams } from '@lockstep/shared';
+import { permutation, sha256, streams, validationName } from '@lockstep/shared';
 import { type Dataset, distinguished, type Field, fieldBytes, type Split } from './dataset.ts';
 import { checkedField } from './file-dataset.ts';
 import { grouped } from './file-list.ts';
 import { decisionOnGroups, groupsTopic, heldOutGroups } from './groups.ts';
 import { expectedTrainingCount, hashOfContent, heldOutByContent } from './private-reading.ts';
+import { readField } from './reading.ts';
 import { refuseData } from './refuse-data.ts';
 import { named } from './samples.ts';
 import type { Decision } from './understanding.ts';
@@ -93,14 +94,12 @@ export function withHeldOut(
     refuseData(
       `--hold-out ${share} of ${dataset.count} samples leaves one split empty. Choose another share${dataset.groups === undefined ? '' : ', or --group-by none'}.`,
     );
-  const isChosen = (dataset.groups ?? dataset.isLatest) !== undefined;
+  const isChosen = (dataset.groups ?? dataset.times) !== undefined;
   return {
     ...distinguished(
       selectSamples(dataset, splits[split]),
       heldOutVariant(share) + (isChosen ? ` in groups ${sha256(splits.test.join())}` : ''),
     ),
-    groups: undefined,
-    isLatest: undefined,
     source: `${dataset.source}, ${split === 'test' ? 'the' : 'without the'} ${heldOut} samples that are held out`,
     ...(isByContent &&
       split === 'train' && {
@@ -109,14 +108,68 @@ export function withHeldOut(
   };
 }
 
+/**
+ * Sets aside `share` of a training split, as `withHeldOut` does, and returns the rest or, with
+ * `readsValidation`, that share. Throws `data-invalid` if one of them is empty.
+ */
+export function withValidation(dataset: Dataset, share: number, readsValidation = false): Dataset {
+  const { groups, times, count, source, decisions = [] } = dataset;
+  const { train, test: validation } =
+    (groups ?? times) === undefined
+      ? splitsBy(chooseByClass(dataset, share))
+      : splitsOf(dataset, share, false);
+  if (validation.length === 0 || train.length === 0)
+    refuseData(
+      `--validation ${share} of ${count} samples${groups === undefined ? '' : ' in their groups'} leaves one split empty. Choose another share, or train on all with --validation 0.`,
+    );
+  const which = times ? 'the latest' : groups ? 'in whole groups' : 'drawn at random';
+  const summary = `${validation.length} of the ${count} training samples, ${which}, are set aside to choose the best model. --validation 0 trains on all.`;
+  const part = readsValidation ? validationName : `without ${validationName}`;
+  return {
+    ...distinguished(
+      selectSamples(dataset, readsValidation ? validation : train),
+      `${part} ${sha256(validation.join())}`,
+    ),
+    source: readsValidation ? `the validation split of ${source}` : source,
+    decisions: [...decisions, { topic: validationName, summary }],
+  };
+}
+
+/**
+ * Draws `share` of the samples of each class of the target, rounded down: so the model learns every
+ * class, and is judged on each that is not too rare.
+ */
+function chooseByClass(dataset: Dataset, share: number): boolean[] {
+  const { count, fields } = dataset;
+  const order = permutation(0, streams.permutation, 0, count);
+  const target = fields.find(({ isTarget, names }) => isTarget && names !== undefined);
+  const classes = target && readField(dataset, target, order);
+  const seen = new Map<number, number>();
+  const isChosen = Array<boolean>(count).fill(false);
+  order.forEach((id, at) => {
+    const label = classes?.[at] ?? 0;
+    const before = seen.get(label) ?? 0;
+    seen.set(label, before + 1);
+    isChosen[id] = Math.floor(share * (before + 1)) > Math.floor(share * before);
+  });
+  // If all classes are too rare, they are drawn from together.
+  return target === undefined || isChosen.includes(true)
+    ? isChosen
+    : chooseByClass({ ...dataset, fields: [] }, share);
+}
+
 /** What a held-out share adds to the data's SHA-256, if its samples are chosen one by one. */
 export const heldOutVariant = (share: number): string => `without ${share}`;
 
 /** Returns a data set of the samples with the ids `chosen`. */
 export function selectSamples(dataset: Dataset, chosen: Uint32Array): Dataset {
+  const { groups, times } = dataset;
+  const pick = <Value>(all: ArrayLike<Value>): Value[] => Array.from(chosen, (id) => all[id]!);
   return {
     ...dataset,
     count: chosen.length,
+    groups: groups && { keys: pick(groups.keys), classes: groups.classes && pick(groups.classes) },
+    times: times && pick(times),
     ...(dataset.nameOf && { nameOf: (id) => dataset.nameOf!(chosen[id]!) }),
     ...(dataset.fileOf && { fileOf: (id) => dataset.fileOf!(chosen[id]!) }),
     read(name, ids, out, random) {
@@ -154,8 +207,8 @@ function splitsOf(
   share: number,
   isIndependent: boolean,
 ): Record<Split, Uint32Array> {
-  const { groups, isLatest, count } = dataset;
-  if (isLatest !== undefined) return splitsBy(isLatest);
+  const { groups, times, count } = dataset;
+  if (times !== undefined) return splitsBy(findLatest(times, share));
   if (groups !== undefined)
     return splitsBy(heldOutGroups(groups.keys, share, { classes: groups.classes, isIndependent }));
   if (isIndependent) {
@@ -166,6 +219,23 @@ function splitsOf(
   const order = permutation(0, streams.permutation, 0, count);
   const heldOut = Math.round(share * count);
   return { train: order.subarray(heldOut).toSorted(), test: order.subarray(0, heldOut).toSorted() };
+}
+
+/**
+ * Whether each row is among the latest, as near to `share` of all as it gets while rows of one time
+ * stay together. Both sides get at least one time.
+ */
+export function findLatest(times: readonly number[], share: number): boolean[] {
+  const falling = times.toSorted((left, right) => right - left);
+  const missOf = (count: number): number => Math.abs(count - share * times.length);
+  let best: number | undefined;
+  for (let count = 1; count < falling.length; count += 1)
+    if (
+      falling[count] !== falling[count - 1] &&
+      (best === undefined || missOf(count) < missOf(best))
+    )
+      best = count;
+  return times.map((time) => best !== undefined && time > falling[best]!);
 }
 
 function splitsBy(isHeldOut: readonly boolean[]): Record<Split, Uint32Array> {

@@ -46,7 +46,10 @@ export interface FoundPairs extends PairSets {
 export type Found = FoundSplits | FoundPairs | FoundSamples | (FoundSamples & ImageSets);
 
 /** The place of a data set, and what its reader needs to know of the run. */
-export type DataUse = Pick<DataRequest, 'path' | 'split' | 'recipe' | 'tokenizer' | 'packing'>;
+export type DataUse = Pick<
+  DataRequest,
+  'path' | 'split' | 'readsValidation' | 'recipe' | 'tokenizer' | 'packing'
+>;
 
 /** A spec with the files that it names. Plain JSON, so that a thread opens it without searching. */
 export interface DataPlan<Files extends Found = Found> extends DataUse {

@@ -1,6 +1,6 @@
 /** Opens a split of a data set as its spec says, without any guess. */
 import type { Dataset } from '../common/dataset.ts';
-import { checkGroupBy } from '../common/groups.ts';
+import { checkGroupBy, groupsTopic } from '../common/groups.ts';
 import { independentReading } from '../common/private-reading.ts';
 import { asRefusal, refuseData } from '../common/refuse-data.ts';
 import type { OpenOptions } from '../text/token-file.ts';
@@ -19,12 +19,17 @@ export async function openDataset(plan: DataPlan, opening: OpenOptions = {}): Pr
   const { spec, found } = plan;
   if (spec.hasLearnedTest && plan.split === 'test') refuseData(learnedTestRefusal);
   const dataset = await (await loadReader(spec.reader.kind)).open(spec.reader, plan, opening);
+  // A table knows its groups, whether or not rows are set aside.
+  const usesGroups =
+    spec.reader.kind !== 'table' || (spec.holdOut ?? spec.validation) !== undefined;
   const decisions = [
     ...found.decisions,
-    ...(dataset.decisions ?? []),
+    ...(dataset.decisions ?? []).filter(({ topic }) => topic !== groupsTopic || usesGroups),
     ...(spec.isPrivate ? [independentReading] : []),
   ];
-  if (plan.split === 'train') checkGroupBy(spec, { ...dataset, decisions });
+  // Only the recipe tells whether a table has a validation split.
+  const isUndecided = spec.reader.kind === 'table' && plan.recipe === undefined;
+  if (plan.split === 'train' && !isUndecided) checkGroupBy(spec, { ...dataset, decisions });
   return { ...dataset, decisions, ...(spec.hasLearnedTest && { hasTestSplit: false }) };
 }
 

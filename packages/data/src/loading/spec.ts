@@ -122,6 +122,8 @@ export const datasetSpecSchema = z.object({
   fields: z.string().optional(),
   holdOut: z.number().optional(),
   groupBy: z.string().optional(),
+  /** `--validation`, if samples are set aside. */
+  validation: z.number().optional(),
   /** The arrays that are converted to images of bytes, with their channels last. */
   pixels: pixelsSpecSchema.optional(),
   /** How arrays become images and classes. Without it, they are read as they are stored. */

@@ -112,7 +112,7 @@ async function inferColumns(
   request: TableRequest,
 ): Promise<ColumnTableSpec> {
   const { table: { isPreferred: _, ...choices } = {}, fields, isPrivate, holdOut } = request;
-  const options = [choices, fields, isPrivate, holdOut !== undefined && [request.groupBy]];
+  const options = [choices, fields, isPrivate, holdOut !== undefined, request.groupBy];
   const trained = request.trainedTable && [request.trainedTable.schema, request.recipe];
   const key = JSON.stringify([table.stamp, table.format, files, options, trained]);
   if (latest?.key !== key) latest = { key, spec: await examineColumns(table, files, request) };
@@ -150,14 +150,15 @@ async function examineColumns(
     // In a private run, a single row may not decide whether the others are read.
     checkTarget(table, target, isPrivate ? contradictingShare : 0);
   }
-  const groupColumn =
-    holdOut === undefined
-      ? undefined
-      : await inferGroupColumn(evidence, schema, groupBy, isPrivate);
+  // A run that predicts a column may set rows aside for validation.
+  const isSplit = holdOut !== undefined || (choices.hasTarget === true && !isPrivate);
+  const groupColumn = isSplit
+    ? await inferGroupColumn(evidence, schema, groupBy, isPrivate)
+    : undefined;
   // Other rows may not decide a private row's split. Synthetic rows are compared with a random sample.
   const mayBeSeries = !isPrivate && choices.isGenerated !== true;
   const timeOrder =
-    holdOut !== undefined && groupBy === undefined && mayBeSeries
+    isSplit && groupBy === undefined && mayBeSeries
       ? await inferTimeOrder(evidence, schema, groupColumn !== undefined)
       : undefined;
   return {

@@ -46,8 +46,8 @@ import {
 } from './table-columns.ts';
 import { fieldNames } from './table-schema.ts';
 import {
+  describeLatest,
   findLastValues,
-  latestOf,
   timeColumnsOf,
   timedRowsOf,
   type TimedRows,
@@ -210,18 +210,20 @@ async function columnDataset(
   const read = { ...content.read, columns };
   const origin = { path: paths[0]!, stamp, computeSha256: () => content.sha256 };
   const timed = timeOrder && timedRowsOf(timeOrder, read);
-  const heldOut =
-    holdOut === undefined
-      ? undefined
-      : timed === undefined
-        ? groupsOf(spec, read, isIndependent)
-        : latestOf(spec, timed, read.keys[0]!, holdOut);
+  const { groups, decisions = [] } =
+    timed === undefined
+      ? groupsOf(spec, read, isIndependent)
+      : {
+          decisions:
+            holdOut === undefined ? [] : [describeLatest(spec, timed, read.keys[0]!, holdOut)],
+        };
   return content.variants.reduce<TrainingTable>(distinguished, {
     ...fieldsOf(origin, schema, read, spec.margins, timed && findLastValues(timed)),
     notes: content.notes,
-    ...heldOut,
+    groups,
+    times: timed?.times,
     timed,
-    decisions: [...content.decisions, ...(heldOut?.decisions ?? [])],
+    decisions: [...content.decisions, ...decisions],
     ...(isIndependent && {
       expectedCount: read.count + (read.withoutTarget?.count ?? 0),
       hashOf: (id: number) => read.hashes[id]!,

@@ -1,6 +1,6 @@
 /** The rows of a time series: the latest ones, which are held out, and each one's last known value. */
-import type { Dataset } from '../common/dataset.ts';
 import { groupsTopic } from '../common/groups.ts';
+import { findLatest } from '../common/selection.ts';
 import type { Decision } from '../common/understanding.ts';
 import { quoted } from '../rows/table.ts';
 import type { ColumnTableSpec, TimeOrder } from '../specs/tables.ts';
@@ -40,36 +40,19 @@ export function timedRowsOf(
   };
 }
 
-/** Holds out the latest rows, and says so. `cells`: those of the date. */
-export function latestOf(
+/** Says which rows are held out. `cells`: those of the date. */
+export function describeLatest(
   spec: ColumnTableSpec,
   { times }: TimedRows,
   cells: readonly string[],
   share: number,
-): Pick<Dataset, 'isLatest' | 'decisions'> {
+): Decision {
   const isLatest = findLatest(times, share);
   const start = times.reduce(
     (least, time, row) => (isLatest[row] ? Math.min(least, time) : least),
     Infinity,
   );
-  return { isLatest, decisions: [decisionOnTime(spec, cells[times.indexOf(start)] ?? '')] };
-}
-
-/**
- * Whether each row is among the latest, as near to `share` of all as it gets while rows of one time
- * stay together. Both sides get at least one time.
- */
-function findLatest(times: readonly number[], share: number): boolean[] {
-  const falling = times.toSorted((left, right) => right - left);
-  const missOf = (count: number): number => Math.abs(count - share * times.length);
-  let best: number | undefined;
-  for (let count = 1; count < falling.length; count += 1)
-    if (
-      falling[count] !== falling[count - 1] &&
-      (best === undefined || missOf(count) < missOf(best))
-    )
-      best = count;
-  return times.map((time) => best !== undefined && time > falling[best]!);
+  return decisionOnTime(spec, cells[times.indexOf(start)] ?? '');
 }
 
 /**

@@ -138,7 +138,10 @@ export const shardOutcome = z.object({
   /** Without `weight`: the counts that the worker has found the loss and metrics to divide by. */
   lossDivisor: divisor.exactOptional(),
   metricDivisors: z.record(name, divisor).exactOptional(),
-  /** For a recipe that infers `outputs`: the type of each, and its shape for one sample. */
+  /**
+   * For a recipe that infers `outputs`, and the two results of an evaluation's `ranking`: the type
+   * of each, and its shape for one sample.
+   */
   outputs: z
     .array(z.object({ shape: z.array(count), dtype: z.enum(['float32', 'int32', 'bool']) }))
     .exactOptional(),

@@ -33,6 +33,11 @@ export interface Needs<S extends Settings = Settings> {
    */
   readonly columns?: boolean | 'counts';
   /**
+   * The setting with the most bins into which each column of numbers is cut. Its field then has
+   * `quantiles`, but not in a private run, where they would reveal the data.
+   */
+  readonly quantiles?: keyof S & string;
+  /**
    * The recipe learns `music`, `sound` or `video`: files that could also be something else, such as
    * GIFs, are read as that.
    */
@@ -71,6 +76,8 @@ export interface Needs<S extends Settings = Settings> {
    * `--init-from` gives the model its size.
    */
   readonly settingsOnGpu?: Partial<S>;
+  /** Other defaults of settings in a private run, whose noise grows with the number of weights. */
+  readonly settingsIfPrivate?: Partial<S>;
   /**
    * The values that `--init-from` assumes for an earlier run of this recipe that did not have these
    * settings yet, so that its weights go on in the same networks.

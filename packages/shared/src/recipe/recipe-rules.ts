@@ -3,6 +3,8 @@
  * silently change the training.
  */
 import { z } from 'zod';
+import { judgedMetric } from './metric-order.ts';
+import { validationName } from './recipe.ts';
 import { fewestQualityImages, mostQualityImages } from './quality.ts';
 import { LockstepError } from '../program/errors.ts';
 import { maximumBases } from './base.ts';
@@ -72,6 +74,7 @@ const evaluation = z.strictObject({
   metrics: method,
   weight: method.optional(),
   summarize: method.optional(),
+  ranking: method.optional(),
 });
 
 const describe = z.strictObject({
@@ -139,6 +142,7 @@ const field = z
         absentClasses: z.array(z.int().min(0)).optional(),
       })
       .optional(),
+    quantiles: z.array(z.array(z.number())).max(maximumStandardized).optional(),
     medium: z.looseObject({ kind: name }).optional(),
   })
   .refine(
@@ -282,6 +286,17 @@ const fields = z.strictObject({
   phases: z.array(phase).min(1).max(32),
   optimizers: z.record(name, optimizer),
   evaluations: z.array(evaluation).max(16).optional(),
+  earlyStopping: z
+    .strictObject({
+      share: z.number().min(0).max(0.9),
+      metric: z.string().refine((value) => {
+        const judged = judgedMetric(value);
+        return judged !== undefined && judged.evaluation === undefined;
+      }, 'must be a metric whose name says what is better, such as loss, or end with :min or :max'),
+      everySteps: whole(1, 1e9),
+      patienceSteps: whole(1, 1e9),
+    })
+    .optional(),
   edit: method.optional(),
   spectralNormalization: z.array(name).max(maximumNetworks).optional(),
   generate: method.optional(),
@@ -360,6 +375,12 @@ function checkNames(recipe: Fields, fail: Fail): void {
     checkList('spectralNormalization', network, 'network', Object.keys(recipe.networks), fail);
   checkReadInputs(recipe, fail);
   const { phases, evaluations = [] } = recipe;
+  if (recipe.earlyStopping !== undefined) {
+    if (evaluations.length === 0 || recipe.generate !== undefined)
+      fail('earlyStopping', 'needs a recipe with an evaluation, and without generate');
+    if (evaluations.some(({ name }) => name === validationName))
+      fail('earlyStopping', `adds the evaluation '${validationName}': give yours another name`);
+  }
   for (const [field, named] of Object.entries({ phases, evaluations }))
     named.forEach(({ name }, index) => {
       if (named.findIndex((other) => other.name === name) !== index)

@@ -125,6 +125,11 @@ export interface NumberSpec {
     readonly absentClasses?: readonly number[];
   };
   /**
+   * For a recipe that needs `quantiles`: those of each element of a sample, in the field's own
+   * units. They rise from the least value to the greatest, and none is repeated.
+   */
+  readonly quantiles?: readonly (readonly number[])[];
+  /**
    * For the tokens of music, as a recipe function gets it. What continues this field is written as
    * MIDI.
    */
@@ -289,7 +294,34 @@ export interface EvaluationSpec<
   readonly summarize?: (
     means: Readonly<Record<string, number>>,
   ) => Readonly<Record<string, number>>;
+  /**
+   * Adds the metrics `auc` and `average_precision`, which rank all samples of the split. Returns
+   * each sample's score, and 1 if it is a positive or else 0: both [n], or [n, classes] for the mean
+   * over the classes.
+   */
+  readonly ranking?: (context: EvaluationContext<N, I, D, B>) => {
+    readonly scores: Tensor;
+    readonly positives: Tensor;
+  };
 }
+
+/**
+ * How a run on a table or on arrays finds its own length, if neither `--steps` nor `--epochs` gives
+ * one. It computes the recipe's first evaluation on a validation split too.
+ */
+export interface EarlyStopping {
+  /** The default of `--validation`: the share of the training samples that is set aside. */
+  readonly share: number;
+  /** The default of `--keep-best`, such as `loss`. */
+  readonly metric: string;
+  /** The default of `--evaluate-every`. */
+  readonly everySteps: number;
+  /** The run ends after so many steps without a better metric, unless `--patience` is given. */
+  readonly patienceSteps: number;
+}
+
+/** The name of the evaluation on the validation split, and of that split. */
+export const validationName = 'validation';
 
 /** How a model predicts for new samples (`coordinator predict`). */
 export interface PredictSpec<
@@ -485,6 +517,7 @@ export interface Recipe<
   readonly phases: readonly Phase<NoInfer<N>, NoInfer<I>, NoInfer<D>, NoInfer<B>>[];
   readonly optimizers: Readonly<Record<NoInfer<N>, OptimizerSpec>>;
   readonly evaluations?: readonly EvaluationSpec<NoInfer<N>, NoInfer<I>, NoInfer<D>, NoInfer<B>>[];
+  readonly earlyStopping?: EarlyStopping;
   /** Networks whose kernels are divided by their largest singular value (Miyato et al. 2018). */
   readonly spectralNormalization?: readonly NoInfer<N>[];
   /**

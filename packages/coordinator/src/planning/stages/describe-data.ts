@@ -13,6 +13,7 @@ import {
   loadDataset,
   measureImages,
   planData,
+  withQuantiles,
 } from '@lockstep/data/core';
 import { isRecipePath, type RecipeDefinition } from '@lockstep/models/core';
 import {
@@ -66,8 +67,10 @@ export async function describeData(
   context: PlanContext,
 ): Promise<DataDescription> {
   const flags = { ...typed, set };
-  const { settings: defaults } = definition;
-  if (defaults === undefined) return { resolvedFlags: pickResolved(flags), decisions: [] };
+  if (definition.settings === undefined)
+    return { resolvedFlags: pickResolved(flags), decisions: [] };
+  const ifPrivate = flags.epsilon === undefined ? {} : needs.settingsIfPrivate;
+  const defaults = { ...definition.settings, ...ifPrivate } as Settings;
   const { earlier, base } = pretrained;
   const taken = earlier && inheritSettings(earlier, flags, defaults, needs);
   const settings = { ...settingsOf(defaults, set ?? [], 'the recipe'), ...taken?.settings };
@@ -174,6 +177,10 @@ async function describeSamples(
     return {
       given: {
         ...args,
+        ...(needs.quantiles !== undefined &&
+          epsilon === undefined && {
+            data: withQuantiles(args.data, dataset, Number(settings[needs.quantiles])),
+          }),
         ...(needs.imagePairs && { hasTestPairs: dataset.hasTestSplit === true }),
         settings: { ...withFieldNames(settings, dataset), ...targetSetting },
       },

@@ -1,6 +1,18 @@
 /** Gets the spec of the data for the recipe, and finds its files and the tokenizer. */
-import { type Listings, planData, type PlanRequest } from '@lockstep/data/core';
-import type { NumberSpec, Recipe, RecipeArguments } from '@lockstep/shared';
+import {
+  type DataPlan,
+  hasTestSplit,
+  type Listings,
+  planData,
+  type PlanRequest,
+} from '@lockstep/data/core';
+import {
+  LockstepError,
+  type NumberSpec,
+  type Recipe,
+  type RecipeArguments,
+} from '@lockstep/shared';
+import type { Options } from '../../options/option-table.ts';
 import { type DataFlags, requestOf, tableChoicesOf } from '../../training/data/open-data.ts';
 import { findChangedReading, logChangedReading } from '../changed-reading.ts';
 import { firstNamedBase } from '../initial-weights/bases.ts';
@@ -9,8 +21,10 @@ import type { ConfiguredModel, LocatedData, PlanContext } from '../plan.ts';
 import { neededPairs, needsClasses } from '../recipe-needs.ts';
 import { findTokenizer } from '../resources.ts';
 
+type Flags = DataFlags & Pick<Options, 'validation' | 'steps' | 'epochs'>;
+
 export async function locateData(
-  flags: DataFlags,
+  flags: Flags,
   { recipe, file, given, needs, description }: ConfiguredModel,
   listings: Listings,
   { source, stored, open, log }: PlanContext,
@@ -36,13 +50,39 @@ export async function locateData(
   };
   // A command that reads no samples must work when the files are gone.
   if (open !== undefined) return { request, spec: undefined, tokenizer };
-  const plan = await planData(request, listings);
+  const plan = withValidationShare(await planData(request, listings), flags, recipe);
+  const ofValidation = plan.spec.validation !== undefined && {
+    hasTestSplit: await hasTestSplit(plan),
+  };
   const changed = stored && (await findChangedReading(plan, recipe, stored, listings));
-  if (changed === undefined) return { request: plan, spec: plan.spec, tokenizer };
+  if (changed === undefined) return { request: plan, spec: plan.spec, tokenizer, ...ofValidation };
   const { spec, change } = changed;
   logChangedReading(change, spec.hasLearnedTest === true, log);
   const reread = { ...plan, spec };
-  return { request: reread, spec, change, tokenizer };
+  return { request: reread, spec, change, tokenizer, ...ofValidation };
+}
+
+/**
+ * Sets a share of the training split aside: that of `--validation`, or else the recipe's, unless the
+ * run was given its length. A stored run has both in its config.json.
+ */
+function withValidationShare<Plan extends DataPlan>(
+  plan: Plan,
+  { validation: asked, steps, epochs }: Flags,
+  { name, earlyStopping }: Recipe,
+): Plan {
+  const { reader, isPrivate } = plan.spec;
+  const isPossible =
+    earlyStopping !== undefined && !isPrivate && ['table', 'arrays'].includes(reader.kind);
+  const isOpenEnded = isPossible && (steps ?? epochs) === undefined;
+  const validation = asked ?? (isOpenEnded ? earlyStopping.share : 0);
+  if (validation === 0) return plan;
+  if (!isPossible)
+    throw new LockstepError(
+      'usage',
+      `--validation needs a table or arrays, and a recipe with earlyStopping, which '${name}' is not for this data. Give --validation 0, and choose a model with --hold-out and --keep-best.`,
+    );
+  return { ...plan, spec: { ...plan.spec, validation } };
 }
 
 /** Whether a recipe sets a number of classes itself, and so expects the labels of the files. */

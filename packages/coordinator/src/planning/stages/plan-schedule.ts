@@ -7,8 +7,10 @@ import {
   LockstepError,
   mostStepsWithin,
   networksSpanningRun,
+  orderedMetric,
   type Recipe,
   updatedNetworks,
+  validationName,
 } from '@lockstep/shared';
 import { type Options, defaultPreviews } from '../../options/option-table.ts';
 import { countSamples } from '../../training/core/cursor.ts';
@@ -18,7 +20,8 @@ import { asksForQuality, type EvaluationFlags } from '../evaluations.ts';
 import { derived, listed, type Provenance } from '../plan-values.ts';
 import type { ConfiguredModel, ExplainedSchedule, PlanContext, TrainingData } from '../plan.ts';
 
-type Flags = EvaluationFlags & Pick<Options, 'steps' | 'epochs' | 'scheduleSteps' | 'plannedSteps'>;
+type Flags = EvaluationFlags &
+  Pick<Options, 'steps' | 'epochs' | 'scheduleSteps' | 'plannedSteps' | 'patience'>;
 
 /** The images of `quality` for a recipe that names no number: it may be slow to generate. */
 const defaultQualityImages = 512;
@@ -33,7 +36,7 @@ const mostStepsBetweenScores = 1000;
 export function planSchedule(
   flags: Flags,
   { recipe }: ConfiguredModel,
-  { dataset, batch, spec, change }: TrainingData,
+  { dataset, batch, spec, change, hasTestSplit }: TrainingData,
   { stored }: Pick<PlanContext, 'stored'>,
 ): ExplainedSchedule {
   const phases = planPhases(recipe);
@@ -53,7 +56,18 @@ export function planSchedule(
       : plannedSteps >= 10 * fewestSteps;
   // A resumed run has the number of images in its config.json, or began without these scores.
   const suitsScores = stored === undefined && isLongEnough;
+  const share = spec?.validation;
+  const stopping = share === undefined ? undefined : recipe.earlyStopping!;
+  const validation = stopping && {
+    share: share!,
+    metric: orderedMetric('earlyStopping', `${validationName}/${stopping.metric}`),
+    // Whoever asks for evaluations without a test split gets those of the validation split.
+    hasOthers:
+      (hasTestSplit === true && spec?.hasLearnedTest !== true) ||
+      recipe.evaluations!.every(({ split }) => split === 'train'),
+  };
   const withholdsScores =
+    validation === undefined &&
     spec?.hasLearnedTest === true &&
     (recipe.evaluations ?? []).some(({ split }) => split !== 'train');
   const qualityImages = withholdsScores
@@ -63,7 +77,15 @@ export function planSchedule(
     qualityImages > 0
       ? Math.max(fewestSteps, Math.min(mostStepsBetweenScores, Math.ceil(plannedSteps / 10)))
       : defaultInterval(dataset, epochSteps, plannedSteps);
-  const interval = withholdsScores ? undefined : (flags.evaluateEvery ?? standardInterval);
+  // A single evaluation at the end would leave a validation split nothing to choose from.
+  const asked = stopping ? flags.evaluateEvery || stopping.everySteps : flags.evaluateEvery;
+  const interval = withholdsScores ? undefined : (asked ?? standardInterval);
+  const evaluateEvery = interval === 'epoch' ? epochSteps : (interval ?? 0);
+  // A run that was given another length than the recipe's trains to its end.
+  const patience =
+    stopping && totalSteps === stepsFor(phases, batch.batchSize, recipe.epochs * dataset.count)
+      ? Math.ceil(stopping.patienceSteps / evaluateEvery)
+      : undefined;
   const spansRun = networksSpanningRun(recipe.optimizers).length > 0;
   const schedule = {
     phases,
@@ -72,7 +94,10 @@ export function planSchedule(
     evaluates: interval !== undefined && (recipe.evaluations !== undefined || qualityImages > 0),
     withholdsScores,
     qualityImages,
-    evaluateEvery: interval === 'epoch' ? epochSteps : (interval ?? 0),
+    evaluateEvery,
+    validation,
+    bestMetric: flags.keepBest ?? validation?.metric,
+    patience: flags.patience ?? patience,
     scheduleSteps: spansRun ? (flags.scheduleSteps ?? totalSteps) : undefined,
   };
   const scores = qualityImages > 0 ? 'fid and coverage are computed' : 'fid and coverage are off';

@@ -1,6 +1,7 @@
 /** Keeps the best checkpoints of a run beyond those of `--keep`, and chooses those to export. */
 import { join } from 'node:path';
 import { canScoreQuality, LockstepError, type Logger, qualityName } from '@lockstep/shared';
+import { listEvaluations } from '../../planning/evaluations.ts';
 import { handleEvents, type RecordEvent } from '../../reporting/run-events.ts';
 import { stepName } from '../../storage/checkpoint/name.ts';
 import { checkpointNames, readCheckpoint } from '../../storage/checkpoint/read.ts';
@@ -77,11 +78,10 @@ export function keepBestCheckpoints(
 
 /** Creates the judges of a run, and shows them the steps that it has trained already. */
 export async function openJudges(
-  { planned: { options, recipe, plan }, run }: Watched,
+  { planned: { recipe, plan }, run }: Watched,
   log: Logger,
 ): Promise<RunJudges> {
-  const { qualityImages, totalSteps } = plan;
-  const { keepBest: metric, patience } = options;
+  const { qualityImages, totalSteps, bestMetric: metric, patience } = plan;
   const {
     directory,
     checkpoint,
@@ -98,7 +98,7 @@ export async function openJudges(
     step <= (checkpoint?.cursor.step ?? -1) && !saved.has(stepName(step));
   const scores = qualityImages > 0 ? 'on' : canScoreQuality(recipe) ? 'off' : 'never';
   const lastEvaluation =
-    qualityImages > 0 ? qualityName : (recipe.evaluations?.at(-1)?.name ?? qualityName);
+    qualityImages > 0 ? qualityName : (listEvaluations(recipe, plan).at(-1)?.name ?? qualityName);
   return {
     best:
       metric === undefined || plan.withholdsScores

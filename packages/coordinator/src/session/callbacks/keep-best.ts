@@ -3,7 +3,10 @@ import type { Logger } from '@lockstep/shared';
 import type { Best } from '../../storage/run/best.ts';
 import type { Callback } from '../../reporting/callback.ts';
 
-export function keepBest({ take, endedWith, patience, totalSteps }: Best, log: Logger): Callback {
+export function keepBest(
+  { take, ofKeptModel, endedWith, patience, totalSteps }: Best,
+  log: Logger,
+): Callback {
   return {
     hasEnded(step) {
       if (step >= totalSteps || !endedWith(step)) return false;
@@ -12,6 +15,7 @@ export function keepBest({ take, endedWith, patience, totalSteps }: Best, log: L
       );
       return true;
     },
+    amendEvaluation: ofKeptModel,
     onEvaluation: take,
   };
 }

@@ -112,6 +112,8 @@ export function warnOfOverfitting(training: Watched, log: Logger): Callback {
   return {
     async onEnd(completed) {
       if (completed === undefined || completed.wasComplete || planned.plan.withholdsScores) return;
+      // The validation split has already kept the model from overfitting.
+      if (planned.plan.validation !== undefined) return;
       // The last checkpoint has followed the history to the end of the run.
       const course = courseOf(history.past().evaluations);
       const ignored = occasionalPhases(planned.plan.phases);

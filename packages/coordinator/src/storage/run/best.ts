@@ -2,7 +2,7 @@
  * Keeps track of the best evaluation of a run (`--keep-best`), and ends the run when no later one
  * is better (`--patience`).
  */
-import { judgedMetric, judgedValue, type Logger } from '@lockstep/shared';
+import { judgedMetric, judgedValue, type Logger, validationName } from '@lockstep/shared';
 import type { EvaluationLine } from '../../training/arithmetic/evaluation.ts';
 import type { Verdict } from '../../training/core/events.ts';
 import { type BestEvaluation, findBestEvaluations } from './best-evaluations.ts';
@@ -107,6 +107,19 @@ export function createBest(options: BestOptions, history: readonly KeptEvaluatio
         );
       }
       return { ...verdict, ...(isBest && { isBest }) };
+    },
+    /**
+     * If the validation split has chosen an earlier step, the test split's scores are those of that
+     * step. So the last ones are always those of the model that the run keeps.
+     */
+    ofKeptModel(line: EvaluationLine): EvaluationLine {
+      const best = findBest();
+      if (line.split !== 'test' || best?.evaluation !== validationName) return line;
+      const kept = evaluations.find(
+        ({ step, evaluation, samples }) =>
+          step === best.step && evaluation === line.evaluation && samples === line.samples,
+      );
+      return kept === undefined ? line : { ...line, modelStep: kept.step, metrics: kept.metrics };
     },
     metric,
     patience,

@@ -39,12 +39,13 @@ export async function reviewRun(
   const past = history.past();
   const scores = qualityImages === undefined ? 'never' : qualityImages === 0 ? 'off' : 'on';
   const watch = createCollapseWatch({ scores, totalSteps }, past);
-  const hasBest = typeof keepBest === 'string' && judgedMetric(keepBest) !== undefined;
+  const metric: unknown = keepBest ?? Object(about).bestMetric;
+  const hasBest = typeof metric === 'string' && judgedMetric(metric) !== undefined;
   // Scores on samples that the model has trained on choose no checkpoint.
   const { spec } = storedDataSchema.safeParse(Object(about).data).data ?? {};
   const best =
-    hasBest && !spec?.hasLearnedTest
-      ? { metric: keepBest, evaluations: past.evaluations }
+    hasBest && (!spec?.hasLearnedTest || spec.validation !== undefined)
+      ? { metric, evaluations: past.evaluations }
       : undefined;
   return { history, judges: { watch, best } };
 }

@@ -17,10 +17,12 @@ import {
   type ShardOutcome,
   startsOf,
   type Total,
+  validationName,
 } from '@lockstep/shared';
 import { type Cursor, type EvaluationBatch, firstEvaluation } from '../core/cursor.ts';
-import type { Plan } from '../core/plan.ts';
+import { indexInRecipe, type Plan } from '../core/plan.ts';
 import type { HeldOut, ShardOutputs } from '../data/held-out.ts';
+import { scoreRanking } from './ranking.ts';
 
 /**
  * The results of one evaluation, as a line of evaluations.jsonl. Numbers that are not finite become
@@ -31,6 +33,8 @@ export interface EvaluationLine {
   readonly evaluation: string;
   readonly split: string;
   readonly samples: number;
+  /** With a validation split: the step of the kept model, if the metrics are those of an earlier one. */
+  readonly modelStep?: number;
   /** Mean of each metric over the samples, or the scores of `quality`. */
   readonly metrics: Readonly<Record<string, number>>;
 }
@@ -72,7 +76,7 @@ function cutOutputs(
 }
 
 export function createEvaluation(
-  recipe: Pick<Recipe, 'evaluations' | 'isFromScript'>,
+  recipe: Pick<Recipe, 'evaluations' | 'isFromScript' | 'infers'>,
   heldOut: Pick<HeldOut, 'at' | 'until' | 'scoreQuality' | 'takeOutputs'>,
   plan: Pick<Plan, 'run' | 'evaluate' | 'totalSteps' | 'phases'>,
 ) {
@@ -83,6 +87,10 @@ export function createEvaluation(
   let totalsOfKnown: Record<string, Total> | undefined;
   /** The features of the real and of the generated images, while `quality` is under way. */
   let features: readonly [Float32Array, Float32Array] | undefined;
+  /** The results of the evaluation's `ranking` so far, by the first sample of each shard. */
+  const ranked = new Map<number, ShardOutputs>();
+  const keepRanked = (shard: ShardOutputs): void =>
+    void ranked.set(shard.start, { ...shard, values: shard.values.slice() });
   let sizes: number[] = [];
   let starts: number[] = [];
   const until = (next: EvaluationBatch | undefined): Promise<void> | undefined =>
@@ -96,7 +104,8 @@ export function createEvaluation(
       if (batch.beginsUnknownClasses) totalsOfKnown = { ...totals };
       if (batch.start > 0) return;
       [totals, totalsOfKnown, features] = [{}, undefined, undefined];
-      if (batch.evaluation !== qualityIndex(recipe)) return;
+      ranked.clear();
+      if (indexInRecipe(plan, batch.evaluation) !== qualityIndex(recipe)) return;
       const length = plan.evaluate!.evaluations[batch.evaluation]!.samples * qualityFeatures;
       features = [new Float32Array(length), new Float32Array(length)];
     },
@@ -121,7 +130,9 @@ export function createEvaluation(
     accept(results: readonly ShardOutcome[], flats: readonly Float32Array[] = []): void {
       for (const outcome of results) outcomes[outcome.shard] = outcome;
       if (results[0]?.outputs !== undefined)
-        return cutOutputs(batch, sizes, results, flats[0]!).forEach(heldOut.takeOutputs!);
+        return cutOutputs(batch, sizes, results, flats[0]!).forEach(
+          recipe.infers === 'outputs' ? heldOut.takeOutputs! : keepRanked,
+        );
       for (const [index, flat] of flats.entries()) {
         const offset = (batch.start + starts[results[index]!.shard]!) * qualityFeatures;
         features![0].set(flat.subarray(0, flat.length / 2), offset);
@@ -146,9 +157,15 @@ export function createEvaluation(
         const metrics = heldOut.scoreQuality!(...features);
         return { step, evaluation: qualityName, split: 'train', samples, metrics };
       }
-      const spec = recipe.evaluations![batch.evaluation]!;
-      const { name, split = 'test' } = spec;
-      const metrics = summaryOf(spec, meansOf(totals));
+      const spec = recipe.evaluations![indexInRecipe(plan, batch.evaluation)]!;
+      const isValidation = plan.evaluate?.validates === true && batch.evaluation === 0;
+      const { name, split = 'test' } = isValidation
+        ? { name: validationName, split: validationName }
+        : spec;
+      const metrics = {
+        ...summaryOf(spec, meansOf(totals)),
+        ...scoreRanking([...ranked.values()]),
+      };
       const ofKnown = totalsOfKnown && summaryOf(spec, meansOf(totalsOfKnown));
       return { step, evaluation: name, split, samples, metrics: noBetterThan(ofKnown, metrics) };
     },

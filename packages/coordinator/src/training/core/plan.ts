@@ -110,6 +110,8 @@ export interface Plan extends PrivacyPast {
     readonly everySteps: number;
     /** Further steps: those at which the run, or the one that it repeats, once ended. */
     readonly formerEnds?: readonly number[];
+    /** Whether `evaluations` begins with one more: the recipe's first, on the validation split. */
+    readonly validates?: boolean;
     readonly evaluations: readonly {
       readonly name: string;
       readonly samples: number;
@@ -178,3 +180,7 @@ export function expectedKind(
  * data for the SHA-256 first, and can send nothing meanwhile.
  */
 export const joinTimeoutsForData = 10;
+
+/** The index by which the recipe and the workers know an evaluation of the plan. */
+export const indexInRecipe = ({ evaluate }: Pick<Plan, 'evaluate'>, evaluation: number): number =>
+  evaluate?.validates === true ? Math.max(0, evaluation - 1) : evaluation;

@@ -54,6 +54,9 @@ export interface HeldOut extends Batches<EvaluationBatch, Batch> {
   close(): Promise<void>;
 }
 
+/** An evaluation of the recipe, or with `readsValidation` its copy for the validation split. */
+export type PlannedEvaluation = EvaluationSpec & { readonly readsValidation?: true };
+
 /** Orders the training images for `quality`: the same in every run, so that scores compare. */
 const qualitySeed = 0;
 
@@ -69,7 +72,7 @@ type Source = Omit<HeldOut, 'counts' | 'bytes'> & {
  * With `qualityImages` above 0, `quality` follows the other evaluations.
  */
 export async function openHeldOut(
-  evaluations: readonly EvaluationSpec[],
+  evaluations: readonly PlannedEvaluation[],
   reading: ReadOptions & Scoring,
   qualityImages = 0,
 ): Promise<HeldOut> {
@@ -78,10 +81,10 @@ export async function openHeldOut(
   const close = async (): Promise<void> =>
     void (await Promise.all(sources.map((source) => source.close())));
   try {
-    for (const [index, { split = 'test' }] of evaluations.entries())
-      sources.push(
-        await openSource(inputs[index]!, { ...reading, request: { ...reading.request, split } }),
-      );
+    for (const [index, { split = 'test', readsValidation }] of evaluations.entries()) {
+      const request = { ...reading.request, split, readsValidation };
+      sources.push(await openSource(inputs[index]!, { ...reading, request }));
+    }
     if (qualityImages > 0) {
       inputs.push(dataInputsOf(reading.recipe, qualityInputs(reading.recipe)));
       const source = await openSource(inputs.at(-1)!, { ...reading, seed: qualitySeed }, true);

@@ -21,7 +21,7 @@ import type { Trainer } from '../arithmetic/trainer.ts';
 import { roundedWeights, weightsToSend } from '../arithmetic/sent-weights.ts';
 import type { Cursor } from '../core/cursor.ts';
 import type { Do } from '../core/events.ts';
-import type { Plan } from '../core/plan.ts';
+import { indexInRecipe, type Plan } from '../core/plan.ts';
 import { weightFormat } from '../core/versions.ts';
 
 /**
@@ -197,7 +197,7 @@ export function workMessage(
     ...common,
     task,
     shards,
-    phase: evaluation?.evaluation ?? cursor.phase,
+    phase: evaluation === undefined ? cursor.phase : indexInRecipe(plan, evaluation.evaluation),
     rows: evaluation && {
       start: evaluation.start,
       count: evaluation.count,

@@ -1,7 +1,8 @@
 /**
  * Predicts one column of a table from the others: a number, or a class. Numbers are standardized,
  * and classes become one-hot vectors. A missing number is replaced by the mean, and a missing class
- * by zeros.
+ * by zeros. Each number is also encoded piecewise linearly, by the bins between its quantiles
+ * (Gorishniy et al. 2022): so the network finds thresholds as easily as a tree does.
  */
 import {
   type DataSpec,
@@ -9,6 +10,7 @@ import {
   type RecipeArguments,
   type Recipe,
   elementCount,
+  type EvaluationContext,
   type LayersModel,
   type NumberSpec,
   type Settings,
@@ -22,13 +24,24 @@ import { denseNetwork } from '../../layers/dense-network.ts';
  * table, Lockstep chooses the column.
  */
 const commonTargetNames = /^(target|label|class|y|price)$/i;
-/** About how many rows of the table a run reads in all epochs together. It has 5 to 200 epochs. */
-const rowsRead = 30_000;
+/**
+ * The feature of a bin goes from minus this to this. It is small beside the number itself, so that
+ * the network learns smooth trends first, and steps only where many rows show them.
+ */
+const binHeight = 0.15;
+/** In deviations. The slope of a narrower bin might overflow float32. */
+const narrowestBin = 1e-6;
+/** The fewest rows of which some are set aside: fewer than ten could not choose a model. */
+const fewestValidated = 50;
+/** The most classes that are ranked: the coordinator keeps a score of each for every row. */
+const mostClassesRanked = 100;
 /** The most classes that are measured one by one: each takes two of an evaluation's 32 metrics. */
 const mostClassesMeasured = 15;
 
 type Column = readonly [name: string, spec: NumberSpec];
 type Input = readonly [name: string, spec: DataSpec];
+/** A bin of one of the features, from `low` to `high` in standardized units. */
+type Bin = Readonly<{ name: string; feature: number; low: number; high: number }>;
 type Means = Readonly<Record<string, number>>;
 type Values = Readonly<Record<string, Tensor>>;
 
@@ -36,14 +49,28 @@ const defaults: Settings = {
   /** Name of the column to predict; empty for the usual one. */
   predict: '',
   /** Number of units in each hidden layer. */
-  width: 64,
+  width: 128,
+  /** The most bins into which a column of numbers is cut. 0: the network gets only the number. */
+  pieces: 32,
+  /** AdamW's weight decay. */
+  weightDecay: 0.5,
+  /** The decay of the moving average of the weights, which predicts. 0: the weights themselves do. */
+  average: 0.99,
   /** Whether predictions stay above 0 if the training rows have no negative target. */
   positive: true,
 };
 
-export const numbers = defineRecipe(recipeFor, defaults, { target: 'predict' });
+/** A network of the numbers alone, trained by Adam. */
+const plain = { pieces: 0, weightDecay: 0, average: 0 };
 
-function recipeFor({ data, samples, settings, target: ofTable }: RecipeArguments): Recipe {
+export const numbers = defineRecipe(recipeFor, defaults, {
+  target: 'predict',
+  quantiles: 'pieces',
+  settingsIfPrivate: { ...plain, width: 64 },
+  formerSettings: plain,
+});
+
+function recipeFor({ data, samples, settings, epsilon, target: ofTable }: RecipeArguments): Recipe {
   const columns = Object.entries(data).filter(isColumn);
   const [name, target] = targetAmong(columns, String(settings['predict']));
   const others = columns.filter(([other]) => other !== name);
@@ -53,8 +80,13 @@ function recipeFor({ data, samples, settings, target: ofTable }: RecipeArguments
       ? [['image', data.image]]
       : others.map(([other, spec]) => [other, asInput(spec, ofTable !== undefined)]);
   const read = [...inputs.map(([input]) => input), name];
-  const length = inputs.reduce((sum, [, spec]) => sum + widthOf(spec), 0);
+  const bins = binsOf(inputs);
+  const length = inputs.reduce((sum, [, spec]) => sum + widthOf(spec), bins.length);
   const width = Number(settings['width']);
+  const sizes = [length, width, width, target.classes ?? 1];
+  const [weightDecay, decay] = [Number(settings['weightDecay']), Number(settings['average'])];
+  const features = (tf: Tf, values: Values): Tensor =>
+    withBins(tf, bins, featuresOf(tf, inputs, values));
   const floor = settings['positive'] === true ? findFloor(target, ofTable?.least) : undefined;
   // Metrics are part of a worker's fingerprint: runs that were not given a target keep theirs.
   const counts = ofTable?.classCounts;
@@ -63,8 +95,14 @@ function recipeFor({ data, samples, settings, target: ofTable }: RecipeArguments
   const last = ofTable?.lastValueField;
   return defineRecipe({
     name: 'numbers',
-    batchSize: samples < 5000 ? 32 : 256,
-    epochs: Math.min(200, Math.max(5, Math.ceil(rowsRead / samples))),
+    ...(epsilon === undefined && others.length > 0
+      ? planTraining(
+          samples,
+          inputs.length,
+          sizes,
+          target.classes === undefined ? 'error' : 'log_loss',
+        )
+      : planShortTraining(samples)),
     data: {
       ...Object.fromEntries(inputs),
       [name]: target.classes === undefined ? standardized(target) : classes,
@@ -76,7 +114,7 @@ function recipeFor({ data, samples, settings, target: ofTable }: RecipeArguments
         addSoftFloor(
           tf,
           floor,
-          denseNetwork(tf, 'predictor', [length, width, width, target.classes ?? 1], {
+          denseNetwork(tf, 'predictor', sizes, {
             output: { name: 'prediction' },
           }),
         ),
@@ -87,7 +125,7 @@ function recipeFor({ data, samples, settings, target: ofTable }: RecipeArguments
         updates: 'predictor',
         inputs: read,
         loss({ tf, networks, ...values }) {
-          const predicted = networks.predictor(featuresOf(tf, inputs, values));
+          const predicted = networks.predictor(features(tf, values));
           return { loss: lossOf(tf, target, predicted, values[name]!) };
         },
       },
@@ -97,27 +135,84 @@ function recipeFor({ data, samples, settings, target: ofTable }: RecipeArguments
         name: 'test',
         inputs: last === undefined ? read : [...read, last],
         metrics({ tf, networks, ...values }) {
-          const predicted = networks.predictor(featuresOf(tf, inputs, values));
+          const predicted = networks.predictor(features(tf, values));
           const actual = values[name]!;
           return {
             ...(target.classes === undefined
               ? errorsOf(tf, target, ofTable !== undefined, predicted, actual)
-              : hitsOf(tf, counts, predicted, actual)),
+              : {
+                  ...hitsOf(tf, counts, predicted, actual),
+                  log_loss: lossOf(tf, target, predicted, actual),
+                }),
             ...(last !== undefined && scoreLastValues(tf, target, values[last]!, actual)),
           };
         },
-        summarize: (means) => (counts === undefined ? means : accuraciesOf(counts, means)),
+        summarize: (means) =>
+          counts === undefined
+            ? means
+            : { ...accuraciesOf(counts, means), log_loss: means['log_loss']! },
+        ...((target.classes ?? Infinity) <= mostClassesRanked && {
+          ranking: ({ tf, networks, ...values }: EvaluationContext<'predictor', never, string>) =>
+            rankingOf(tf, target, counts, networks.predictor(features(tf, values)), values[name]!),
+        }),
       },
     ],
     predict: {
       target: name,
       inputs: inputs.map(([input]) => input),
-      output: ({ tf, networks, ...values }) => networks.predictor(featuresOf(tf, inputs, values)),
+      output: ({ tf, networks, ...values }) => networks.predictor(features(tf, values)),
     },
+    ...(others.length > 0 && {
+      featureNames: [...inputs.flatMap(namesOf), ...bins.map((bin) => bin.name)],
+    }),
     optimizers: {
-      predictor: { kind: 'adam', learningRate: 3e-3, schedule: { kind: 'cosine', to: 0.01 } },
+      predictor: {
+        ...(weightDecay === 0 ? { kind: 'adam' } : { kind: 'adamw', weightDecay }),
+        learningRate: 3e-3,
+        schedule: { kind: 'cosine', to: 0.01 },
+        ...(decay > 0 && { average: { decay, warmup: true } }),
+      },
     },
   });
+}
+
+/**
+ * The longest that a run trains, and when it stops earlier. Batch and steps grow with the rows, and
+ * a large network or a wide table gets fewer steps. `sizes`: those of its layers.
+ */
+function planTraining(
+  samples: number,
+  columns: number,
+  sizes: readonly number[],
+  metric: string,
+): Pick<Recipe, 'batchSize' | 'epochs' | 'earlyStopping'> {
+  const batchSize = 32 * Math.min(8, Math.ceil(samples / 512));
+  const weights = sizes.slice(1).reduce((sum, size, layer) => sum + size * sizes[layer]!, 0);
+  // Reading a column takes about as long as computing with 1,500 weights.
+  const wanted = Math.min(50 * Math.sqrt(samples), 4000, 3e8 / (weights + 1500 * columns));
+  const epochs = Math.max(2, Math.min(200, Math.ceil((wanted * batchSize) / samples)));
+  // Up to 30 evaluations and two in an epoch, after round numbers of steps.
+  const everySteps = 10 * Math.ceil((Math.max(epochs / 30, 0.5) * samples) / batchSize / 10);
+  // 200 rows, within these bounds.
+  const share = Math.min(0.2, Math.max(0.1, Math.round(20_000 / samples) / 100));
+  return {
+    batchSize,
+    epochs,
+    earlyStopping: {
+      share: samples < fewestValidated ? 0 : share,
+      metric,
+      everySteps,
+      patienceSteps: 8 * everySteps,
+    },
+  };
+}
+
+/** For images, and for a private run, whose noise grows with its steps: about 30,000 samples. */
+function planShortTraining(samples: number): Pick<Recipe, 'batchSize' | 'epochs'> {
+  return {
+    batchSize: samples < 5000 ? 32 : 256,
+    epochs: Math.min(200, Math.max(5, Math.ceil(30_000 / samples))),
+  };
 }
 
 /**
@@ -165,6 +260,47 @@ function featuresOf(tf: Tf, inputs: readonly Input[], values: Values): Tensor {
   return tf.concat(parts, 1);
 }
 
+/** The names of an input's features, by which `--init-from` finds their weights. */
+function namesOf([name, spec]: Input): string[] {
+  const names = 'names' in spec ? spec.names : undefined;
+  return Array.from({ length: widthOf(spec) }, (_, index) =>
+    classesOf(spec) === undefined ? `${name}[${index}]` : `${name}=${names?.[index] ?? index}`,
+  );
+}
+
+/** The bins of all numbers. One with two values has none, which would only repeat it. */
+function binsOf(inputs: readonly Input[]): Bin[] {
+  const bins: Bin[] = [];
+  let first = 0;
+  for (const [field, spec] of inputs) {
+    const { quantiles = [], mean = 0, deviation = 1 } = spec as NumberSpec;
+    const [means, deviations] = [[mean].flat(), [deviation].flat()];
+    for (const [element, ends] of quantiles.entries()) {
+      if (ends.length < 3) continue;
+      const scaled = ends.map((end) => (end - means[element]!) / deviations[element]!);
+      for (const [bin, high] of scaled.slice(1).entries()) {
+        const name = `${field}[${element}]>${ends[bin]}`;
+        bins.push({ name, feature: first + element, low: scaled[bin]!, high });
+      }
+    }
+    first += widthOf(spec);
+  }
+  return bins;
+}
+
+/** Appends a feature for each bin, which rises from its low end to its high end, and is flat beyond. */
+function withBins(tf: Tf, bins: readonly Bin[], features: Tensor): Tensor {
+  if (bins.length === 0) return features;
+  const indices = tf.tensor1d(
+    bins.map(({ feature }) => feature),
+    'int32',
+  );
+  const middles = tf.tensor1d(bins.map(({ low, high }) => (low + high) / 2));
+  const slopes = tf.tensor1d(bins.map(({ low, high }) => 2 / Math.max(high - low, narrowestBin)));
+  const rising = tf.mul(tf.sub(tf.gather(features, indices, 1), middles), slopes);
+  return tf.concat([features, tf.mul(tf.clipByValue(rising, -1, 1), binHeight)], 1);
+}
+
 /** TensorFlow.js's `oneHot` refuses a single class. */
 function oneHot(tf: Tf, column: Tensor, classes: number): Tensor {
   return classes === 1
@@ -201,6 +337,25 @@ function scoreLastValues(tf: Tf, target: NumberSpec, last: Tensor, actual: Tenso
 }
 
 /**
+ * The probability of each class, and whether a row has it. Of two classes only one is ranked: that
+ * which is called 1, true or yes, or else the rarer.
+ */
+function rankingOf(
+  tf: Tf,
+  { classes, names = ['0', '1'] }: NumberSpec,
+  counts: readonly number[] | undefined,
+  logits: Tensor,
+  actual: Tensor,
+): Record<'scores' | 'positives', Tensor> {
+  const [scores, positives] = [tf.softmax(logits), oneHot(tf, actual, classes!)];
+  if (classes !== 2) return { scores, positives };
+  const named = names.findIndex((name) => /^(1|true|yes)$/i.test(name));
+  const positive = named >= 0 ? named : Number(counts === undefined || counts[1]! <= counts[0]!);
+  const own = (all: Tensor): Tensor => tf.slice(all, [0, positive], [-1, 1]);
+  return { scores: own(scores), positives: own(positives) };
+}
+
+/**
  * The classes whose rows are measured together: each alone, or of many classes the commonest, and
  * those rarer than the average.
  */
@@ -225,7 +380,9 @@ function hitsOf(
   actual: Tensor,
 ): Values {
   const isRight = tf.cast(tf.equal(tf.argMax(predicted, 1), actual), 'float32');
-  const hits: Record<string, Tensor> = { accuracy: tf.mean(isRight) };
+  // With the most classes, no metric is left for the accuracy, which is then the sum of their hits.
+  const hits: Record<string, Tensor> =
+    counts?.length === mostClassesMeasured ? {} : { accuracy: tf.mean(isRight) };
   if (counts === undefined) return hits;
   const classes = tf.cast(tf.oneHot(actual, counts.length), 'float32');
   for (const [index, group] of groupsOf(counts).entries()) {
@@ -256,7 +413,7 @@ function accuraciesOf(counts: readonly number[], means: Means): Means {
   const commonest = groups[isMeasuredAlone ? counts.indexOf(Math.max(...counts)) : 0]!;
   const { accuracy, last_value_accuracy } = means;
   const accuracies = {
-    accuracy: accuracy!,
+    accuracy: accuracy ?? groups.reduce((sum, { hits }) => sum + hits, 0),
     baseline_accuracy: commonest.share,
     ...(last_value_accuracy !== undefined && { last_value_accuracy }),
   };

@@ -179,6 +179,31 @@ export function callMetrics(
   return withWeight(metrics as Record<string, Tensor>, weight);
 }
 
+/** Calls the `ranking` of an evaluation. Both results are float32. */
+export function callRanking(
+  model: Model,
+  index: number,
+  networks: Record<string, Apply>,
+  inputs: Record<string, Tensor>,
+): Record<'scores' | 'positives', Tensor> {
+  const { tf, recipe } = model;
+  const spec = recipe.evaluations![index]!;
+  const what = `the ranking of evaluation '${spec.name}'`;
+  const { scores, positives }: Record<string, unknown> = {
+    ...callWith(model, what, networks, inputs, spec.ranking!.bind(spec)),
+  };
+  const count = Object.values(inputs)[0]!.shape[0];
+  if (
+    !(scores instanceof tf.Tensor && positives instanceof tf.Tensor) ||
+    scores.shape[0] !== count ||
+    scores.shape.join() !== positives.shape.join()
+  )
+    return failAt(whereIs(recipe, 'evaluation', spec))(
+      'its ranking must return { scores, positives }: two tensors of one shape, [n] or [n, classes]',
+    );
+  return { scores: tf.cast(scores, 'float32'), positives: tf.cast(positives, 'float32') };
+}
+
 type Fail = (problem: string) => never;
 
 function failAt(where: string): Fail {

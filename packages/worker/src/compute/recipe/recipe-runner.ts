@@ -6,12 +6,13 @@ import { createInputTensors, generateFrom, type Rows, type Sampler } from '@lock
 import type { Recipe, Tensor } from '@lockstep/shared';
 import type { Backend } from '@lockstep/tensorflow';
 import { createInference } from './inference.ts';
-import { createOutputs } from './outputs.ts';
+import { createOutputs, type Outputs } from './outputs.ts';
 import { createPhases } from './phases.ts';
 import {
   callGenerate,
   callLoss,
   callMetrics,
+  callRanking,
   type Model,
   type Networks,
   type WeightsByNetwork,
@@ -92,6 +93,24 @@ export function createRecipeRunner(
           countNothing(recipe, inputs, count, rows, meansOf, backend),
         );
       };
+    },
+    /** Computes the scores and the positives of an evaluation's `ranking`. */
+    async ranking(
+      index: number,
+      weights: WeightsByNetwork,
+      count: number,
+      rows: Rows,
+      isRepeated: boolean,
+    ): Promise<Outputs> {
+      const { scores, positives } = await inference.run(
+        `ranking ${index}`,
+        weights,
+        () => tensors(rows, count),
+        (networks, inputs) => callRanking(model, index, networks, inputs),
+        isRepeated,
+      );
+      const form = { shape: [scores!.length / count], dtype: 'float32' as const };
+      return { outputs: [form, form], values: [scores!, positives!] };
     },
     dispose() {
       dispose();
