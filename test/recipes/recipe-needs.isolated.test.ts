@@ -83,7 +83,7 @@ describe("a recipe's declared needs", () => {
   test('are inferred from setting names only if none are declared', async (t) => {
     const { argsOf, write, choose } = await setUp(t);
     const numbers = copyOf('numbers');
-    const declared = /defaults, \{ target: 'predict' \}\)/;
+    const declared = /defaults, \{\s+target: 'predict',[^;]*\}\)/;
     assert.match(numbers, declared);
     const targetOf = async (name: string, text: string, set: string) =>
       (await choose(await write(name, text), argsOf(`--data homes.csv --set ${set}`))).given!.target

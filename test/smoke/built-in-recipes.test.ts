@@ -46,7 +46,7 @@ const storedSettings = {
   flow: '7c655b51',
   pictures: '6dfced14',
   points: '4b4cc420',
-  numbers: '3248996e',
+  numbers: '5c6bac55',
   table: '19eef205',
   gpt: 'd00b5fed',
   distilgpt2: '4bf837d6',
