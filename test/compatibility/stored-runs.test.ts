@@ -79,13 +79,18 @@ async function assertTrainsOn(t: TestContext, name: string): Promise<void> {
 }
 
 /** Fine-tunes so slowly that every weight must stay what it was in the stored run. */
-async function assertStartsFrom(t: TestContext, name: string, source?: string): Promise<void> {
+async function assertStartsFrom(
+  t: TestContext,
+  name: string,
+  source?: string,
+  ...more: string[]
+): Promise<void> {
   const { step, fineTuning } = storedRuns[name]!;
   const { directory, recipe, data } = await copyOf(t, name);
   const before = await filesIn(directory);
   const flags = `${fineTuning} --backend wasm --steps 1 --batch-size 8 --shards 1 --grid-every 0 --learning-rate 1e-9`;
   const args = [...recipe, ...data, ...flags.trim().split(' '), '--init-from', source ?? directory];
-  const run = await trainHere(t, { args });
+  const run = await trainHere(t, { args: [...args, ...more] });
   const former = await weightsIn(directory, step);
   const weights = await weightsIn(run.directory, 1);
   for (const [weight, values] of Object.entries(former)) {
@@ -153,5 +158,12 @@ describe('stored exports', () => {
     });
 
   test('--init-from takes all weights of an export', (t) =>
-    assertStartsFrom(t, 'numbers', join(stored, 'exports/numbers/model/predictor/model.json')));
+    assertStartsFrom(
+      t,
+      'numbers',
+      join(stored, 'exports/numbers/model/predictor/model.json'),
+      '--set',
+      'width=4',
+      'pieces=0',
+    ));
 });

@@ -48,6 +48,7 @@ export const derived = (from: readonly string[], reason?: string): Provenance =>
 const labels: Readonly<Record<string, string>> = {
   initFrom: 'initial weights',
   pictureSize: 'image size',
+  validation: 'validation split',
   batchSize: 'batch size',
   learningRate: 'learning rate',
   qualityImages: 'scored images',

@@ -39,6 +39,7 @@ import { type InitSource, localPath } from './source.ts';
  *
  * @param networks The names of the recipe's networks.
  * @param basePaths The files of the recipe's base.
+ * @param takesAverage Whether a run gives the moving average of its weights, if it has one.
  */
 export async function readWeights(
   source: InitSource,
@@ -46,6 +47,7 @@ export async function readWeights(
   log: Logger,
   withOptimizer = false,
   basePaths: readonly string[] = [],
+  takesAverage = false,
 ): Promise<InitialWeights> {
   const { kind, name, pinnedNameOrPath: nameOrPath } = source;
   const path = await localPath(source, log);
@@ -62,7 +64,7 @@ export async function readWeights(
     );
   const found =
     kind === 'run'
-      ? await readRun(source.directory, path, withOptimizer, log)
+      ? await readRun(source.directory, path, withOptimizer, takesAverage, log)
       : await readModel(source, path, networks, basePaths);
   for (const [network, weights] of found.networks)
     for (const { name, values } of weights)
@@ -98,6 +100,7 @@ async function readRun(
   path: string,
   chosen: string,
   withOptimizer: boolean,
+  takesAverage: boolean,
   log: Logger,
 ): Promise<UnhashedWeights> {
   const refuse = (error: unknown): never => {
@@ -122,10 +125,10 @@ async function readRun(
   const found = {
     nameOrPath: `${path} (step ${cursor.step})`,
     networks: new Map(
-      networks.map(({ name, manifest, weights, state }) => [
+      networks.map(({ name, manifest, weights, state, optimizer: { slots } }) => [
         name,
         [
-          ...weightsOf(manifest, weights),
+          ...weightsOf(manifest, takesAverage ? (slots['average']?.slice() ?? weights) : weights),
           ...(state === undefined ? [] : weightsOf(manifest.state!, state)),
         ],
       ]),

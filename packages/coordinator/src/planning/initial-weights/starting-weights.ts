@@ -1,6 +1,6 @@
 /** Reads the weights of `--init-from` for a run that starts at its beginning. */
 import { isRemote, loadRecipe } from '@lockstep/models/core';
-import { LockstepError, type Logger, type RecipeArguments } from '@lockstep/shared';
+import { LockstepError, type Logger, type RecipeArguments, translationsOf } from '@lockstep/shared';
 import { changedSources } from '../config-file.ts';
 import { readEarlierRun } from '../fine-tuning/earlier-run.ts';
 import type { PlanContext, PreparedRun } from '../plan.ts';
@@ -83,12 +83,17 @@ async function weightsOf(planned: PlannedRun, log: Logger): Promise<InitialWeigh
   const basePaths = Object.values(planned.plan.run.bases ?? {}).flatMap(({ files }) =>
     files.map(({ path }) => path),
   );
+  // A predictor of a class or a number begins with the answers that the earlier one gave.
+  const { recipe } = planned;
+  const takesAverage =
+    !initOptimizer && recipe.predict !== undefined && translationsOf(recipe).length === 0;
   const weights = await readWeights(
     source,
     Object.keys(planned.recipe.networks),
     log,
     initOptimizer,
     basePaths,
+    takesAverage,
   );
   return { ...weights, axes: await axesOf(source, planned) };
 }

@@ -45,7 +45,16 @@ export function explainPlan(
     ...explainSettings(model),
     ['initFrom', flags.initFrom, byDefault],
     ['data', flags.data ?? 'MNIST', byDefault],
-    ['samples', dataset.expectedCount ?? dataset.count, derived(['data'])],
+    [
+      'validation',
+      recipe.earlyStopping && (schedule.validation?.share ?? 0),
+      derived(['data', 'steps', 'epochs']),
+    ],
+    [
+      'samples',
+      dataset.expectedCount ?? dataset.count,
+      derived(recipe.earlyStopping ? ['data', 'validation'] : ['data']),
+    ],
     ['pictureSize', description.resolvedFlags.pictureSize, byData],
     ['target', model.given?.target?.field, byData],
     ['batchSize', batch.batchSize, batch.origins.batchSize],

@@ -107,8 +107,9 @@ export function planSchedule(
       flags.evaluateEvery === undefined ? ['steps', 'batchSize'] : ['evaluateEvery'],
       scores,
     ),
-    evaluateEvery:
-      !schedule.evaluates && recipe.qualityImages === undefined
+    evaluateEvery: recipe.earlyStopping
+      ? derived(['data', 'validation'])
+      : !schedule.evaluates && recipe.qualityImages === undefined
         ? { origin: 'default' as const }
         : derived(['steps', 'batchSize', ...(canScoreQuality(recipe) ? ['qualityImages'] : [])]),
   };
