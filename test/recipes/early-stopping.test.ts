@@ -4,6 +4,7 @@ import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { describe, test, type TestContext } from 'node:test';
 import { sequence, uniform } from '@lockstep/shared';
+import type { Summary } from '../../packages/coordinator/src/storage/run/summary.ts';
 import type { EvaluationLine } from '../../packages/coordinator/src/training/arithmetic/evaluation.ts';
 import { visitsOf } from '../fixtures/grouped-data.ts';
 import { type Finished, temporaryDirectory } from '../support/harness.ts';
@@ -29,14 +30,16 @@ async function flagsFor(t: TestContext, files: Record<string, string>): Promise<
 const train = (t: TestContext, args: string[], more = {}): Promise<Finished> =>
   trainHere(t, { args, inherits: true, skipsFingerprint: true, ...more });
 const linesOf = async (run: Finished): Promise<EvaluationLine[]> =>
-  (await run.evaluations()) as EvaluationLine[];
+  (await run.evaluations()) as unknown as EvaluationLine[];
+const summaryOf = async (run: Finished): Promise<Summary> =>
+  (await run.completed()) as unknown as Summary;
 
 describe('early stopping of a table', () => {
   test('keeps the best model, whatever the test split, the workers and a resume', async (t) => {
     const rows = noisyRows(100, 1);
     const args = await flagsFor(t, { 'train.csv': rows, 'test.csv': noisyRows(40, 2) });
     const run = await train(t, args);
-    const { steps, best, model, weightsSha256 } = await run.completed();
+    const { steps, best, model, weightsSha256 } = await summaryOf(run);
     assert.match(run.output(), /the run ends here/);
     assert.deepEqual([best!.evaluation, model!.step], ['validation', best!.step]);
     const tests = (await linesOf(run)).filter(({ split }) => split === 'test');
@@ -48,7 +51,7 @@ describe('early stopping of a table', () => {
     const directory = join(await temporaryDirectory(t), 'run');
     const stopsAfter = (done: number): boolean => done >= steps - 30;
     await train(t, [...alone, '--workers', '2'], { directory, stopsAfter });
-    const other = await (await train(t, ['--resume'], { directory })).completed();
+    const other = await summaryOf(await train(t, ['--resume'], { directory }));
     assert.deepEqual([other.steps, other.best, other.weightsSha256], [steps, best, weightsSha256]);
 
     const longer = await train(t, ['--resume', '--steps', `${steps + 30}`], { directory });
@@ -59,7 +62,7 @@ describe('early stopping of a table', () => {
     const args = await flagsFor(t, { 'train.csv': noisyRows(100, 1) });
     const run = await train(t, [...args, '--steps', '2']);
     assert.match(run.output(), /epochs of 100 samples/);
-    assert.equal((await run.completed()).best, undefined);
+    assert.equal((await summaryOf(run)).best, undefined);
   });
 
   test('sets whole groups aside, and chooses by AUC if asked', async (t) => {
@@ -67,7 +70,7 @@ describe('early stopping of a table', () => {
     const flags = '--validation 0.4 --steps 2 --keep-best auc';
     const run = await train(t, [...args, ...flags.split(' ')]);
     assert.match(run.output(), /same 'patient_id' are a group[^]*in whole groups, are set aside/);
-    const { evaluation, metric } = (await run.completed()).best!;
+    const { evaluation, metric } = (await summaryOf(run)).best!;
     assert.deepEqual([evaluation, metric], ['validation', 'auc']);
   });
 
