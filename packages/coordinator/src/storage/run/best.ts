@@ -108,19 +108,7 @@ export function createBest(options: BestOptions, history: readonly KeptEvaluatio
       }
       return { ...verdict, ...(isBest && { isBest }) };
     },
-    /**
-     * If the validation split has chosen an earlier step, the test split's scores are those of that
-     * step. So the last ones are always those of the model that the run keeps.
-     */
-    ofKeptModel(line: EvaluationLine): EvaluationLine {
-      const best = findBest();
-      if (line.split !== 'test' || best?.evaluation !== validationName) return line;
-      const kept = evaluations.find(
-        ({ step, evaluation, samples }) =>
-          step === best.step && evaluation === line.evaluation && samples === line.samples,
-      );
-      return kept === undefined ? line : { ...line, modelStep: kept.step, metrics: kept.metrics };
-    },
+    ofKeptModel: (line: EvaluationLine) => ofKeptModel(line, findBest(), evaluations),
     metric,
     patience,
     totalSteps,
@@ -137,4 +125,21 @@ export function createBest(options: BestOptions, history: readonly KeptEvaluatio
     /** Whether --patience ended the run after this step. */
     endedWith: (step: number) => step === lastStep && worse >= patience,
   };
+}
+
+/**
+ * If the validation split has chosen an earlier step, the test split's scores are those of that
+ * step. So the last ones are always those of the model that the run keeps.
+ */
+function ofKeptModel(
+  line: EvaluationLine,
+  best: BestEvaluation | undefined,
+  earlier: readonly EvaluationLine[],
+): EvaluationLine {
+  if (line.split !== 'test' || best?.evaluation !== validationName) return line;
+  const kept = earlier.find(
+    ({ step, evaluation, samples }) =>
+      step === best.step && evaluation === line.evaluation && samples === line.samples,
+  );
+  return kept === undefined ? line : { ...line, modelStep: kept.step, metrics: kept.metrics };
 }

@@ -75,6 +75,17 @@ function cutOutputs(
   });
 }
 
+/** The recipe's evaluation for a batch, with the name and the split that it has in the run. */
+function specOf(
+  { evaluations }: Pick<Recipe, 'evaluations'>,
+  plan: Pick<Plan, 'evaluate'>,
+  { evaluation }: EvaluationBatch,
+): Pick<EvaluationSpec, 'name' | 'summarize'> & { readonly split?: string } {
+  const spec = evaluations![indexInRecipe(plan, evaluation)]!;
+  const isValidation = plan.evaluate?.validates === true && evaluation === 0;
+  return isValidation ? { ...spec, name: validationName, split: validationName } : spec;
+}
+
 export function createEvaluation(
   recipe: Pick<Recipe, 'evaluations' | 'isFromScript' | 'infers'>,
   heldOut: Pick<HeldOut, 'at' | 'until' | 'scoreQuality' | 'takeOutputs'>,
@@ -87,10 +98,12 @@ export function createEvaluation(
   let totalsOfKnown: Record<string, Total> | undefined;
   /** The features of the real and of the generated images, while `quality` is under way. */
   let features: readonly [Float32Array, Float32Array] | undefined;
-  /** The results of the evaluation's `ranking` so far, by the first sample of each shard. */
+  /** The results of the evaluation's `ranking` so far, by first sample: a shard may be computed again. */
   const ranked = new Map<number, ShardOutputs>();
-  const keepRanked = (shard: ShardOutputs): void =>
-    void ranked.set(shard.start, { ...shard, values: shard.values.slice() });
+  const takeOutputs = (shard: ShardOutputs): void =>
+    recipe.infers === 'outputs'
+      ? heldOut.takeOutputs!(shard)
+      : void ranked.set(shard.start, { ...shard, values: shard.values.slice() });
   let sizes: number[] = [];
   let starts: number[] = [];
   const until = (next: EvaluationBatch | undefined): Promise<void> | undefined =>
@@ -130,9 +143,7 @@ export function createEvaluation(
     accept(results: readonly ShardOutcome[], flats: readonly Float32Array[] = []): void {
       for (const outcome of results) outcomes[outcome.shard] = outcome;
       if (results[0]?.outputs !== undefined)
-        return cutOutputs(batch, sizes, results, flats[0]!).forEach(
-          recipe.infers === 'outputs' ? heldOut.takeOutputs! : keepRanked,
-        );
+        return cutOutputs(batch, sizes, results, flats[0]!).forEach(takeOutputs);
       for (const [index, flat] of flats.entries()) {
         const offset = (batch.start + starts[results[index]!.shard]!) * qualityFeatures;
         features![0].set(flat.subarray(0, flat.length / 2), offset);
@@ -157,15 +168,9 @@ export function createEvaluation(
         const metrics = heldOut.scoreQuality!(...features);
         return { step, evaluation: qualityName, split: 'train', samples, metrics };
       }
-      const spec = recipe.evaluations![indexInRecipe(plan, batch.evaluation)]!;
-      const isValidation = plan.evaluate?.validates === true && batch.evaluation === 0;
-      const { name, split = 'test' } = isValidation
-        ? { name: validationName, split: validationName }
-        : spec;
-      const metrics = {
-        ...summaryOf(spec, meansOf(totals)),
-        ...scoreRanking([...ranked.values()]),
-      };
+      const spec = specOf(recipe, plan, batch);
+      const { name, split = 'test' } = spec;
+      const metrics = { ...summaryOf(spec, meansOf(totals)), ...scoreRanking(ranked.values()) };
       const ofKnown = totalsOfKnown && summaryOf(spec, meansOf(totalsOfKnown));
       return { step, evaluation: name, split, samples, metrics: noBetterThan(ofKnown, metrics) };
     },
@@ -200,7 +205,7 @@ function noBetterThan(ofKnown: Metrics | undefined, ofAll: Metrics): Metrics {
 
 /** The metrics that an evaluation reports. Throws `recipe-invalid` if its `summarize` fails. */
 function summaryOf(
-  { name, summarize }: EvaluationSpec,
+  { name, summarize }: Pick<EvaluationSpec, 'name' | 'summarize'>,
   means: EvaluationLine['metrics'],
 ): EvaluationLine['metrics'] {
   if (summarize === undefined) return means;

@@ -5,7 +5,8 @@ import type { ShardOutputs } from '../data/held-out.ts';
  * Scores the results of an evaluation's `ranking`, in any order of its shards. Each metric is the
  * mean over the classes that have both positives and negatives. Without any, there is no metric.
  */
-export function scoreRanking(shards: readonly ShardOutputs[]): Record<string, number> {
+export function scoreRanking(results: Iterable<ShardOutputs>): Record<string, number> {
+  const shards = [...results];
   const classes = shards[0]?.forms[0]!.shape[0] ?? 0;
   const found = Array.from({ length: classes }, (_, column) => {
     const [positives, negatives]: [number[], number[]] = [[], []];

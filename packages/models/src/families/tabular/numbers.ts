@@ -11,6 +11,7 @@ import {
   type Recipe,
   elementCount,
   type EvaluationContext,
+  type EvaluationSpec,
   type LayersModel,
   type NumberSpec,
   type Settings,
@@ -42,6 +43,7 @@ type Column = readonly [name: string, spec: NumberSpec];
 type Input = readonly [name: string, spec: DataSpec];
 /** A bin of one of the features, from `low` to `high` in standardized units. */
 type Bin = Readonly<{ name: string; feature: number; low: number; high: number }>;
+type Context = EvaluationContext<'predictor', never, string>;
 type Means = Readonly<Record<string, number>>;
 type Values = Readonly<Record<string, Tensor>>;
 
@@ -84,14 +86,11 @@ function recipeFor({ data, samples, settings, epsilon, target: ofTable }: Recipe
   const length = inputs.reduce((sum, [, spec]) => sum + widthOf(spec), bins.length);
   const width = Number(settings['width']);
   const sizes = [length, width, width, target.classes ?? 1];
-  const [weightDecay, decay] = [Number(settings['weightDecay']), Number(settings['average'])];
-  const features = (tf: Tf, values: Values): Tensor =>
-    withBins(tf, bins, featuresOf(tf, inputs, values));
+  const output = ({ tf, networks, ...values }: Context): Tensor =>
+    networks.predictor(withBins(tf, bins, featuresOf(tf, inputs, values)));
   const floor = settings['positive'] === true ? findFloor(target, ofTable?.least) : undefined;
-  // Metrics are part of a worker's fingerprint: runs that were not given a target keep theirs.
-  const counts = ofTable?.classCounts;
   // A class that only the test split has is missing, and so counts as a wrong answer.
-  const classes = counts === undefined ? target : { ...target, missing: -1 };
+  const classes = ofTable?.classCounts === undefined ? target : { ...target, missing: -1 };
   const last = ofTable?.lastValueField;
   return defineRecipe({
     name: 'numbers',
@@ -124,56 +123,65 @@ function recipeFor({ data, samples, settings, epsilon, target: ofTable }: Recipe
         name: `predict_${name}`.slice(0, 64),
         updates: 'predictor',
         inputs: read,
-        loss({ tf, networks, ...values }) {
-          const predicted = networks.predictor(features(tf, values));
-          return { loss: lossOf(tf, target, predicted, values[name]!) };
-        },
+        loss: (context) => ({ loss: lossOf(context.tf, target, output(context), context[name]!) }),
       },
     ],
-    evaluations: [
-      {
-        name: 'test',
-        inputs: last === undefined ? read : [...read, last],
-        metrics({ tf, networks, ...values }) {
-          const predicted = networks.predictor(features(tf, values));
-          const actual = values[name]!;
-          return {
-            ...(target.classes === undefined
-              ? errorsOf(tf, target, ofTable !== undefined, predicted, actual)
-              : {
-                  ...hitsOf(tf, counts, predicted, actual),
-                  log_loss: lossOf(tf, target, predicted, actual),
-                }),
-            ...(last !== undefined && scoreLastValues(tf, target, values[last]!, actual)),
-          };
-        },
-        summarize: (means) =>
-          counts === undefined
-            ? means
-            : { ...accuraciesOf(counts, means), log_loss: means['log_loss']! },
-        ...((target.classes ?? Infinity) <= mostClassesRanked && {
-          ranking: ({ tf, networks, ...values }: EvaluationContext<'predictor', never, string>) =>
-            rankingOf(tf, target, counts, networks.predictor(features(tf, values)), values[name]!),
-        }),
-      },
-    ],
+    evaluations: [evaluationOf([name, target], ofTable, read, output)],
     predict: {
       target: name,
       inputs: inputs.map(([input]) => input),
-      output: ({ tf, networks, ...values }) => networks.predictor(features(tf, values)),
+      output,
     },
     ...(others.length > 0 && {
       featureNames: [...inputs.flatMap(namesOf), ...bins.map((bin) => bin.name)],
     }),
-    optimizers: {
-      predictor: {
-        ...(weightDecay === 0 ? { kind: 'adam' } : { kind: 'adamw', weightDecay }),
-        learningRate: 3e-3,
-        schedule: { kind: 'cosine', to: 0.01 },
-        ...(decay > 0 && { average: { decay, warmup: true } }),
-      },
-    },
+    optimizers: { predictor: optimizerOf(settings) },
   });
+}
+
+/** `read`: the fields that the loss reads. `output`: computes the network's predictions. */
+function evaluationOf(
+  [name, target]: Column,
+  ofTable: RecipeArguments['target'],
+  read: readonly string[],
+  output: (context: Context) => Tensor,
+): EvaluationSpec<'predictor', never> {
+  // Runs that were not given a target have neither, and so no baselines.
+  const { classCounts: counts, lastValueField: last } = ofTable ?? {};
+  return {
+    name: 'test',
+    inputs: last === undefined ? read : [...read, last],
+    metrics(context) {
+      const [{ tf }, predicted, actual] = [context, output(context), context[name]!];
+      return {
+        ...(target.classes === undefined
+          ? errorsOf(tf, target, ofTable !== undefined, predicted, actual)
+          : {
+              ...hitsOf(tf, counts, predicted, actual),
+              log_loss: lossOf(tf, target, predicted, actual),
+            }),
+        ...(last !== undefined && scoreLastValues(tf, target, context[last]!, actual)),
+      };
+    },
+    summarize: (means) =>
+      counts === undefined
+        ? means
+        : { ...accuraciesOf(counts, means), log_loss: means['log_loss']! },
+    ...((target.classes ?? Infinity) <= mostClassesRanked && {
+      ranking: (context: Context) =>
+        rankingOf(context.tf, target, counts, output(context), context[name]!),
+    }),
+  };
+}
+
+function optimizerOf(settings: Settings): Recipe['optimizers'][string] {
+  const [weightDecay, decay] = [Number(settings['weightDecay']), Number(settings['average'])];
+  return {
+    ...(weightDecay === 0 ? { kind: 'adam' } : { kind: 'adamw', weightDecay }),
+    learningRate: 3e-3,
+    schedule: { kind: 'cosine', to: 0.01 },
+    ...(decay > 0 && { average: { decay, warmup: true } }),
+  };
 }
 
 /**

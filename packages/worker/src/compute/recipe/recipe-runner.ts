@@ -94,29 +94,34 @@ export function createRecipeRunner(
         );
       };
     },
-    /** Computes the scores and the positives of an evaluation's `ranking`. */
-    async ranking(
-      index: number,
-      weights: WeightsByNetwork,
-      count: number,
-      rows: Rows,
-      isRepeated: boolean,
-    ): Promise<Outputs> {
-      const { scores, positives } = await inference.run(
-        `ranking ${index}`,
-        weights,
-        () => tensors(rows, count),
-        (networks, inputs) => callRanking(model, index, networks, inputs),
-        isRepeated,
-      );
-      const form = { shape: [scores!.length / count], dtype: 'float32' as const };
-      return { outputs: [form, form], values: [scores!, positives!] };
-    },
+    ranking: createRanking(model, inference),
     dispose() {
       dispose();
       outputs.dispose();
       inference.dispose();
     },
+  };
+}
+
+/** Returns the function that computes the scores and the positives of an evaluation's `ranking`. */
+function createRanking(model: Model, inference: ReturnType<typeof createInference>) {
+  const tensors = createInputTensors(model.tf, model.recipe);
+  return async (
+    index: number,
+    weights: WeightsByNetwork,
+    count: number,
+    rows: Rows,
+    isRepeated: boolean,
+  ): Promise<Outputs> => {
+    const { scores, positives } = await inference.run(
+      `ranking ${index}`,
+      weights,
+      () => tensors(rows, count),
+      (networks, inputs) => callRanking(model, index, networks, inputs),
+      isRepeated,
+    );
+    const form = { shape: [scores!.length / count], dtype: 'float32' as const };
+    return { outputs: [form, form], values: [scores!, positives!] };
   };
 }
 
