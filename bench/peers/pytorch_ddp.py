@@ -95,7 +95,7 @@ RECIPES = {
         "shape": (1, 28, 28),
     },
     "gan": {"networks": lambda: gan(0.2), "adam": {"lr": 1e-3, "betas": (0.5, 0.999)}, "shape": (PIXELS,)},
-    "gan-seed": {"networks": gan, "adam": {"lr": 5e-4, "betas": (0.5, 0.999)}, "shape": (PIXELS,)},
+    "gan-seed": {"networks": gan, "adam": {"lr": 1e-3, "betas": (0.5, 0.99)}, "shape": (PIXELS,)},
     "large": {
         "networks": lambda width: (dense_stack([PIXELS, width, PIXELS], nn.Tanh()),),
         "adam": {"lr": 1e-4, "betas": (0.9, 0.999)},
@@ -181,24 +181,21 @@ class Gan(Trainer):
         return discriminator_loss.detach(), generator_loss.detach()
 
 
-class ConvGan(Gan):
-    """Adds classes, the R1 penalty, and the moving average of the generator. Labels are random, which costs as much as reading them."""
+class PenalizedGan(Gan):
+    """Adds the R1 penalty, and the moving average of the generator."""
 
     def __init__(self, *args):
         super().__init__(*args)
         self.weights = [each.detach() for each in self.plain[0].parameters()]
         self.average = [each.clone() for each in self.weights]
 
-    def labels(self):
-        return torch.randint(conv_gan_network.CLASSES, (self.batch,), device=self.device)
-
-    def fake(self, generator):
-        label = self.labels()
-        return generator(self.noise(), label), label
+    def conditions(self):
+        """What the discriminator gets beside real images."""
+        return ()
 
     def discriminator_loss(self, discriminator, real, fake):
         # torch.compile has no double backward pass, so the real images go through the eager network.
-        real_logits = self.uncompiled[1](real.requires_grad_(), self.labels())
+        real_logits = self.uncompiled[1](real.requires_grad_(), *self.conditions())
         (slope,) = torch.autograd.grad(real_logits.sum(), real, create_graph=True)
         # The last backward pass need not reach the images.
         real.requires_grad_(False)
@@ -208,6 +205,26 @@ class ConvGan(Gan):
         losses = super().step()
         torch._foreach_lerp_(self.average, self.weights, 0.001)
         return losses
+
+
+class SeedGan(PenalizedGan):
+    def __init__(self, *args):
+        super().__init__(*args)
+        self.adams[1].param_groups[0]["lr"] /= 2
+
+
+class ConvGan(PenalizedGan):
+    """Adds classes. Labels are random, which costs as much as reading them."""
+
+    def labels(self):
+        return torch.randint(conv_gan_network.CLASSES, (self.batch,), device=self.device)
+
+    def conditions(self):
+        return (self.labels(),)
+
+    def fake(self, generator):
+        label = self.labels()
+        return generator(self.noise(), label), label
 
 
 class Autoencoder(Trainer):
@@ -275,7 +292,7 @@ class Gpt(Trainer):
         return (loss.detach(),)
 
 
-TRAINERS = {"gpt": Gpt, "conv-gan": ConvGan, "large": Autoencoder, "pictures": Pictures, "captions": Captions, "stylegan": StyleGan}
+TRAINERS = {"gpt": Gpt, "conv-gan": ConvGan, "gan-seed": SeedGan, "large": Autoencoder, "pictures": Pictures, "captions": Captions, "stylegan": StyleGan}
 
 
 def work(rank, options, rendezvous):

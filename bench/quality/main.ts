@@ -20,7 +20,8 @@ const { values: options } = parseArgs({
   options: {
     recipes: {
       type: 'string',
-      default: 'conv-gan,aae,gan,dense-gan,conditional-gan,vae,diffusion,flow,dcgan,wgan-gp',
+      default:
+        'conv-gan,aae,gan,gan-seed,dense-gan,conditional-gan,vae,diffusion,flow,dcgan,wgan-gp',
     },
     seeds: { type: 'string', default: '1,2,3' },
     /**

@@ -32,6 +32,7 @@ import { nativeStore, requireBuild } from '../support/tensorflow.ts';
 import { tinyStylegan } from '../support/tiny-stylegan.ts';
 import { buildRelease, previousRelease, type Release, releases } from './releases.ts';
 import { assertEqualWithinRounding } from './rounding.ts';
+import { runCommand } from './stored-results.ts';
 import { copyOf, filesIn } from './stored-runs.ts';
 
 const timeoutMs = 600_000;
@@ -117,6 +118,29 @@ async function assertKeepsRollback(t: TestContext, bin: string): Promise<void> {
   assert.ok(objects.has('run/checkpoints/step-000006/checkpoint.json'));
   const expected = await train('untouched', [...tiny, '--resume', '--steps=6'], { bin });
   assertEqualWithinRounding(await restored.losses(), await expected.losses());
+}
+
+/** Up to 0.19.0, the generator of `gan-seed` had no moving average of its weights. */
+async function assertGainsAverage(t: TestContext, bin: string): Promise<void> {
+  const flags = words('--recipe gan-seed --backend wasm --batch-size 4 --shards 1');
+  const former = await startRun(t, {
+    bin,
+    args: [...fewDigits, ...threeSteps, ...flags],
+    timeoutMs,
+  });
+  await former.completed();
+  const { directory } = former;
+  const to = await temporaryDirectory(t);
+  await runCommand(t, bins.coordinator, [
+    'sample',
+    '--run-dir',
+    directory,
+    '--to',
+    to,
+    '--count=2',
+  ]);
+  const run = await trainHere(t, { directory, args: ['--resume', '--steps=4'] });
+  assert.deepEqual(Object.keys((await run.completed()).averageSha256 ?? {}), ['generator']);
 }
 
 /** The oldest native runs say nothing of how they compute. 0.13.0 can still write their checkpoints. */
@@ -221,7 +245,12 @@ describe('releases', () => {
           if (requireBuild(t)) await assertResumesOldestNativeRun(t, bin);
         });
       }
-      if (release === lastWithSwitches) await testRefusedRuns(suite, bin);
+      if (release === lastWithSwitches) {
+        await testRefusedRuns(suite, bin);
+        await suite.test('its gan-seed samples, and resumes with a moving average', (t) =>
+          assertGainsAverage(t, bin),
+        );
+      }
       if (release === previousRelease) {
         await suite.test("today's coordinator refuses its worker", (t) =>
           assertWorkerIsRefused(t, bins.coordinator, bin),

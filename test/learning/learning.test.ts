@@ -41,6 +41,21 @@ describe('GANs on MNIST', () => {
   });
 
   test(
+    'gan-seed ends with a fid below 15, and without a warning',
+    { skip: longOnly },
+    async (t) => {
+      const run = await startRun(t, {
+        args: ['--recipe', 'gan-seed', '--workers', '2', '--spawn'],
+        timeoutMs: 60 * 60_000,
+      });
+      await run.completed();
+      const { fid } = (await run.evaluations()).at(-1)!['metrics'] as { fid: number };
+      assert.ok(fid < 15, `fid ${fid}`);
+      assert.doesNotMatch(run.output(), /WARN/);
+    },
+  );
+
+  test(
     'dcgan generates at least 6 of the 10 digits after one epoch',
     { skip: longOnly },
     async (t) => {

@@ -11,9 +11,9 @@ import { setImmediate } from 'node:timers/promises';
 import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
 import type { Tensor4D } from '@tensorflow/tfjs';
+import { builtInRecipe } from '@lockstep/models';
 import type { Recipe, Tensor, Tf } from '@lockstep/shared';
-import { mnistArguments, initialFlat, inputRows, LockstepError } from '@lockstep/shared';
-import { gan } from '../../packages/models/src/families/gan/gan.ts';
+import { initialFlat, inputRows, LockstepError } from '@lockstep/shared';
 import type { PhaseFunction, PhaseInputs } from '../../packages/tensorflow/src/backend/backend.ts';
 import {
   compilePhase,
@@ -38,14 +38,7 @@ interface NativeCounts {
 const addonOf = (tf: Tf): NativeCounts =>
   (tf.backend() as unknown as { binding: NativeCounts }).binding;
 
-const ganWithSlope = (slope: number): Recipe =>
-  gan({
-    name: 'gan',
-    slope,
-    batchSize: 34,
-    epochs: 1,
-    optimizer: { kind: 'adam', learningRate: 1e-3 },
-  })(mnistArguments({}));
+const smallBatchOf = (name: string): Recipe => ({ ...builtInRecipe(name), batchSize: 34 });
 
 function rowsFor(
   recipe: Recipe,
@@ -146,11 +139,11 @@ const losses: Record<string, (tf: Tf) => Parameters<typeof phaseOf>[1]> = {
 };
 
 describe('graph compilation', () => {
-  for (const slope of [0, 0.2]) {
-    test(`gan with slope ${slope}: compiled equals eager bit for bit`, async (context) => {
+  for (const recipeName of ['gan-seed', 'gan']) {
+    test(`${recipeName}: compiled equals eager bit for bit`, async (context) => {
       const tf = await loadNative(context);
       if (!tf) return;
-      const recipe = ganWithSlope(slope);
+      const recipe = smallBatchOf(recipeName);
       const networks = await buildNetworks(tf, recipe);
       const runnerWith = (compile: (eager: PhaseFunction) => PhaseFunction): RecipeRunner =>
         createRecipeRunner(
@@ -189,7 +182,7 @@ describe('graph compilation', () => {
   test('a gradient read in parts equals the joined one, in the given buffer, without leaks', async (context) => {
     const tf = await loadNative(context);
     if (!tf) return;
-    const recipe = ganWithSlope(0.2);
+    const recipe = smallBatchOf('gan');
     const networks = await buildNetworks(tf, recipe);
     const backend = tfjsNodeBackend('tensorflow', '', tf);
     if (backend.readInto === undefined) return context.skip("tfjs-node's own addon");
@@ -246,7 +239,7 @@ describe('graph compilation', () => {
   test('gan with XLA is deterministic and within 1e-6 of eager', async (context) => {
     const tf = await loadNative(context);
     if (!tf) return;
-    const recipe = ganWithSlope(0.2);
+    const recipe = smallBatchOf('gan');
     const networks = await buildNetworks(tf, recipe);
     const runnerWith = (compile: (eager: PhaseFunction) => PhaseFunction): RecipeRunner =>
       createRecipeRunner(

@@ -11,6 +11,8 @@ import { backward, forward } from './dense-network.ts';
 export interface Gan {
   readonly generator: DenseNetwork;
   readonly discriminator: DenseNetwork;
+  /** The weight of the R1 penalty, |dlogit / dx|^2 at real images, in the discriminator's loss. */
+  readonly penaltyWeight: number;
 }
 
 export interface GanState {
@@ -30,6 +32,29 @@ const sigmoid = (logit: number): number => 1 / (1 + Math.exp(-logit));
 const mean = (values: Float64Array): number =>
   values.reduce((sum, value) => sum + value, 0) / values.length;
 
+/**
+ * The penalty's gradient is the change of the logit's gradient along d penalty / d (dlogit / dx).
+ * A network of (leaky) ReLUs is linear around x, so a difference gives that exactly.
+ */
+function penaltyOf({ discriminator, penaltyWeight }: Gan, state: GanState): LossAndGradient {
+  const rows = state.real.length / discriminator.widths[0]!;
+  const differentiate = (images: Float64Array) =>
+    backward(
+      discriminator,
+      state.discriminator,
+      forward(discriminator, state.discriminator, images),
+      new Float64Array(rows).fill(1),
+    );
+  const { flat, input } = differentiate(state.real);
+  const step = 1e-6;
+  const moved = differentiate(state.real.map((pixel, index) => pixel + step * input[index]!)).flat;
+  const weight = penaltyWeight / rows;
+  return {
+    loss: weight * input.reduce((sum, slope) => sum + slope * slope, 0),
+    gradient: moved.map((value, index) => (2 * weight * (value - flat[index]!)) / step),
+  };
+}
+
 export function discriminatorLoss(
   gan: Gan,
   state: GanState,
@@ -44,11 +69,13 @@ export function discriminatorLoss(
   const fakeGradient = fakeScores.map((score) => score / fakeScores.length);
   const ofReal = backward(gan.discriminator, state.discriminator, realPass, realGradient).flat;
   const ofFake = backward(gan.discriminator, state.discriminator, fakePass, fakeGradient).flat;
+  const penalty = penaltyOf(gan, state);
   return {
     loss:
       mean(realScores.map((score) => -Math.log(score))) +
-      mean(fakeScores.map((score) => -Math.log(1 - score))),
-    gradient: ofReal.map((value, index) => value + ofFake[index]!),
+      mean(fakeScores.map((score) => -Math.log(1 - score))) +
+      penalty.loss,
+    gradient: ofReal.map((value, index) => value + ofFake[index]! + penalty.gradient[index]!),
     realScore: mean(realScores),
     fakeScore: mean(fakeScores),
   };

@@ -1,6 +1,6 @@
 /**
- * The losses of `gan` and their gradients agree with a float64 reference, which itself agrees with
- * finite differences.
+ * The losses of `gan` and `gan-seed` and their gradients agree with a float64 reference, which
+ * itself agrees with finite differences.
  */
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
@@ -19,7 +19,17 @@ import {
   wasm,
 } from '../support/numerics.ts';
 
-function gan(noise: number, hidden: readonly number[], pixels: number, slope: number): Gan {
+const variants = {
+  gan: { slope: 0.2, penaltyWeight: 0 },
+  'gan-seed': { slope: 0, penaltyWeight: 0.5 },
+};
+
+function gan(
+  noise: number,
+  hidden: readonly number[],
+  pixels: number,
+  { slope, penaltyWeight }: (typeof variants)['gan'],
+): Gan {
   const activations = (last: Activation): Activation[] => [...hidden.map(() => ({ slope })), last];
   const generator: DenseNetwork = {
     widths: [noise, ...hidden, pixels],
@@ -29,7 +39,7 @@ function gan(noise: number, hidden: readonly number[], pixels: number, slope: nu
     widths: [pixels, ...hidden.toReversed(), 1],
     activations: activations('linear'),
   };
-  return { generator, discriminator };
+  return { generator, discriminator, penaltyWeight };
 }
 
 function randomArray(stream: number, length: number): Float64Array {
@@ -60,8 +70,6 @@ function checkByDifferences(
   );
 }
 
-const slopes = { gan: 0.2, 'gan-seed': 0 } as const;
-
 function assertClose(actual: number, expected: number): void {
   assert.ok(
     Math.abs(actual - expected) <= 1e-6 * Math.abs(expected),
@@ -70,9 +78,9 @@ function assertClose(actual: number, expected: number): void {
 }
 
 describe('GAN losses', () => {
-  for (const slope of [0, 0.2]) {
-    test(`the reference gradients match finite differences (slope ${slope})`, () => {
-      const small = gan(3, [5, 4], 6, slope);
+  for (const [name, variant] of Object.entries(variants)) {
+    test(`the reference gradients of ${name} match finite differences`, () => {
+      const small = gan(3, [5, 4], 6, variant);
       const state: GanState = {
         generator: randomArray(1, parameterCount(small.generator)),
         discriminator: randomArray(2, parameterCount(small.discriminator)),
@@ -88,15 +96,14 @@ describe('GAN losses', () => {
         state.generator,
       );
     });
-  }
-  for (const [name, slope] of Object.entries(slopes)) {
+
     test(`losses, scores and gradients of ${name} on wasm match the float64 reference`, async () => {
       const batchSize = 4;
       const round = 5;
       const recipe = builtInRecipe(name);
       const compute = await readyCompute(recipe, batchSize, 1);
       const pixels = randomPixels(batchSize * 784);
-      const reference = gan(100, [128, 256, 512], 784, slope);
+      const reference = gan(100, [128, 256, 512], 784, variant);
       const { generator, discriminator } = compute.manifests;
       const state: GanState = {
         generator: busyWeights(generator!, 0),

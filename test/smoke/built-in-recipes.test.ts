@@ -30,7 +30,7 @@ const storedSettings = {
   aae: '7684df56',
   vae: '92ad7025',
   gan: '1048d93c',
-  'gan-seed': '5015eebc',
+  'gan-seed': '67acdd53',
   dcgan: 'f6ea8bb1',
   'wgan-gp': '351398ed',
   'conditional-gan': 'dc832738',

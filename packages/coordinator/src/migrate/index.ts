@@ -6,6 +6,6 @@ export { migrateConfig } from './config.ts';
 export { formerGridFolder, migrateEvent, rollbacksAmong, type LoggedRollback } from './events.ts';
 export { migrateHeader, oldestFormat } from './header.ts';
 export { hasOtherTensors, isFormerSetup } from './journal.ts';
-export { fitNetwork } from './network.ts';
+export { fitNetwork, withAverages } from './network.ts';
 export { isCodeWithHash, isSameRecipeAs, migrateModel } from './recipe.ts';
 export { keepFormerTable } from './table.ts';

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import type { Layout, Manifest } from '@lockstep/shared';
 import type { SavedNetwork } from '../training/arithmetic/model.ts';
-import { fitNetwork } from './network.ts';
+import { fitNetwork, withAverages } from './network.ts';
 
 /** Each weight has two numbers. */
 const layoutOf = (names: string[]): Layout => ({
@@ -47,5 +47,23 @@ describe('fitNetwork', () => {
     const initial = networkOf(['a'], [], 100);
     for (const saved of [networkOf(['a', 'b'], [], 0), networkOf(['a'], ['b'], 0)])
       assert.throws(() => fitNetwork(saved, initial), /stored weight 'b' \[2\].*--init-from/);
+  });
+});
+
+describe('withAverages', () => {
+  const adam = { kind: 'adam', learningRate: 1e-3 } as const;
+  const averaging = { model: { ...adam, average: { decay: 0.9 } } };
+  const saved = networkOf(['a'], [], 0);
+
+  test('starts an average that the optimizer has gained from the stored weights', () => {
+    const { slots } = withAverages([saved], averaging)[0]!.optimizer;
+    assert.deepEqual(slots, { ...saved.optimizer.slots, average: saved.weights });
+  });
+
+  test('keeps a stored average, and adds none that the optimizer lacks', () => {
+    const slots = { average: Float32Array.of(7, 8) };
+    const averaged = { ...saved, optimizer: { ...saved.optimizer, slots } };
+    assert.equal(withAverages([averaged], averaging)[0], averaged);
+    assert.equal(withAverages([saved], { model: adam })[0], saved);
   });
 });

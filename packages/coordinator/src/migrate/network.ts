@@ -1,5 +1,11 @@
 /** Lays out the network of another release's checkpoint as this release builds it. */
-import { comparableName, elementCount, type Layout, LockstepError } from '@lockstep/shared';
+import {
+  comparableName,
+  elementCount,
+  type Layout,
+  LockstepError,
+  type Recipe,
+} from '@lockstep/shared';
 import type { SavedNetwork } from '../training/arithmetic/model.ts';
 
 const emptyLayout: Layout = { parameters: [], length: 0 };
@@ -47,4 +53,20 @@ export function fitNetwork(saved: SavedNetwork, initial: SavedNetwork): SavedNet
     optimizer: { ...saved.optimizer, slots: Object.fromEntries(slots) },
     ...(initial.state && { state }),
   };
+}
+
+/**
+ * Gives a moving average of the weights to each network whose optimizer has gained one, as the
+ * generator of `gan-seed` has after 0.19.0. It starts as the stored weights, and shares their memory.
+ */
+export function withAverages(
+  saved: readonly SavedNetwork[],
+  optimizers: Recipe['optimizers'],
+): SavedNetwork[] {
+  return saved.map((network) => {
+    const { name, weights, optimizer } = network;
+    if (optimizers[name]?.average === undefined || 'average' in optimizer.slots) return network;
+    const slots = { ...optimizer.slots, average: weights };
+    return { ...network, optimizer: { ...optimizer, slots } };
+  });
 }

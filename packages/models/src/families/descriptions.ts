@@ -4,7 +4,7 @@ export const recipeDescriptions: Readonly<Record<string, string>> = {
   aae: 'Adversarial autoencoder for images',
   vae: 'Variational autoencoder for images',
   gan: 'GAN of dense layers for images; the default with --epsilon',
-  'gan-seed': 'GAN of dense layers with plain ReLUs, as a baseline',
+  'gan-seed': 'GAN of dense layers with plain ReLUs and a gradient penalty',
   dcgan: 'DCGAN: a convolutional GAN with batch normalization',
   'wgan-gp': 'Wasserstein GAN with a gradient penalty',
   'conditional-gan': 'GAN that generates an image of a given class',

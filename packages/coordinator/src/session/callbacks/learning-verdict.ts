@@ -44,7 +44,8 @@ const leastDeadShare = 0.9;
 const deadSign = { outputs: 128, units: 32 };
 /**
  * A discriminator has won after `usual` steps of winning, or after `sure` steps if D(G(z)) is below
- * `sureFakeScore`. That of `gan-seed` wins for hundreds of steps, down to 0.006, and is fooled again.
+ * `sureFakeScore`. One without a gradient penalty may win for hundreds of steps, down to 0.006, and be
+ * fooled again.
  */
 const winningSteps = { usual: 2000, sure: 500 };
 const sureFakeScore = 2e-4;
