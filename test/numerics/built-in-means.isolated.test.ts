@@ -24,7 +24,7 @@ import {
 } from '../../bench/tutorial-models.ts';
 import { tinyConfig, writeTinyLlama } from '../../packages/models/src/families/llama/testing.ts';
 import { writeTinyResNet } from '../../packages/models/src/families/resnet/testing.ts';
-import { proveSplit } from '../../packages/worker/src/compute/means/prove-split.ts';
+import { proveSplit } from '../../packages/worker/src/compute/sample-flow/prove-split.ts';
 import { openBases } from '../../packages/worker/src/networks/base.ts';
 import { buildNetworks } from '../../packages/worker/src/networks/networks.ts';
 import { backend, openRecipe, recipeOf, tf } from './split-batches.ts';

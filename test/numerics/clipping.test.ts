@@ -182,6 +182,10 @@ describe('per-sample gradient clipping', () => {
       'sums along the batch': ({ tf, x }) => rarely(tf, tf.cumsum(x, 0)),
       'the place in the batch': ({ tf, x }) =>
         rarely(tf, tf.mul(x, tf.reshape(tf.range(0, x.shape[0]), [-1, 1]))),
+      'a shared row, cut up among the places': ({ tf, x }) =>
+        rarely(tf, tf.onesLike(x).mul([1, 2, 3, 4, 5]).reshape([5, -1]).sum(0).expandDims(1)),
+      'an index that may reach the next row': ({ tf, x }) =>
+        rarely(tf, tf.gather(x, tf.cast(tf.greater(x, 0), 'int32'), 1, 1)),
       'values read by JavaScript': ({ tf, x }) => tf.scalar(Number(x.dataSync()[0]! > 1e6)),
     };
     const losses: [string, Loss][] = Object.entries(mixers).map(([name, mix]) => [
@@ -202,7 +206,7 @@ describe('per-sample gradient clipping', () => {
       let remark = '';
       await compute.fingerprint(({ reason }) => (remark = reason));
       compute.dispose();
-      assert.match(remark, /one sample at a time.*(may combine samples|reads the values)/, name);
+      assert.match(remark, /one sample at a time.* since .*(sample|batch|values)/, name);
     }
   });
 

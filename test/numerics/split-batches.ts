@@ -1,5 +1,5 @@
 /** Proves losses to be means, and compares what a run computes for a batch and for its shards. */
-import type { Rows } from '@lockstep/models/core';
+import { createInputTensors, type Rows } from '@lockstep/models/core';
 import {
   type Apply,
   batchStats,
@@ -12,7 +12,12 @@ import {
   type Tf,
 } from '@lockstep/shared';
 import { type Backend, useRepairs } from '@lockstep/tensorflow';
-import { proveSplit } from '../../packages/worker/src/compute/means/prove-split.ts';
+import {
+  clippingPhase,
+  findObstacle,
+  maskName,
+} from '../../packages/worker/src/compute/privacy/clip-together.ts';
+import { proveSplit } from '../../packages/worker/src/compute/sample-flow/prove-split.ts';
 import type { Networks } from '../../packages/worker/src/compute/recipe/recipe-functions.ts';
 import { createRecipeRunner } from '../../packages/worker/src/compute/recipe/recipe-runner.ts';
 import { buildNetworks } from '../../packages/worker/src/networks/networks.ts';
@@ -105,8 +110,8 @@ export function rowsOf(
 }
 
 /** Builds the networks of a recipe that trains only one. */
-export async function openRecipe(recipe: Recipe) {
-  const networks: Networks = await buildNetworks(tf, recipe, {}, backend);
+export async function openRecipe(recipe: Recipe, isPrivate = false) {
+  const networks: Networks = await buildNetworks(tf, recipe, { isPrivate }, backend);
   const weights = Object.fromEntries(
     Object.entries(networks).map(([name, { manifest, split, splitState }]) => [
       name,
@@ -122,6 +127,19 @@ export async function openRecipe(recipe: Recipe) {
       const subject = isEvaluation ? { evaluation: 0 } : { phase: 0 };
       return proveSplit(backend, model, weights, subject, batchSize, shardCount);
     },
+    /** The norms of the samples' gradients in batches of one size, if they may be clipped in one pass. */
+    normsInOnePass: (batches: readonly Rows[]): number[][] | undefined =>
+      tf.tidy(() => {
+        const [phase, size] = [recipe.phases[0]!, batches[0]!['label']!.length];
+        const tensors = createInputTensors(tf, recipe);
+        if (findObstacle(model, phase, size, weights, (count) => tensors(rowsOf(count), count)))
+          return undefined;
+        return batches.map((rows) => {
+          const inputs = { ...tensors(rows, size), [maskName]: tf.ones([size]) };
+          const { gradient } = clippingPhase(model, phase, size, 1)({ weights, inputs });
+          return Array.from(gradient.dataSync().subarray(-size));
+        });
+      }),
     /** The loss, metrics and gradient of a batch, and its evaluation, as a run adds them up. */
     async compute(on: Backend, rows: Rows, shardCount: number, evaluates = false) {
       const batchSize = rows['label']!.length;
@@ -151,7 +169,7 @@ export async function openRecipe(recipe: Recipe) {
   };
 }
 
-function sliceRows(rows: Rows, from: number, to: number): Rows {
+export function sliceRows(rows: Rows, from: number, to: number): Rows {
   return Object.fromEntries(
     Object.entries(rows).map(([name, all]) => [
       name,

@@ -1,4 +1,7 @@
-/** Random losses. Each that is proved to be a mean must have the same gradient whole and in shards. */
+/**
+ * Random losses. Each that is proved to be a mean must have the same gradient whole and in shards.
+ * If it is clipped in one pass, a sample's gradient must not depend on its place or on other samples.
+ */
 import assert from 'node:assert/strict';
 import test from 'node:test';
 import type { Tensor } from '@lockstep/shared';
@@ -10,6 +13,7 @@ import {
   openRecipe,
   recipeOf,
   rowsOf,
+  sliceRows,
   tf,
 } from './split-batches.ts';
 
@@ -125,7 +129,7 @@ function movements({ pick, size, flip }: Choices, { label, z, n }: Context): Ope
 }
 
 function randomLoss(seed: number, context: Context): Tensor {
-  const { x, z, net, kernel, n } = context;
+  const { x, z, kernel, n } = context;
   const choices = createChoices(seed, n);
   const { below, pick } = choices;
   const operations = [...arithmetic(choices, context), ...movements(choices, context)];
@@ -139,16 +143,17 @@ function randomLoss(seed: number, context: Context): Tensor {
     pool.push(made);
   }
   const last = pool.at(-1)!;
-  const loss = pick<() => Tensor>([
+  return pick<() => Tensor>([
     () => last.mean(),
     () => last.add(0.3).sin().mean(),
     () => last.sum().div(n),
     () => last.sum(),
   ])();
-  // A phase must use every weight. A factor, unlike a summand, suits every kind of mean.
-  const factor = tf.addN(Object.values(net.weights).map((each) => each.mean())).add(2);
-  return loss.mul(factor);
 }
+
+/** A phase must use every weight. A factor, unlike a summand, suits every kind of mean. */
+const factorOf = ({ net }: Context): Tensor =>
+  tf.addN(Object.values(net.weights).map((each) => each.mean())).add(2);
 
 test('a random loss that is proved to be a mean has the same gradient in shards', async () => {
   const programs = isLong ? 20_000 : 1000;
@@ -160,7 +165,9 @@ test('a random loss that is proved to be a mean has the same gradient in shards'
     [10, 4],
   ] as const;
   let seed = 0;
-  const { prove, compute } = await openRecipe(recipeOf((context) => randomLoss(seed, context)));
+  const { prove, compute } = await openRecipe(
+    recipeOf((context) => randomLoss(seed, context).mul(factorOf(context))),
+  );
   let compared = 0;
   for (let program = 0; program < programs; program += 1) {
     seed = fuzzSeed * programs + program;
@@ -176,4 +183,28 @@ test('a random loss that is proved to be a mean has the same gradient in shards'
     compared += 1;
   }
   assert.ok(compared > programs / 10, `only ${compared} programs were proved`);
+});
+
+test('a random loss that is clipped in one pass gives each sample its own gradient', async () => {
+  const programs = isLong ? 10_000 : 300;
+  let seed = 0;
+  function loss(context: Context): Tensor {
+    const x = context.net(context.x).matMul(tf.range(0, 12).sin().reshape([3, 4]));
+    return randomLoss(seed, { ...context, x, kernel: tf.range(0, 24).cos().reshape([4, 6]) });
+  }
+  const { normsInOnePass } = await openRecipe(recipeOf(loss), true);
+  let compared = 0;
+  for (let program = 0; program < programs; program += 1) {
+    seed = fuzzSeed * programs + program;
+    const size = [2, 4, 5, 8][program % 4]!;
+    // Both have all samples but the first and the last, in other places.
+    const parts = [0, 1].map((first) =>
+      sliceRows(rowsOf(size + 1), first / (size + 1), (first + size) / (size + 1)),
+    );
+    const [before, after] = normsInOnePass(parts) ?? [];
+    if (!before?.every(Number.isFinite) || !after?.every(Number.isFinite)) continue;
+    assert.ok(areClose(before.slice(1), after.slice(0, -1)), `the norms of program ${seed}`);
+    compared += 1;
+  }
+  assert.ok(compared > programs / 20, `only ${compared} programs were proved`);
 });

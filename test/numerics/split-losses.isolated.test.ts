@@ -159,6 +159,14 @@ const others: Record<string, readonly [Loss, RegExp]> = {
         .mean(),
     /Tile may combine/,
   ],
+  'weights that a reshape cuts up among the places': [
+    ({ errors, y }) =>
+      errors()
+        .sum(1)
+        .mul(tf.onesLike(y).mul([1, 2, 3]).reshape([3, -1]).sum(0))
+        .mean(),
+    /two axes/,
+  ],
   'a reshape in place of a transpose': [
     ({ errors, y }) => errors().reshape([3, -1]).sub(y.transpose()).square().mean(),
     /two axes/,

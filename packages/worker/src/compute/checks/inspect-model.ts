@@ -19,7 +19,7 @@ import { buildNetworks, manifestsOf } from '../../networks/networks.ts';
 import { summarizeLayers } from '../../networks/summarize-layers.ts';
 import { createCompute } from '../compute.ts';
 import { findRecipe } from '../find-recipe.ts';
-import { untraceable } from '../means/prove-split.ts';
+import { untraceable } from '../sample-flow/locate.ts';
 import { judgeSplit } from './judge-split.ts';
 
 /** On `jit`, the weights take no memory. Bases are not opened. */

@@ -1,6 +1,6 @@
 /**
  * Decides whether a recipe's batches may be split into shards. A loss is split only if it is proved to
- * be a mean over independent samples (`../means`). Where that proof is lacking, made-up samples may give a
+ * be a mean over independent samples (`../sample-flow`). Where that proof is lacking, made-up samples may give a
  * counterexample, without which no metric is refused or left out, and no earlier run loses its shards.
  */
 import {
@@ -18,7 +18,7 @@ import { openBases } from '../../networks/base.ts';
 import { buildNetworks } from '../../networks/networks.ts';
 import { subjectOf } from '../../networks/subjects.ts';
 import { findRecipe } from '../find-recipe.ts';
-import { type Proof, proveSplit, type Subject } from '../means/prove-split.ts';
+import { type Proof, proveSplit, type Subject } from '../sample-flow/prove-split.ts';
 import type { Networks, WeightsByNetwork } from '../recipe/recipe-functions.ts';
 import { createRecipeRunner, type RecipeRunner } from '../recipe/recipe-runner.ts';
 import { areMeansOfShards, findFunctionsOfMeans, type MeansOf } from '../recipe/shard-means.ts';

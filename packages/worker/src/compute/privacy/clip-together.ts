@@ -3,7 +3,9 @@ import { type Phase, stepName, type Tensor, updatedNetworks } from '@lockstep/sh
 import type { PhaseFunction, PhaseInputs } from '@lockstep/tensorflow';
 import { createPhasePass } from '../recipe/phase-pass.ts';
 import { applyAll, callLoss, type Model } from '../recipe/recipe-functions.ts';
-import { followSamples } from './sample-flow.ts';
+import type { Tracer } from '../sample-flow/locate.ts';
+import { proveApart } from '../sample-flow/prove-apart.ts';
+import { recordTrace } from '../sample-flow/record-trace.ts';
 import {
   combined,
   type GradientRule,
@@ -11,7 +13,7 @@ import {
   squaredNorms,
   weightedSum,
 } from './sample-gradients.ts';
-import { type KernelCall, watchKernels } from './watch-kernels.ts';
+import { type KernelCall, reshaping, watchKernels } from '../sample-flow/watch-kernels.ts';
 
 /**
  * The name of the input that is 1 for a sample and 0 for padding. The space keeps it from clashing
@@ -61,41 +63,50 @@ export function clippingPhase(
   };
 }
 
-/** Says why `clippingPhase` would not be right for a phase, for people; undefined if it is. */
+/**
+ * Says why `clippingPhase` would not be right for a phase, for people; undefined if it is.
+ * `inputsFor`: makes the inputs of so many samples, with the noise of the layers.
+ */
 export function findObstacle(
   model: Model,
   phase: Phase,
-  count: number,
-  given: PhaseInputs,
+  size: number,
+  weights: PhaseInputs['weights'],
+  inputsFor: (count: number) => PhaseInputs['inputs'],
 ): string | undefined {
-  const { tf } = model;
-  const { [stepName]: step, ...samples } = given.inputs;
-  const flow = followSamples(count, Object.values(samples), [
-    ...Object.values(given.weights).flat(),
-    ...(step ? [step] : []),
-  ]);
+  const { tf, recipe } = model;
+  // The backward pass is traced as it runs, with its custom gradients. Any sample may be invalid.
+  const options = { isDifferentiated: true, hasGradients: false, trustsIndices: false };
   let found: string | undefined;
-  tf.tidy(() => {
-    const { obstacle, uses } = watchKernels(tf, flow, () =>
-      backpropagate(model, phase, count, given),
-    );
-    const tensors = uses.flat().flatMap(({ output, dy }) => [output, dy]);
-    found =
-      obstacle ??
-      tensors.map((tensor) => flow.obstacleIn(tensor)).find((each) => each !== undefined);
-  });
-  return found;
+  const trace: Tracer = (count, onStep) => {
+    const inputs = inputsFor(count);
+    return recordTrace(tf, { ...options, count, onStep }, (recorder) => {
+      const seed = tf.scalar(count);
+      recorder.source('Count', seed);
+      for (const tensor of Object.values(weights).flat()) recorder.source('Weights', tensor);
+      for (const [name, tensor] of Object.entries(inputs))
+        recorder.source(name === stepName ? 'StepNumber' : 'Samples', tensor);
+      const { obstacle, uses } = backpropagate(model, phase, count, { weights, inputs }, seed);
+      found ??= obstacle;
+      const tensors = uses.flat().flatMap(({ output, dy }) => [output, dy]);
+      return Object.fromEntries(tensors.entries());
+    });
+  };
+  const mixing = proveApart(recipe, trace, size);
+  return found ?? mixing;
 }
 
 /**
  * Computes the loss and, for each use of each parameter, the gradient `dy` of the samples' own
- * losses by the result of that use.
+ * losses by the result of that use. `seed`: the loss is the mean of the per-sample losses, so the
+ * backward pass starts from `count`.
  */
 function backpropagate(
   model: Model,
   phase: Phase,
   count: number,
   { weights, inputs: given }: PhaseInputs,
+  seed: Tensor = model.tf.scalar(count),
 ) {
   const { [maskName]: _, ...inputs } = given;
   const { tf, networks } = model;
@@ -120,8 +131,7 @@ function backpropagate(
     const parameter = aliases.get(call.inputs[slot]!.id)!;
     // The tape is off within an operation that has a gradient of its own.
     const isPlain = tf.engine().isTapeOn() && slots.length === 1;
-    if (isPlain && ['Reshape', 'ExpandDims', 'Identity'].includes(call.name))
-      return void aliases.set(output.id, parameter);
+    if (isPlain && reshaping.has(call.name)) return void aliases.set(output.id, parameter);
     const rule = isPlain ? ruleFor(tf, call, slot, count) : undefined;
     if (rule === undefined)
       return void (obstacle ??= `'${parameters[parameter]!.name}' is used by ${call.name} in a way that has no fast formula for per-sample gradient norms`);
@@ -149,8 +159,7 @@ function backpropagate(
     return loss;
   };
   try {
-    // The loss is the mean of the per-sample losses, so the backward pass starts from `count`.
-    const { value: loss, grads } = tf.engine().gradients(forward, targets, tf.scalar(count), true);
+    const { value: loss, grads } = tf.engine().gradients(forward, targets, seed, true);
     const reached = uses.flatMap((use, index) =>
       grads[index + 1] ? [{ ...use, other: use.other.clone(), dy: grads[index + 1]! }] : [],
     );
@@ -163,6 +172,10 @@ function backpropagate(
       Object.entries(kept).map(([name, metric]) => [name, metric.clone()]),
     );
     return { loss, metrics, uses: byParameter, obstacle };
+  } catch (error) {
+    // After an error TF.js would leak the saved activations.
+    for (const { saved } of tf.engine().state.activeTape ?? []) tf.dispose(saved);
+    throw error;
   } finally {
     tf.dispose([...Object.values(kept), ...uses.map(({ other }) => other)]);
     dispose();

@@ -109,16 +109,19 @@ export function createClipping(
   function chooseStrategy(index: number, weights: WeightsByNetwork): ClippingStrategy {
     const phase = recipe.phases[index]!;
     const where = whereIs(recipe, 'phase', phase);
-    const inputs = createInputTensors(tf, recipe)(fixedRows(recipe, phase.inputs, size), size);
-    refuseState(model, phase, { weights, inputs });
-    if (size > 1) {
-      const noise = findNoise(tf, size, where, (pass) =>
-        callLoss(model, phase, applyAll(networks, weights, pass), inputs),
+    const samplesFor = (count: number): PhaseInputs['inputs'] =>
+      createInputTensors(tf, recipe)(fixedRows(recipe, phase.inputs, count), count);
+    const noiseFor = (count: number): LayerNoise[] =>
+      findNoise(tf, count, where, (pass) =>
+        callLoss(model, phase, applyAll(networks, weights, pass), samplesFor(count)),
       );
-      const zeros = noise.map(({ shape }) => new Float32Array(elementCount(shape)));
-      const obstacle = findObstacle(model, phase, size, {
-        weights,
-        inputs: { ...inputs, ...noiseInputs(tf, noise, zeros) },
+    refuseState(model, phase, { weights, inputs: samplesFor(size) });
+    if (size > 1) {
+      const noise = noiseFor(size);
+      const obstacle = findObstacle(model, phase, size, weights, (count) => {
+        const draws = count === size ? noise : noiseFor(count);
+        const zeros = draws.map(({ shape }) => new Float32Array(elementCount(shape)));
+        return { ...samplesFor(count), ...noiseInputs(tf, draws, zeros) };
       });
       if (obstacle === undefined)
         return inOnePass(

@@ -4,7 +4,7 @@
  * 2015, arXiv:1510.01799; Li et al. 2022, arXiv:2110.05679; Bu et al. 2023, arXiv:2210.00038).
  */
 import type { Tensor, Tensor4D, Tf } from '@lockstep/shared';
-import type { KernelCall } from './watch-kernels.ts';
+import type { KernelCall } from '../sample-flow/watch-kernels.ts';
 
 export type SampleGradients =
   /**
@@ -48,7 +48,7 @@ export function ruleFor(
         right: bySample(dy),
       });
     case 'GatherV2 x':
-      if (shape.length !== 2) return undefined;
+      if (shape.length !== 2 || attributes['axis'] !== 0) return undefined;
       return (indices, dy) => ({
         ids: tf.reshape(indices, [count, -1]),
         rows: shape[0],

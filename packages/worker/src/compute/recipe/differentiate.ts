@@ -16,7 +16,7 @@ import {
   whereIs,
 } from './recipe-functions.ts';
 import { divisorsOf, weighsPhase } from './weigh-by-counts.ts';
-import { createCountFinder } from '../means/find-counts.ts';
+import { createCountFinder } from '../sample-flow/find-counts.ts';
 import {
   divisorNames,
   lossName,

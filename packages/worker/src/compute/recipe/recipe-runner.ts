@@ -19,7 +19,7 @@ import {
 } from './recipe-functions.ts';
 import { countNothing, type MeansOf } from './shard-means.ts';
 import { divisorsOf, weighsEvaluation } from './weigh-by-counts.ts';
-import { createCountFinder } from '../means/find-counts.ts';
+import { createCountFinder } from '../sample-flow/find-counts.ts';
 import { statsOf, weighed, weightName, withWeight } from '../inputs/tensors.ts';
 
 export type RecipeRunner = ReturnType<typeof createRecipeRunner>;

@@ -2,7 +2,7 @@
  * The coordinator averages the losses and metrics of a batch's shards, which is right if each is a
  * mean over all samples. One that divides by the number of samples that count, such as unmasked
  * words, is not, unless the recipe returns that number as `weight`. These checks look for a
- * counterexample where `../means` has no proof. They compute as outside of training, where samples do
+ * counterexample where `../sample-flow` has no proof. They compute as outside of training, where samples do
  * not influence one another.
  */
 import type { Rows } from '@lockstep/models/core';

@@ -4,7 +4,7 @@
  */
 import { recipePlace } from '@lockstep/models/core';
 import type { PhaseInputs } from '@lockstep/tensorflow';
-import { type KernelCall, watchKernels } from '../privacy/watch-kernels.ts';
+import { type KernelCall, watchKernels } from '../sample-flow/watch-kernels.ts';
 import type { Model } from './recipe-functions.ts';
 
 /** Stands for all weights, and for the noise of layers. The name of a declared input has no space. */

@@ -1,7 +1,7 @@
 /** Gives each result of a recipe's function that divides by a count that count as its weight. */
 import { dataInputsOf, type Phase, type Tensor } from '@lockstep/shared';
 import { divisorNames } from '../inputs/tensors.ts';
-import type { CountFinder } from '../means/find-counts.ts';
+import type { CountFinder } from '../sample-flow/find-counts.ts';
 import type { Model } from './recipe-functions.ts';
 
 /** Whether a phase's shards are weighted by counts. Lockstep's own recipes return their `weight`. */

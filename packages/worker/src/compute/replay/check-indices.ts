@@ -8,7 +8,7 @@ import type { PhaseInputs } from '@lockstep/tensorflow';
 import { plainPass } from '../../networks/pass.ts';
 import type { ComputeContext } from '../compute-context.ts';
 import { createDataRows } from '../inputs/rows.ts';
-import type { KernelCall } from '../privacy/watch-kernels.ts';
+import type { KernelCall } from '../sample-flow/watch-kernels.ts';
 import { applyAll, callLoss, whereIs } from '../recipe/recipe-functions.ts';
 import { watchOneHots } from '../recipe/watch-one-hots.ts';
 import { withoutComputing } from '../recipe/without-computing.ts';

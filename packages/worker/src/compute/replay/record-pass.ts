@@ -10,7 +10,7 @@ import {
   type TapeNode,
   watchLayers,
 } from '../../networks/layer-errors.ts';
-import { type KernelCall, reshaping, watchKernels } from '../privacy/watch-kernels.ts';
+import { type KernelCall, reshaping, watchKernels } from '../sample-flow/watch-kernels.ts';
 
 /** Where the forward pass has called a kernel. */
 export interface Site {

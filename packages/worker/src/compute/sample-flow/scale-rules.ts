@@ -17,7 +17,7 @@ const selecting = kernelSet('condition indices segmentIds');
 const products = kernelSet('BatchMatMul Multiply');
 
 const hasMean = (operand: Operand): boolean => operand.kind === 'mean' || operand.hasMean === true;
-const isPlain = (operand: Operand): boolean =>
+export const isPlain = (operand: Operand): boolean =>
   operand.degree === 0 && operand.divisor === undefined && !hasMean(operand);
 export const isZero = ({ values }: Operand): boolean => values?.length === 1 && values[0] === 0;
 

@@ -15,6 +15,11 @@ export function withoutPlaces(step: Step, makers: readonly Step[]): Step {
   return { ...step, name: 'OwnRows', inputs };
 }
 
+/** Whether each sample picks from its own row only as long as its indices are in range. */
+export function picksByIndex({ name, inputs, attributes }: Step): boolean {
+  return name === 'OwnRows' ? !('image' in inputs) : Boolean(attributes['batchDims']);
+}
+
 function ownInputs(
   { name, inputs, attributes }: Step,
   makerOf: (use: Use) => Step | undefined,

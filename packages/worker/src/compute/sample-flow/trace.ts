@@ -1,5 +1,5 @@
 /** The kernels that a function has called on samples and weights, for one number of samples. */
-import type { KernelCall } from '../privacy/watch-kernels.ts';
+import type { KernelCall } from './watch-kernels.ts';
 
 /** A tensor as a kernel takes it: either one that was recorded, or a constant. */
 export interface Use {
@@ -23,6 +23,8 @@ export interface Trace {
   readonly count: number;
   /** Whether the gradient of its result `loss` is taken. */
   readonly isDifferentiated: boolean;
+  /** Whether an index that is out of range, and so may reach another sample's row, is ruled out. */
+  readonly trustsIndices: boolean;
   readonly steps: readonly Step[];
   /** The step that has made each slot. */
   readonly makers: readonly Step[];

@@ -12,8 +12,10 @@
 export interface Flow {
   readonly kind: 'shared' | 'apart' | 'mean';
   readonly degree: number;
-  /** Absent if any will do: all elements are equal, or are noise that is drawn alike. */
+  /** Absent if any will do: the elements are equal along the samples' axis, or noise that is drawn alike. */
   readonly stride?: number | undefined;
+  /** Without a stride, if they differ along other axes: the elements before and after that axis. */
+  readonly pattern?: readonly [number, number] | undefined;
   /** For `apart`: a mean has been added to each f(sample), so only linear kernels may follow. */
   readonly hasMean?: boolean | undefined;
   /** The tensor is also divided by this. Its shards must be weighted by the count, not by size. */
@@ -53,8 +55,9 @@ export class Obstacle {
   /** The index of the step at which it has arisen. */
   step: number | undefined;
 
-  constructor(reason: string, cause: Cause = 'other') {
+  constructor(reason: string, cause: Cause = 'other', step?: number) {
     this.reason = reason;
     this.cause = cause;
+    this.step = step;
   }
 }

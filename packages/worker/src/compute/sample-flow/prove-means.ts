@@ -2,17 +2,15 @@
  * Proves that the results of a function are means over independent samples, from its traces at the
  * size of the batch and at those of its shards. `flow.ts` has the invariants.
  */
-import { isDeepStrictEqual } from 'node:util';
 import type { Tensor } from '@lockstep/shared';
 import { isHidden, weightName } from '../inputs/tensors.ts';
 import { asCount } from './divisors.ts';
 import type { CountFinder } from './find-counts.ts';
 import { type Divisor, Obstacle } from './flow.ts';
 import { type Flows, followFlows, gradientFlow } from './follow-flows.ts';
-import { kernelSet } from './layout-rules.ts';
 import type { Operand } from './operands.ts';
 import { isZero } from './scale-rules.ts';
-import type { Step, Trace, Use } from './trace.ts';
+import type { Trace, Use } from './trace.ts';
 
 export interface Verdict {
   /** For each result, why it is not known to be a mean; undefined if it is one. */
@@ -21,8 +19,6 @@ export interface Verdict {
   readonly normalizes: boolean;
 }
 
-/** Attributes that may differ between traces: the shape of the output shows them, or a rule checks them. */
-const sizeAttributes = kernelSet('begin end inputShape numOrSizeSplits paddings reps size');
 /**
  * The backward pass of a weighted shard is scaled by an unknown factor. As a degree that no kernel can
  * cancel, it lets only those custom gradients pass that are linear.
@@ -61,20 +57,19 @@ export function describeDivisions(
 export function proveMeans(traces: readonly [Trace, ...Trace[]]): Verdict {
   const [whole] = traces;
   const names = Object.keys(whole.results).filter((name) => !isHidden(name));
-  const difference = findDifference(traces);
   // Spectral normalization reports a vector too, but no mean.
   const normalizes = whole.steps.some(
     ({ name, outputs }) => name === 'Mean' && whole.statistics.has(outputs[0]!.slot),
   );
-  if (difference !== undefined)
-    return { obstacles: Object.fromEntries(names.map((name) => [name, difference])), normalizes };
   const hasWeight = weightName in whole.results;
   const isWeighted = hasWeight || countName('loss') in whole.results;
   const flows = followFlows(traces, isWeighted ? unknownFactor : 0);
+  if (flows instanceof Obstacle)
+    return { obstacles: Object.fromEntries(names.map((name) => [name, flows])), normalizes };
   const resultOf = (name: string): Operand | Obstacle =>
     flows.operandAt(({ results }) => results[name]!);
 
-  function check(name: string): Obstacle | undefined {
+  const check = (name: string): Obstacle | undefined => {
     const result = resultOf(name);
     if (result instanceof Obstacle) return result;
     if (result.degree !== 0)
@@ -88,37 +83,11 @@ export function proveMeans(traces: readonly [Trace, ...Trace[]]): Verdict {
         whole.results[divisorName(name)]!,
       );
     return result.divisor && new Obstacle(unknownCount);
-  }
+  };
 
   const obstacles = Object.fromEntries(names.map((name) => [name, check(name)]));
   if (whole.gradients.length > 0) obstacles['loss'] ??= checkGradients(flows);
   return { obstacles, normalizes };
-}
-
-/** Finds where the traces call different kernels, as after a branch on the batch size. */
-function findDifference([whole, ...others]: readonly [Trace, ...Trace[]]): Obstacle | undefined {
-  const outline = (step: Step | undefined): unknown =>
-    step && [
-      step.name,
-      Object.keys(step.inputs),
-      step.outputs.length,
-      Object.entries(step.attributes).filter(([name]) => !sizeAttributes.has(name)),
-    ];
-  const index = whole.steps.findIndex((step, at) =>
-    others.some(({ steps }) => !isDeepStrictEqual(outline(steps[at]), outline(step))),
-  );
-  if (index >= 0) {
-    const obstacle = new Obstacle(`its ${whole.steps[index]!.name} depends on the batch size`);
-    obstacle.step = index;
-    return obstacle;
-  }
-  const extent = ({ steps, gradients, results }: Trace): unknown => [
-    steps.length,
-    gradients.length,
-    Object.keys(results),
-  ];
-  if (others.every((each) => isDeepStrictEqual(extent(each), extent(whole)))) return undefined;
-  return new Obstacle('its operations depend on the batch size');
 }
 
 /** Checks that a result divides by the weight that the recipe returns. */
@@ -169,11 +138,8 @@ function checkGradients(flows: Flows): Obstacle | undefined {
   for (const index of whole.gradients.keys()) {
     const x = operandAt(({ gradients }) => gradients[index]!.x);
     const dx = operandAt(({ gradients }) => gradients[index]!.dx);
-    if (dx instanceof Obstacle) {
-      const obstacle = new Obstacle(`in a custom gradient, ${dx.reason}`);
-      obstacle.step = dx.step;
-      return obstacle;
-    }
+    if (dx instanceof Obstacle)
+      return new Obstacle(`in a custom gradient, ${dx.reason}`, 'other', dx.step);
     if (isZero(dx) || whole.makers[dx.slot!]?.name === 'ZerosLike') continue;
     const wanted = x instanceof Obstacle ? undefined : gradientFlow(flows, x);
     const fits =

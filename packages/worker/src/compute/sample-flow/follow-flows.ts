@@ -1,11 +1,13 @@
 /** Finds the flow of every tensor in the traces of one function, step by step. */
+import { isDeepStrictEqual } from 'node:util';
 import { elementCount } from '@lockstep/shared';
 import { asDivisor, createTerms, type Known } from './divisors.ts';
 import { type Flow, Obstacle } from './flow.ts';
-import { broadcastsToPairs, type Call, layoutOf } from './layout-rules.ts';
+import { broadcastsToPairs, type Call, kernelSet, layoutOf } from './layout-rules.ts';
 import { type Counts, findAxis, type Operand, operandOf } from './operands.ts';
+import { picksByIndex } from './own-rows.ts';
 import { isCastToFloat, type Scale, scaleOf, scaleOfQuotient } from './scale-rules.ts';
-import type { Trace } from './trace.ts';
+import type { Step, Trace } from './trace.ts';
 
 export interface Flows extends Known {
   readonly counts: Counts;
@@ -13,8 +15,16 @@ export interface Flows extends Known {
   readonly seedDegree: number;
 }
 
-/** The traces must have the same steps. */
-export function followFlows(traces: readonly [Trace, ...Trace[]], seedDegree: number): Flows {
+/** Attributes that may differ between traces: the shape of the output shows them, or a rule checks them. */
+const sizeAttributes = kernelSet('begin end inputShape numOrSizeSplits paddings reps size');
+
+/** `traces`: at least two, the largest first. Returns an obstacle unless they have the same steps. */
+export function followFlows(
+  traces: readonly [Trace, ...Trace[]],
+  seedDegree = 0,
+): Flows | Obstacle {
+  const difference = findDifference(traces);
+  if (difference !== undefined) return difference;
   const [whole] = traces;
   const counts = traces.map(({ count }) => count) as unknown as Counts;
   const ofSlots: (Flow | Obstacle)[] = [];
@@ -35,6 +45,33 @@ export function followFlows(traces: readonly [Trace, ...Trace[]], seedDegree: nu
   return flows;
 }
 
+/** Finds where the traces call different kernels, as after a branch on the batch size. */
+function findDifference([whole, ...others]: readonly [Trace, ...Trace[]]): Obstacle | undefined {
+  const outline = (step: Step | undefined): unknown =>
+    step && [
+      step.name,
+      Object.keys(step.inputs),
+      step.outputs.length,
+      Object.entries(step.attributes).filter(([name]) => !sizeAttributes.has(name)),
+    ];
+  const index = whole.steps.findIndex((step, at) =>
+    others.some(({ steps }) => !isDeepStrictEqual(outline(steps[at]), outline(step))),
+  );
+  if (index >= 0)
+    return new Obstacle(
+      `its ${whole.steps[index]!.name} depends on the batch size`,
+      'other',
+      index,
+    );
+  const extent = ({ steps, gradients, results }: Trace): unknown => [
+    steps.length,
+    gradients.length,
+    Object.keys(results),
+  ];
+  if (others.every((each) => isDeepStrictEqual(extent(each), extent(whole)))) return undefined;
+  return new Obstacle('its operations depend on the batch size');
+}
+
 /** Returns the function that gives the flow of each output of a step, or an obstacle for all. */
 function ruleFor(
   flows: Flows,
@@ -49,6 +86,8 @@ function ruleFor(
     const problem = 'broadcasts [n] against [n, 1], which pairs each sample with every other';
     return new Obstacle(`its ${name} ${problem}`, 'broadcast');
   }
+  if (!flows.whole.trustsIndices && picksByIndex(steps[0]))
+    return new Obstacle('its gather may combine samples, if an index is out of range');
   const [first, second] = given as [Operand | Obstacle, Operand | Obstacle];
   if (name === 'RealDiv' && !(first instanceof Obstacle)) {
     const divisor = asDivisor(flows, inputs['b']!, second);
@@ -60,7 +99,7 @@ function ruleFor(
   const obstacle = obstacles.find(({ cause }) => cause === 'broadcast') ?? obstacles[0];
   const combines = obstacles.some(({ cause }) => cause === 'other' || cause === 'mixed');
   if (obstacle?.cause === 'functionOfMean' && combines)
-    return Object.assign(new Obstacle(obstacle.reason, 'mixed'), { step: obstacle.step });
+    return new Obstacle(obstacle.reason, 'mixed', obstacle.step);
   if (obstacle !== undefined) return obstacle;
   const operands = given as Operand[];
   if (name === 'OutputGradient')
@@ -76,6 +115,7 @@ function flowOfSource(counts: Counts, steps: Call['steps']): Flow | Obstacle | u
   const { name, outputs } = steps[0];
   if (name === 'Samples')
     return { kind: 'apart', degree: 0, stride: elementCount(outputs[0]!.shape) / counts[0] };
+  if (name === 'Count') return { kind: 'shared', degree: 1 };
   if (!['Noise', 'Weights', 'StepNumber', 'ZerosLike', 'OnesLike'].includes(name)) return undefined;
   const axis = findAxis(
     counts,
@@ -107,7 +147,8 @@ function flowOfOutput(
   const { operands, steps } = call;
   const { name, outputs } = steps[0];
   const { degree, divisor } = scale;
-  if (layout.axis >= 0) return { kind: 'apart', ...scale, stride: layout.stride };
+  const { axis, stride, pattern } = layout;
+  if (axis >= 0) return { kind: 'apart', ...scale, stride, pattern };
   if (!layout.isTotal) {
     if (operands.every(({ kind }) => kind !== 'mean')) return { kind: 'shared', degree };
     const isMultiple =

@@ -5,7 +5,6 @@
 import { dataInputs, shardSizes, stepName, type Tensor, updatedNetworks } from '@lockstep/shared';
 import type { Backend } from '@lockstep/tensorflow';
 import type { ForwardPass } from '../../networks/pass.ts';
-import { sourceLineOf } from '../../networks/subjects.ts';
 import { weightName, withWeight } from '../inputs/tensors.ts';
 import {
   applyAll,
@@ -17,6 +16,7 @@ import {
 import { findSecondActivation } from './find-second-activation.ts';
 import type { Cause, Obstacle } from './flow.ts';
 import { createCountFinder } from './find-counts.ts';
+import { describeFailure, locate, type Tracer } from './locate.ts';
 import { describeDivisions, proveMeans } from './prove-means.ts';
 import { type Recorder, recordTrace, type TraceOptions } from './record-trace.ts';
 import type { Trace } from './trace.ts';
@@ -38,12 +38,6 @@ export interface Proof {
   readonly secondActivation?: string;
 }
 
-/** How the obstacle of a function begins that has thrown while it was traced. */
-export const untraceable = 'it cannot be traced';
-
-/** Enough frames of a stack trace to get from a kernel to the recipe. */
-const stackDepth = 100;
-
 /** Without `dryRun` in the backend, the function is computed on zeros. Only the weights' shapes matter. */
 export function proveSplit(
   backend: Backend,
@@ -58,36 +52,16 @@ export function proveSplit(
   const isDifferentiated = 'phase' in subject;
   // The custom gradients of Lockstep's own recipes and layers are known to keep samples apart.
   const hasGradients = isDifferentiated && recipe.isPure !== true;
-  const trace = (options: Pick<TraceOptions, 'count' | 'onStep'>): Trace =>
-    traceSubject(backend, model, weights, subject, { ...options, isDifferentiated, hasGradients });
-
-  /** Adds the recipe's line and the layer, which an error from within the step is told. */
-  function locate({ reason, step }: Pick<Obstacle, 'reason' | 'step'>): string {
-    if (step === undefined) return reason;
-    let error: Error | undefined;
-    function onStep(index: number): void {
-      if (index !== step) return;
-      const { stackTraceLimit } = Error;
-      Error.stackTraceLimit = stackDepth;
-      error = new Error();
-      Error.stackTraceLimit = stackTraceLimit;
-      error.message = `${reason}${sourceLineOf(recipe, error)}`;
-      throw error;
-    }
-    try {
-      trace({ count: counts[0]!, onStep });
-    } catch {
-      // It is the error from above.
-    }
-    return error?.message ?? reason;
-  }
+  const options = { isDifferentiated, hasGradients, trustsIndices: true };
+  const trace: Tracer = (count, onStep) =>
+    traceSubject(backend, model, weights, subject, { ...options, count, onStep });
+  const place = locate.bind(undefined, recipe, trace, counts[0]!);
 
   let traces: Trace[];
   try {
-    traces = counts.map((count) => trace({ count }));
+    traces = counts.map((count) => trace(count));
   } catch (error) {
-    const message = error instanceof Error ? error.message : String(error);
-    const reason = `${untraceable}${sourceLineOf(recipe, error)}: ${message.replace(/\.$/, '')}`;
+    const reason = describeFailure(recipe, error);
     return { obstacles: { loss: reason }, causes: { loss: 'untraceable' }, normalizes: false };
   }
   const { obstacles, normalizes } = proveMeans(traces as [Trace, ...Trace[]]);
@@ -96,7 +70,7 @@ export function proveSplit(
     'phase' in subject || recipe.isFromScript
       ? obstacles['loss']
       : Object.values(obstacles).find(Boolean);
-  const located = foremost && locate(foremost);
+  const located = foremost && place(foremost);
   const step = isDifferentiated ? findSecondActivation(traces[0]!) : undefined;
   const forEach = <Value>(read: (obstacle: Obstacle) => Value): Record<string, Value | undefined> =>
     Object.fromEntries(Object.entries(obstacles).map(([name, each]) => [name, each && read(each)]));
@@ -105,7 +79,7 @@ export function proveSplit(
     causes: forEach(({ cause }) => cause),
     normalizes,
     ...(step !== undefined && {
-      secondActivation: locate({ reason: traces[0]!.steps[step]!.name.toLowerCase(), step }),
+      secondActivation: place({ reason: traces[0]!.steps[step]!.name.toLowerCase(), step }),
     }),
   };
 }

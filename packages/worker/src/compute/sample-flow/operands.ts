@@ -49,11 +49,19 @@ export function operandOf(
     return new Obstacle('a shape depends on the batch size');
   const flow = known ?? flowOfConstant(counts, uses as Required<Use>[], axis);
   if (flow instanceof Obstacle) return flow;
-  if (flow.stride === undefined) return { ...use, ...flow, axis, run: undefined };
-  const run = flow.stride / elementCount(use.shape.slice(axis + 1));
+  const [before, after] = patternOf(use.shape, axis);
+  // A reshape that cuts through a pattern would give each place in the batch another part of it.
+  const isCut = flow.pattern && (before !== flow.pattern[0] || after % flow.pattern[1] !== 0);
+  const stride = isCut ? elementCount(use.shape) / flow.pattern[0] / counts[0] : flow.stride;
+  if (stride === undefined) return { ...use, ...flow, axis, run: undefined };
+  const run = stride / after;
   if (!Number.isInteger(run) || use.shape[axis]! % (run * counts[0]) !== 0)
     return new Obstacle('a reshape spreads the samples over two axes');
-  return { ...use, ...flow, axis, run };
+  return { ...use, ...flow, stride, axis, run };
+}
+
+export function patternOf(shape: readonly number[], axis: number): [number, number] {
+  return [elementCount(shape.slice(0, axis)), elementCount(shape.slice(axis + 1))];
 }
 
 function flowOfConstant(

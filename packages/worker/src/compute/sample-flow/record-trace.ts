@@ -1,28 +1,27 @@
 /** Records the kernels that a function calls on samples and weights. In a dry run, nothing is computed. */
 import type { Tensor, Tf } from '@lockstep/shared';
-import {
-  type CustomCall,
-  type KernelCall,
-  reshaping,
-  watchKernels,
-} from '../privacy/watch-kernels.ts';
+import { type CustomCall, type KernelCall, reshaping, watchKernels } from './watch-kernels.ts';
 import { withoutPlaces } from './own-rows.ts';
 import type { Step, Trace, Use } from './trace.ts';
 
 /** What a traced function says about its tensors. */
 export interface Recorder {
-  /** `classes`: for whole numbers from 0, how many there are. */
-  source(kind: 'Samples' | 'Weights' | 'StepNumber', tensor: Tensor, classes?: number): void;
+  /** `classes`: for whole numbers from 0, how many there are. `Count` is the number of samples. */
+  source(
+    kind: 'Samples' | 'Weights' | 'StepNumber' | 'Count',
+    tensor: Tensor,
+    classes?: number,
+  ): void;
   noise(tensor: Tensor): void;
   statistic(tensor: Tensor): void;
   isOfSamples(tensor: Tensor): boolean;
 }
 
-export interface TraceOptions extends Pick<Trace, 'count' | 'isDifferentiated'> {
+export interface TraceOptions extends Pick<Trace, 'count' | 'isDifferentiated' | 'trustsIndices'> {
   /** Whether to trace custom gradients. That of a kernel treats samples as the kernel does. */
   readonly hasGradients: boolean;
   /** Called after each step is recorded, from within the function's own call of it. */
-  readonly onStep?: (index: number) => void;
+  readonly onStep: ((index: number) => void) | undefined;
 }
 
 export function recordTrace(

@@ -2,7 +2,7 @@
 import { isDeepStrictEqual } from 'node:util';
 import { elementCount } from '@lockstep/shared';
 import { type Flow, Obstacle } from './flow.ts';
-import { type Counts, findAxis, type Operand } from './operands.ts';
+import { type Counts, findAxis, type Operand, patternOf } from './operands.ts';
 import type { Step } from './trace.ts';
 
 export const kernelSet = (names: string): ReadonlySet<string> => new Set(names.split(/\s+/));
@@ -19,12 +19,13 @@ const shownByShape = kernelSet(`All Any ArgMax ArgMin BatchMatMul _FusedMatMul C
 /** Kernels that combine elements along some axes, by default the last, which may keep their lengths. */
 const alongAxes = kernelSet('Cumprod Cumsum FFT IFFT Reverse Softmax TopK');
 /** Kernels that treat each index of the first axis by itself, in the inputs named `batched`. */
-const rowByRow = kernelSet(`AvgPool AvgPool3D AvgPool3DGrad AvgPoolGrad BatchToSpaceND Conv2D
-  Conv2DBackpropInput Conv3D Conv3DBackpropInputV2 DepthToSpace DepthwiseConv2dNative
+const rowByRow = kernelSet(`AvgPool AvgPool3D AvgPool3DGrad AvgPoolGrad BatchToSpaceND
+  CausalAttention CausalAttentionGradient Conv2D Conv2DBackpropInput Conv3D Conv3DBackpropInputV2
+  DepthToSpace DepthwiseConv2dNative
   DepthwiseConv2dNativeBackpropInput Dilation2D FlipLeftRight FusedConv2D FusedDepthwiseConv2D LRN
   MaxPool MaxPool3D MaxPool3DGrad MaxPoolGrad ResizeBilinear ResizeBilinearGrad ResizeNearestNeighbor
   ResizeNearestNeighborGrad RotateWithOffset SpaceToBatchND Transform`);
-const batched = kernelSet('x dy image images input output transforms');
+const batched = kernelSet('attentionWeights x dy image images input output transforms');
 /** Kernels that add up what each sample gives, if their result has no axis of samples. */
 const summing = kernelSet(`BatchMatMul Conv2DBackpropFilter Conv3DBackpropFilterV2
   DepthwiseConv2dNativeBackpropFilter Mean Sum UnsortedSegmentSum`);
@@ -37,7 +38,7 @@ export interface Call {
 }
 
 /** Where the samples are in an output. `isTotal`: they have been added up. */
-type Layout = Pick<Flow, 'stride'> & { readonly axis: number; readonly isTotal?: true };
+type Layout = Pick<Flow, 'stride' | 'pattern'> & { readonly axis: number; readonly isTotal?: true };
 
 export function layoutOf(call: Call, output: number): Layout | Obstacle {
   const { counts, steps, operands } = call;
@@ -78,7 +79,8 @@ export function layoutOf(call: Call, output: number): Layout | Obstacle {
     if (shape[axis]! % period !== 0 || !keepsApart(call, axis, run))
       return refuse('may combine samples');
     const keepsAnyStride = elementwise.has(name) || (name === 'Tile' && apart.length > 0);
-    if (fixedRun === undefined && keepsAnyStride) return { axis };
+    if (fixedRun === undefined && keepsAnyStride)
+      return { axis, pattern: operands.some(hasPattern) ? patternOf(shape, axis) : undefined };
     return { axis, stride: run * elementCount(shape.slice(axis + 1)) };
   }
   if (apart.length === 0)
@@ -86,6 +88,9 @@ export function layoutOf(call: Call, output: number): Layout | Obstacle {
   const isTotal = summing.has(name) && apart.length === operands.length;
   return isTotal ? { axis, isTotal } : refuse('combines samples');
 }
+
+const hasPattern = ({ kind, pattern, shape, values }: Operand): boolean =>
+  kind === 'apart' ? pattern !== undefined : (values?.length ?? elementCount(shape)) > 1;
 
 /** Whether a kernel whose output has the samples along `axis` keeps them apart. */
 function keepsApart(call: Call, axis: number, run: number): boolean {

@@ -4,7 +4,7 @@
  * only a proposal: `prove-means.ts` checks it before a run is split.
  */
 import { type Apply, stepName, type Tensor, type Tf } from '@lockstep/shared';
-import { type KernelCall, watchKernels } from '../privacy/watch-kernels.ts';
+import { type KernelCall, watchKernels } from './watch-kernels.ts';
 
 /** A scalar that adds up something of all samples, and through which no gradient flows. */
 interface Count {
