@@ -55,6 +55,8 @@ function arithmetic({ pick, size, flip }: Choices, { mask, n }: Context): Operat
     (a) => a.sum().div(count()),
     (a) => a.sum().div(count().maximum(pick([1, 20]))),
     (a) => a.div(count().add(pick([1e-8, 1]))),
+    (a) => a.sum().div(count().clipByValue(pick([1, 20]), pick([25, Infinity]))),
+    (a, b) => tf.divNoNan(flip() ? a : a.sum(), flip() ? count() : b),
     (a) => a.mean().div(mask.mean()),
     (a, b) => a.maximum(b),
     (a, b) => tf.where(a.greater(0), a, b),

@@ -58,6 +58,14 @@ const means: Record<string, Loss> = {
 const quotients: Record<string, Loss> = {
   'a count': (c) => masked(c).div(c.mask.sum()),
   'a count with a floor': (c) => masked(c).div(c.mask.sum().maximum(1)),
+  'a clipped count': (c) => masked(c).div(c.mask.sum().clipByValue(1, Infinity)),
+  'a count of integers that is clipped above that of the batch': (c) =>
+    masked(c).div(c.mask.greater(0).sum().clipByValue(99.5, Infinity)),
+  'a count in divNoNan': ({ errors, mask }) => tf.divNoNan(errors().sum(), mask.sum()),
+  'a count in divNoNan, before the sum': ({ errors, mask }) =>
+    tf.divNoNan(errors(), mask.sum()).sum(),
+  'a mean far below its floor': ({ errors, mask }) =>
+    errors().mul(mask).mul(1e-6).mean().div(mask.mul(1e-6).mean().maximum(1e-5)),
   'a floor above the count of the batch': (c) => masked(c).div(tf.maximum(100, c.mask.sum())),
   'a count with an epsilon, and a penalty': (c) =>
     masked(c).div(c.mask.sum().add(1e-8)).add(c.kernel.square().sum()),
@@ -192,6 +200,18 @@ const others: Record<string, readonly [Loss, RegExp]> = {
     /Add joins/,
   ],
   'a count plus one': [(c) => masked(c).div(c.mask.sum().add(1)), /more than 1e-5/],
+  'a count with an upper bound': [
+    (c) => masked(c).div(c.mask.sum().clipByValue(1, 9)),
+    /ClipByValue/,
+  ],
+  'divNoNan and a penalty': [
+    (c) => tf.divNoNan(masked(c), c.mask.sum()).add(c.kernel.square().sum()),
+    /count \+ 1e-8/,
+  ],
+  'a sum divided by a constant': [
+    ({ errors }) => errors().sum().div(32),
+    /shape\[0\].* at its RealDiv/,
+  ],
   'a floor and a penalty': [
     (c) => masked(c).div(c.mask.sum().maximum(1)).add(c.kernel.square().sum()),
     /count \+ 1e-8/,
@@ -260,6 +280,17 @@ describe('shards that are weighted by a count', () => {
     const whole = await compute(eager, rows, 1);
     const split = await compute(backend, rows, 4);
     assert.ok(areClose([split.loss, ...split.gradient], [whole.loss, ...whole.gradient]));
+  });
+
+  it('give zero for divNoNan if nothing counts', async () => {
+    const { compute } = await openRecipe(recipeOf(quotients['a count in divNoNan']!));
+    const { loss, gradient, evaluation } = await compute(
+      backend,
+      rowsOf(8, () => 0),
+      4,
+      true,
+    );
+    assert.ok([loss, evaluation['loss']!, ...gradient].every((each) => Math.abs(each) < 1e-20));
   });
 
   it('have the bits of a plain mean if every element counts', async () => {

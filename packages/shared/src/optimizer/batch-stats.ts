@@ -50,10 +50,11 @@ export function batchStats(outcomes: readonly ShardStats[], sizes: readonly numb
 export interface Total {
   readonly sum: number;
   readonly count: number;
-  readonly floor: number;
+  /** The least of the shards' floors. */
+  readonly floor: number | undefined;
 }
 
-export const divisorOf = ({ count, floor }: Total): number => Math.max(count, floor);
+export const divisorOf = ({ count, floor = -Infinity }: Total): number => Math.max(count, floor);
 
 /** 0 if no sample counts. */
 const meanOf = (total: Total): number =>
@@ -67,7 +68,7 @@ export function addShards(
   outcomes: readonly ShardStats[],
   sizes: readonly number[],
   metric?: string,
-  earlier: Total = { sum: 0, count: 0, floor: -Infinity },
+  earlier: Total = { sum: 0, count: 0, floor: undefined },
 ): Total {
   let { sum, count, floor } = earlier;
   for (const [shard, outcome] of outcomes.entries()) {
@@ -76,7 +77,7 @@ export function addShards(
     // An empty shard of a private run has no metrics.
     sum += (metric === undefined ? outcome.loss : (outcome.metrics[metric] ?? 0)) * weight;
     count += weight;
-    floor = Math.max(floor, divisor?.floor ?? floor);
+    if (divisor?.floor !== undefined) floor = Math.min(floor ?? Infinity, divisor.floor);
   }
   return { sum, count, floor };
 }

@@ -215,11 +215,12 @@ async function checkEvaluations(judged: Judged, split: Split): Promise<void> {
       : await findNoMeans(judged, proof, inputs, (runner, weights) =>
           runner.evaluation(index, weights),
         );
-    if (metric !== undefined)
-      throw new LockstepError(
-        'recipe-invalid',
-        `${subject}: metric '${metric}' is not a mean over samples, so its average over batches would be wrong. Return means, and take their root, logarithm or ratio in summarize, as in summarize: ({ mse }) => ({ rmse: Math.sqrt(mse) }). For a mean over only some samples, give their number as weight. A metric may compare samples only beside a loss that does, such as a contrastive one: docs/reference/recipes.md.`,
-      );
+    if (metric === undefined) continue;
+    const reason = (obstacles[metric] ?? obstacles['loss']!).slice(0, maximumSentence / 4);
+    throw new LockstepError(
+      'recipe-invalid',
+      `${subject}: metric '${metric}' is not a mean over samples, since ${reason}. So its average over batches would be wrong. Return means, and take their root, logarithm or ratio in summarize, as in summarize: ({ mse }) => ({ rmse: Math.sqrt(mse) }). For a mean over only some samples, give their number as weight. A metric may compare samples only beside a loss that does, such as a contrastive one: docs/reference/recipes.md.`,
+    );
   }
 }
 

@@ -1,6 +1,6 @@
 /** Recognizes the counts by which a function divides, such as that of unmasked words. */
 import { elementCount } from '@lockstep/shared';
-import { type Divisor, Obstacle } from './flow.ts';
+import { type Divisor, type Flow, Obstacle } from './flow.ts';
 import type { Operand } from './operands.ts';
 import { isCastToFloat } from './scale-rules.ts';
 import type { Step, Trace, Use } from './trace.ts';
@@ -47,6 +47,8 @@ export function asDivisor(
   );
   if (isCastToFloat(maker)) return asDivisor(known, maker.inputs['x']!, inputs[0]!);
   const count = inputs.map((each) => asCount(known, each)).find(Boolean);
+  const clipped = floorOfClip(maker);
+  if (count && clipped) return { ...count, guard: 'floor', amount: clipped, term: termOf(use) };
   const constant = inputs.find(
     (each): each is Operand => !(each instanceof Obstacle) && each.values !== undefined,
   );
@@ -54,6 +56,37 @@ export function asDivisor(
   if (!guard || !count || constant?.degree !== 0) return asCount(known, operand);
   const amount = constant.values![0]!;
   return amount > 0 ? { ...count, guard, amount, term: termOf(use) } : undefined;
+}
+
+/** The c of clipByValue(count, c, Infinity). An upper bound that float32 can exceed is no guard. */
+export function floorOfClip({
+  name,
+  attributes,
+}: Pick<Step, 'name' | 'attributes'>): number | undefined {
+  const { clipValueMin, clipValueMax } = attributes as Record<
+    'clipValueMin' | 'clipValueMax',
+    number
+  >;
+  const isFloor = name === 'ClipByValue' && clipValueMin > 0 && clipValueMax >= 3.4e38;
+  return isFloor ? Math.fround(clipValueMin) : undefined;
+}
+
+/**
+ * `tf.divNoNan(a, b)` ends by selecting zeros or a / b. Returns that quotient with its guard, if the
+ * step is this selection and b is a count.
+ */
+export function guardedQuotient(
+  { whole, termOf }: Known,
+  { name, isOfDivNoNan }: Step,
+  quotient: Operand | Obstacle | undefined,
+): Flow | undefined {
+  if (name !== 'Select' || !isOfDivNoNan || quotient instanceof Obstacle || !quotient?.divisor)
+    return undefined;
+  const { kind, degree, stride, pattern, divisor, slot } = quotient;
+  const { b } = whole.makers[slot!]!.inputs;
+  if (b === undefined || termOf(b) !== divisor.term) return undefined;
+  const guard = divisor.guard === 'none' ? 'zero' : divisor.guard;
+  return { kind, degree, stride, pattern, divisor: { ...divisor, guard } };
 }
 
 /**

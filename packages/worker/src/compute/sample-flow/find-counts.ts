@@ -4,7 +4,8 @@
  * only a proposal: `prove-means.ts` checks it before a run is split.
  */
 import { type Apply, stepName, type Tensor, type Tf } from '@lockstep/shared';
-import { type KernelCall, watchKernels } from './watch-kernels.ts';
+import { floorOfClip } from './divisors.ts';
+import { isWithin, type KernelCall, watchKernels } from './watch-kernels.ts';
 
 /** A scalar that adds up something of all samples, and through which no gradient flows. */
 interface Count {
@@ -12,7 +13,11 @@ interface Count {
   readonly scale: number;
   readonly isSum: boolean;
   /** What keeps it from zero, as in max(count, amount) or count + amount. */
-  readonly guard?: { readonly isFloor: boolean; readonly count: Tensor; readonly amount: Tensor };
+  readonly guard?: {
+    readonly isFloor: boolean;
+    readonly count: Tensor;
+    readonly amount: Tensor | number;
+  };
 }
 
 /** A division by a count. */
@@ -62,7 +67,11 @@ export interface CountFinder {
  * float32, adding it changes no count above 1e-7.
  */
 const leastCount = 2 ** -50;
-const weightedLossScope = 'computeWeightedLoss__op';
+/**
+ * The floor of a shard in which `tf.divNoNan` finds a count of zero. A batch has the least floor of its
+ * shards, so its quotient vanishes if all are such.
+ */
+const vanishingFloor = 2 ** 100;
 const unchanging: ReadonlySet<string> = new Set(['Cast', 'ExpandDims', 'Identity', 'Reshape']);
 
 export function createCountFinder(tf: Tf, counted: Counted): CountFinder {
@@ -79,14 +88,20 @@ export function createCountFinder(tf: Tf, counted: Counted): CountFinder {
   let isInNetwork = false;
   /** The division whose kernel is running. */
   let division: Division | undefined;
+  /** The last division's divisor as it is written, and as it is used. */
+  let replaced: readonly [object, Tensor] | undefined;
 
   function prepare(name: string, given: KernelCall['inputs']): KernelCall['inputs'] {
+    // `divNoNan` must keep the sum of a shard whose count is zero: other shards may count.
+    if (name === 'Equal' && given['a']!.dataId === replaced?.[0] && isWithin(tf, 'divNoNan'))
+      return { ...given, a: replaced[1] };
     const count = name === 'RealDiv' && !isInNetwork ? originOf(given['b']!)?.count : undefined;
     if (count === undefined) return given;
     const written = keep(given['b']!);
     const { made, used } = divide(tf, written, count, keep, share);
     const b = onlyWatches ? given['b']! : used();
     division = made;
+    replaced = [given['b']!.dataId, b];
     return { ...given, b };
   }
 
@@ -141,7 +156,7 @@ type Keep = (tensor: Tensor) => Tensor;
 
 /** Says which count a kernel's output is, if any. Its inputs depend on samples. */
 function countOf(
-  { name, inputs, outputs }: KernelCall,
+  { name, inputs, attributes, outputs }: KernelCall,
   originOf: (tensor: Tensor) => Origin | undefined,
   sampleCount: number,
   keep: Keep,
@@ -153,6 +168,10 @@ function countOf(
   if (name === 'Sum' && outputs[0]!.rank === 0)
     return { scale: sampleCount / x!.size, isSum: true };
   if (name === 'Mean' && outputs[0]!.rank === 0) return { scale: sampleCount, isSum: false };
+  const amount = floorOfClip({ name, attributes });
+  const clipped = amount === undefined ? undefined : originOf(x!)?.count;
+  if (clipped && !clipped.guard)
+    return { ...clipped, guard: { isFloor: true, count: keep(x!), amount: amount! } };
   if (a === undefined || b === undefined) return undefined;
   const [tensor, constant] = originOf(a) === undefined && name !== 'RealDiv' ? [b, a] : [a, b];
   const count = originOf(tensor)?.count;
@@ -179,15 +198,22 @@ function divide(
   share: number,
 ) {
   const count = guard?.count ?? divisor;
-  const asWeight = (tensor: Tensor): Tensor =>
+  const asWeight = (tensor: Tensor | number): Tensor =>
     tf.mul(tf.reshape(tf.cast(tensor, 'float32'), []), scale);
   let replacement = divisor;
+  const mayVanish = guard === undefined && isWithin(tf, 'divNoNan');
   const made: Division = {
     divisor,
-    isOfLosses: tf.engine().state.scopeStack.some(({ name }) => name === weightedLossScope),
+    isOfLosses: isWithin(tf, 'computeWeightedLoss'),
     count: () => asWeight(count),
     weight: () => asWeight(replacement),
-    floor: () => (guard?.isFloor ? asWeight(guard.amount) : undefined),
+    floor() {
+      if (mayVanish)
+        return tf.where(tf.equal(tf.reshape(count, []), 0), vanishingFloor, -vanishingFloor);
+      if (!guard?.isFloor) return undefined;
+      // As a weight, the floor of a mean grows with the samples.
+      return isSum ? asWeight(guard.amount) : tf.div(asWeight(guard.amount), share);
+    },
   };
   function used(): Tensor {
     const hasEpsilon = guard !== undefined && !guard.isFloor;

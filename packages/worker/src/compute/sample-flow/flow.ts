@@ -29,8 +29,11 @@ export interface Divisor {
   /** The term whose total the count is. */
   readonly totalOf: number;
   readonly degree: number;
-  /** What keeps it from zero: max(count, amount) is a floor, and count + amount an epsilon. */
-  readonly guard: 'none' | 'floor' | 'epsilon';
+  /**
+   * What keeps it from zero: max(count, amount) is a floor, and count + amount an epsilon. With
+   * `zero`, as in `tf.divNoNan`, a quotient by 0 is 0.
+   */
+  readonly guard: 'none' | 'floor' | 'epsilon' | 'zero';
   readonly amount: number;
   /** The term of the divisor with its guard. NaN if the parts of a sum differ in it. */
   readonly term: number;

@@ -1,7 +1,7 @@
 /** Finds the flow of every tensor in the traces of one function, step by step. */
 import { isDeepStrictEqual } from 'node:util';
 import { elementCount } from '@lockstep/shared';
-import { asDivisor, createTerms, type Known } from './divisors.ts';
+import { asDivisor, createTerms, guardedQuotient, type Known } from './divisors.ts';
 import { type Flow, Obstacle } from './flow.ts';
 import { broadcastsToPairs, type Call, kernelSet, layoutOf } from './layout-rules.ts';
 import { type Counts, findAxis, type Operand, operandOf } from './operands.ts';
@@ -80,7 +80,7 @@ function ruleFor(
 ): ((output: number) => Flow | Obstacle) | Obstacle {
   const { counts } = flows;
   const { name, inputs } = steps[0];
-  const source = flowOfSource(counts, steps);
+  const source = flowOfSource(counts, steps) ?? guardedQuotient(flows, steps[0], given[2]);
   if (source !== undefined) return () => source;
   if (broadcastsToPairs(counts, steps)) {
     const problem = 'broadcasts [n] against [n, 1], which pairs each sample with every other';

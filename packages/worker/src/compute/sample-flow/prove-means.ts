@@ -20,13 +20,24 @@ export interface Verdict {
 }
 
 /**
- * The backward pass of a weighted shard is scaled by an unknown factor. As a degree that no kernel can
- * cancel, it lets only those custom gradients pass that are linear.
+ * The degree of the gradient with which the backward pass of a weighted shard begins. That gradient is
+ * the batch's times a factor that the shard cannot know, since it takes the counts of all shards. A
+ * linear custom gradient, such as `dy.neg()`, passes the factor on. `dy.clipByValue(-1, 1)` would clip
+ * other numbers than the batch does, and the rules refuse it for any degree but 0.
+ *
+ * Kernels change a degree only by adding whole numbers or other degrees. So a small fraction does not
+ * become 0 by accident, as -1 would in `dy.mul(n)`, and a power of two is added without rounding.
  */
 const unknownFactor = 2 ** -10;
-/** The largest guards that a weight may ignore: max(count, 1) and count + 1e-5. */
+/**
+ * The largest guards that a shard may keep as they are written. Beside a declared `weight`,
+ * max(count, 1) changes only a count of 0, whose shard has no weight, and count + 1e-5 changes a count
+ * of 1 or more about as much as rounding does. With count + 1, four shards that count 1 each would
+ * divide by 8 in all, and the batch by 5.
+ */
 const negligible: Readonly<Record<Divisor['guard'], number>> = {
   none: 0,
+  zero: 0,
   floor: 1,
   epsilon: Math.fround(1e-5),
 };
@@ -69,34 +80,43 @@ export function proveMeans(traces: readonly [Trace, ...Trace[]]): Verdict {
   const resultOf = (name: string): Operand | Obstacle =>
     flows.operandAt(({ results }) => results[name]!);
 
-  const check = (name: string): Obstacle | undefined => {
+  const findProblem = (name: string): Obstacle | undefined => {
     const result = resultOf(name);
     if (result instanceof Obstacle) return result;
     if (result.degree !== 0)
-      return new Obstacle('it is a sum, or is scaled by the batch size', 'sum');
-    if (hasWeight) return checkWeight(flows, result, resultOf(weightName));
-    if (countName(name) in whole.results)
-      return checkCount(
-        flows,
-        result,
-        resultOf(countName(name)),
-        whole.results[divisorName(name)]!,
+      return new Obstacle(
+        "it is a sum that is not divided by its input's shape[0], or is scaled by the batch size",
+        'sum',
       );
-    return result.divisor && new Obstacle(unknownCount);
+    if (hasWeight) return checkWeight(flows, result, resultOf(weightName));
+    if (!(countName(name) in whole.results)) return result.divisor && new Obstacle(unknownCount);
+    return checkCount(flows, result, resultOf(countName(name)), whole.results[divisorName(name)]!);
   };
+  /** What is wrong with a result as a whole is reported at the step that makes it. */
+  function check(name: string): Obstacle | undefined {
+    const problem = findProblem(name);
+    const maker = whole.makers[whole.results[name]!.slot ?? -1];
+    if (problem === undefined || problem.step !== undefined || !maker) return problem;
+    const { reason, cause } = problem;
+    return new Obstacle(`${reason}, at its ${maker.name}`, cause, whole.steps.indexOf(maker));
+  }
 
   const obstacles = Object.fromEntries(names.map((name) => [name, check(name)]));
   if (whole.gradients.length > 0) obstacles['loss'] ??= checkGradients(flows);
   return { obstacles, normalizes };
 }
 
-/** Checks that a result divides by the weight that the recipe returns. */
+/**
+ * Checks that a result divides by the weight that the recipe returns: sum(mask) for a quotient by
+ * sum(mask), or a multiple of n for a plain mean. A shared result is its own average under any weight.
+ */
 function checkWeight(
   flows: Flows,
   { kind, divisor }: Operand,
   weight: Operand | Obstacle,
 ): Obstacle | undefined {
-  if (weight instanceof Obstacle) return new Obstacle(`in its 'weight', ${weight.reason}`);
+  if (weight instanceof Obstacle)
+    return new Obstacle(`in its 'weight', ${weight.reason}`, 'other', weight.step);
   const count = asCount(flows, weight);
   if (weight.degree !== 1 || (count === undefined && weight.kind !== 'shared'))
     return new Obstacle("its 'weight' is no count of samples or of their elements");
@@ -121,13 +141,16 @@ function checkCount(
   )
     return new Obstacle(unknownCount);
   const { guard, amount, degree, hasSummand } = divisor;
-  // Only the floor of a sum is applied exactly, to the count of the whole batch.
+  // Only the floor of a sum is applied exactly, to the count of the whole batch: shards that count 30
+  // each under max(count, 100) divide by max(60, 100). Other guards are shared out among the shards by
+  // size, and an evaluation would add them again for each of its batches, so they must be negligible.
   if (amount > negligible.epsilon && !(guard === 'floor' && degree === 1))
     return new Obstacle('it keeps a count from zero by more than 1e-5');
-  // A batch whose count is below the floor would lose a part of that term.
-  if (guard === 'floor' && hasSummand)
+  // A batch whose count is below the floor would lose a part of that term: sum / max(count, 1) + r is
+  // put together as (sum + r * count) / max(count, 1), which lacks r if the count is 0.
+  if ((guard === 'floor' || guard === 'zero') && hasSummand)
     return new Obstacle(
-      'it adds a term, such as a regularizer, to a quotient by max(count, c), where count + 1e-8 would do',
+      'it adds a term, such as a regularizer, to a quotient with a guard such as max(count, c), where count + 1e-8 would do',
     );
   return undefined;
 }

@@ -65,17 +65,14 @@ export function proveSplit(
     return { obstacles: { loss: reason }, causes: { loss: 'untraceable' }, normalizes: false };
   }
   const { obstacles, normalizes } = proveMeans(traces as [Trace, ...Trace[]]);
-  // Locating takes another trace, so only the obstacle that matters most is located.
-  const foremost =
-    'phase' in subject || recipe.isFromScript
-      ? obstacles['loss']
-      : Object.values(obstacles).find(Boolean);
-  const located = foremost && place(foremost);
   const step = isDifferentiated ? findSecondActivation(traces[0]!) : undefined;
   const forEach = <Value>(read: (obstacle: Obstacle) => Value): Record<string, Value | undefined> =>
     Object.fromEntries(Object.entries(obstacles).map(([name, each]) => [name, each && read(each)]));
   return {
-    obstacles: forEach((each) => (each === foremost ? located : each.reason)),
+    // Locating takes another trace, and a script's metrics have no line.
+    obstacles: forEach((each) =>
+      recipe.isFromScript && each !== obstacles['loss'] ? each.reason : place(each),
+    ),
     causes: forEach(({ cause }) => cause),
     normalizes,
     ...(step !== undefined && {

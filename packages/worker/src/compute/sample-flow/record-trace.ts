@@ -1,6 +1,12 @@
 /** Records the kernels that a function calls on samples and weights. In a dry run, nothing is computed. */
 import type { Tensor, Tf } from '@lockstep/shared';
-import { type CustomCall, type KernelCall, reshaping, watchKernels } from './watch-kernels.ts';
+import {
+  type CustomCall,
+  isWithin,
+  type KernelCall,
+  reshaping,
+  watchKernels,
+} from './watch-kernels.ts';
 import { withoutPlaces } from './own-rows.ts';
 import type { Step, Trace, Use } from './trace.ts';
 
@@ -56,7 +62,8 @@ export function recordTrace(
       if (isLearned && dtype !== 'bool' && dtype !== 'int32') learned.add(makers.length + index);
       if (isOfSamples) ofSamples.add(makers.length + index);
     });
-    const made = { name, attributes, inputs: given, outputs: outputs.map(useOf) };
+    const isOfDivNoNan = isWithin(tf, 'divNoNan');
+    const made = { name, attributes, inputs: given, outputs: outputs.map(useOf), isOfDivNoNan };
     const step = withoutPlaces(made, makers);
     makers.push(...outputs.map(() => step));
     steps.push(step);

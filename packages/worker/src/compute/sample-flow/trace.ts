@@ -16,6 +16,7 @@ export interface Step {
   readonly attributes: KernelCall['attributes'];
   readonly inputs: Readonly<Record<string, Use>>;
   readonly outputs: readonly Use[];
+  readonly isOfDivNoNan: boolean;
 }
 
 export interface Trace {

@@ -14,6 +14,10 @@ export interface KernelCall {
 /** The kernels whose output has the elements of their input, in the same order. */
 export const reshaping: ReadonlySet<string> = new Set(['Reshape', 'ExpandDims', 'Identity']);
 
+/** Whether an operation of TF.js, such as 'divNoNan', is running. */
+export const isWithin = (tf: Tf, operation: string): boolean =>
+  tf.engine().state.scopeStack.some(({ name }) => name === `${operation}__op`);
+
 /** One call of an operation with a gradient of its own, from `tf.customGrad`. */
 export interface CustomCall {
   readonly inputs: KernelCall['inputs'];
