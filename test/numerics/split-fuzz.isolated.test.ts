@@ -187,6 +187,28 @@ test('a random loss that is proved to be a mean has the same gradient in shards'
   assert.ok(compared > programs / 10, `only ${compared} programs were proved`);
 });
 
+test('a random sum of two metrics that is proved has the same value in shards', async () => {
+  const programs = isLong ? 10_000 : 200;
+  let seed = 0;
+  function loss(context: Context): Tensor {
+    const masked = context.y.mul(context.mask).sum().div(context.mask.sum().maximum(20));
+    return randomLoss(seed, context).sub(masked).mul(factorOf(context));
+  }
+  const { prove, compute } = await openRecipe(recipeOf(loss));
+  let compared = 0;
+  for (let program = 0; program < programs; program += 1) {
+    seed = fuzzSeed * programs + program;
+    const [batchSize, shardCount] = program % 2 === 0 ? [10, 4] : [4, 4];
+    if (prove(batchSize, shardCount, true).obstacles['loss'] !== undefined) continue;
+    const whole = await compute(eager, rowsOf(batchSize), 1).catch(() => undefined);
+    if (whole === undefined || !Number.isFinite(whole.loss)) continue;
+    const { evaluation } = await compute(eager, rowsOf(batchSize), shardCount, true);
+    assert.ok(areClose([evaluation['loss']!], [whole.loss]), `the metric of program ${seed}`);
+    compared += 1;
+  }
+  assert.ok(compared > programs / 10, `only ${compared} programs were proved`);
+});
+
 test('a random loss that is clipped in one pass gives each sample its own gradient', async () => {
   const programs = isLong ? 10_000 : 300;
   let seed = 0;

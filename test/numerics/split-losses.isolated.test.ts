@@ -92,12 +92,15 @@ const quotients: Record<string, Loss> = {
     const weight = c.mask.sum().maximum(1);
     return { loss: masked(c).div(weight), weight };
   },
+  'a count with a floor, subtracted from a constant': (c) =>
+    tf.sub(1, masked(c).div(c.mask.sum().maximum(100))).mul(0.5),
   'two counts that are added': (c) =>
     masked(c).div(c.mask.sum().add(c.y.greater(0).cast('float32').sum()).add(1e-7)),
   'a count, beside metrics with other divisors': (c) => ({
     loss: masked(c).div(c.mask.sum()),
     metrics: {
       plain: c.errors().mean(),
+      both: masked(c).div(c.mask.sum()).add(c.errors().mean()),
       positive: c.errors().sum().div(c.net(c.x).greater(0).sum()),
     },
   }),
@@ -266,6 +269,39 @@ describe('proveSplit', () => {
       causes.push(prove(32, 1, true).causes['loss']);
     }
     assert.deepEqual(causes, ['broadcast', 'functionOfMean', 'other']);
+  });
+});
+
+describe('an evaluation with several denominators', () => {
+  const quotient = (c: Context): Tensor => tf.divNoNan(masked(c), c.mask.sum());
+  const sums: Record<string, Loss> = {
+    ...Object.fromEntries(
+      ['a masked mean plus a plain one', 'two counts', 'a floor and a penalty'].map((name) => [
+        name,
+        others[name]![0],
+      ]),
+    ),
+    'a scaled difference': (c) =>
+      tf.tidy(() => c.errors().mean().sub(quotient(c)).mul(c.step).div(7).neg().mean()),
+  };
+  for (const [name, loss] of Object.entries(sums))
+    it(`adds up to ${name}`, async () => {
+      const { prove, compute } = await openRecipe(recipeOf(loss));
+      assert.equal(prove(10, 4, true).obstacles['loss'], undefined);
+      const whole = await compute(eager, rowsOf(10), 1);
+      const { evaluation } = await compute(backend, rowsOf(10), 4, true);
+      assert.ok(areClose([evaluation['loss']!], [whole.loss]));
+    });
+
+  it('is not proved if a summand or a factor is no mean', async () => {
+    const wrong: Loss[] = [
+      (c) => quotient(c).add(c.errors().mean().sqrt()),
+      (c) => quotient(c).add(c.errors().sum()),
+      (c) => quotient(c).add(c.errors().mean()).mul(c.y.mean()),
+      (c) => quotient(c).add(c.errors().mean()).square(),
+    ];
+    for (const loss of wrong)
+      assert.ok((await openRecipe(recipeOf(loss))).prove(10, 4, true).obstacles['loss']);
   });
 });
 

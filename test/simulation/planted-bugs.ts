@@ -195,8 +195,8 @@ export const plantedBugs: readonly PlantedBug[] = [
   {
     name: 'the mean loss weighs every shard alike',
     file: 'packages/shared/src/optimizer/batch-stats.ts',
-    find: 'isValid ? meanOf(loss) : NaN',
-    replace: 'isValid ? meanOf(addShards(outcomes, sizes.map(() => 1))) : NaN',
+    find: 'isValid ? meanOfTotal(loss) : NaN',
+    replace: 'isValid ? meanOfTotal(addShards(outcomes, sizes.map(() => 1))) : NaN',
     world: 1,
   },
   {

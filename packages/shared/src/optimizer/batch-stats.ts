@@ -4,6 +4,13 @@
 interface Divisor {
   readonly count: number;
   readonly floor?: number;
+  /** Of a value with several denominators: the means that it adds up. */
+  readonly summands?: readonly Mean[];
+}
+
+/** Without a count, it is a mean over the samples. */
+interface Mean extends Partial<Divisor> {
+  readonly value: number;
 }
 
 /**
@@ -34,13 +41,13 @@ export interface BatchStats extends Pick<ShardStats, 'loss' | 'metrics' | 'predi
 export function batchStats(outcomes: readonly ShardStats[], sizes: readonly number[]): BatchStats {
   const names = Object.keys(outcomes[0]!.metrics);
   const metrics = Object.fromEntries(
-    names.map((name) => [name, meanOf(addShards(outcomes, sizes, name))]),
+    names.map((name) => [name, meanOfTotal(addShards(outcomes, sizes, name))]),
   );
   const isValid = outcomes.every(({ weight = 0 }) => weight >= 0);
   const loss = addShards(outcomes, sizes);
   const samples = sizes.reduce((total, each) => total + each, 0);
   return {
-    loss: isValid ? meanOf(loss) : NaN,
+    loss: isValid ? meanOfTotal(loss) : NaN,
     metrics,
     ...(outcomes[0]!.predictions && { predictions: outcomes.flatMap((each) => each.predictions!) }),
     factor: isValid && divisorOf(loss) !== 0 ? samples / divisorOf(loss) : 1,
@@ -52,13 +59,31 @@ export interface Total {
   readonly count: number;
   /** The least of the shards' floors. */
   readonly floor: number | undefined;
+  readonly summands: readonly Total[];
 }
 
-export const divisorOf = ({ count, floor = -Infinity }: Total): number => Math.max(count, floor);
+const divisorOf = ({ count, floor = -Infinity }: Total): number => Math.max(count, floor);
 
-/** 0 if no sample counts. */
-const meanOf = (total: Total): number =>
-  divisorOf(total) === 0 ? 0 : total.sum / divisorOf(total);
+/** `ifEmpty`: the value of a mean for which no sample counts. */
+export function meanOfTotal(total: Total, ifEmpty = 0): number {
+  if (total.summands.length > 0)
+    return total.summands.reduce((sum, each) => sum + meanOfTotal(each, ifEmpty), 0);
+  return divisorOf(total) === 0 ? ifEmpty : total.sum / divisorOf(total);
+}
+
+const nothing: Total = { sum: 0, count: 0, floor: undefined, summands: [] };
+
+function addMean(total: Total, mean: Mean, samples: number): Total {
+  const { value, count = samples, floor, summands } = mean;
+  return {
+    sum: total.sum + value * count,
+    count: total.count + count,
+    floor: floor === undefined ? total.floor : Math.min(total.floor ?? Infinity, floor),
+    summands:
+      summands?.map((each, at) => addMean(total.summands[at] ?? nothing, each, samples)) ??
+      total.summands,
+  };
+}
 
 /**
  * Adds up a metric, or else the loss, from the shards' means. They are added in shard order, so the
@@ -68,16 +93,12 @@ export function addShards(
   outcomes: readonly ShardStats[],
   sizes: readonly number[],
   metric?: string,
-  earlier: Total = { sum: 0, count: 0, floor: undefined },
+  earlier: Total = nothing,
 ): Total {
-  let { sum, count, floor } = earlier;
-  for (const [shard, outcome] of outcomes.entries()) {
+  return outcomes.reduce((total, outcome, shard) => {
     const divisor = metric === undefined ? outcome.lossDivisor : outcome.metricDivisors?.[metric];
-    const weight = divisor?.count ?? outcome.weight ?? sizes[shard]!;
     // An empty shard of a private run has no metrics.
-    sum += (metric === undefined ? outcome.loss : (outcome.metrics[metric] ?? 0)) * weight;
-    count += weight;
-    if (divisor?.floor !== undefined) floor = Math.min(floor ?? Infinity, divisor.floor);
-  }
-  return { sum, count, floor };
+    const value = metric === undefined ? outcome.loss : (outcome.metrics[metric] ?? 0);
+    return addMean(total, { value, ...divisor }, outcome.weight ?? sizes[shard]!);
+  }, earlier);
 }

@@ -123,7 +123,21 @@ export const start = work
 export type StartMessage = z.infer<typeof start>;
 
 /** The count by which a mean divides, and the least count of a whole batch, as in max(count, 1). */
-const divisor = z.object({ count: anyNumber, floor: anyNumber.exactOptional() });
+const divisor = z.object({
+  count: anyNumber,
+  floor: anyNumber.exactOptional(),
+  /** Of a value with several denominators: the means that it adds up. Without a count, over the samples. */
+  summands: z
+    .array(
+      z.object({
+        value: anyNumber,
+        count: anyNumber.exactOptional(),
+        floor: anyNumber.exactOptional(),
+      }),
+    )
+    .readonly()
+    .exactOptional(),
+});
 
 export const shardOutcome = z.object({
   shard: count,

@@ -4,11 +4,11 @@
  */
 import {
   addShards,
-  divisorOf,
   elementCount,
   evaluationShardSizes,
   type EvaluationSpec,
   LockstepError,
+  meanOfTotal,
   orderOfMetric,
   qualityFeatures,
   qualityIndex,
@@ -51,7 +51,7 @@ function addBatch(
     return addShards(outcomes, sizes, metric, earlier);
   // `model.fit` weighs batches by their sizes, whatever their losses divide by.
   const total = addShards(outcomes, sizes, metric);
-  const batch = { loss: 0, metrics: { [metric]: total.sum / divisorOf(total) } };
+  const batch = { loss: 0, metrics: { [metric]: meanOfTotal(total, NaN) } };
   return addShards([batch], [sizes.reduce((sum, size) => sum + size)], metric, earlier);
 }
 
@@ -187,7 +187,7 @@ type Metrics = EvaluationLine['metrics'];
 
 const meansOf = (totals: Readonly<Record<string, Total>>): Metrics =>
   Object.fromEntries(
-    Object.entries(totals).map(([metric, total]) => [metric, total.sum / divisorOf(total)]),
+    Object.entries(totals).map(([metric, total]) => [metric, meanOfTotal(total, NaN)]),
   );
 
 /**

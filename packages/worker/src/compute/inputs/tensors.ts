@@ -28,6 +28,17 @@ export const divisorNames = (result: string): { count: string; floor: string } =
   floor: `floor of ${result}`,
 });
 
+/** Key under which a summand of a result with several denominators is returned among metrics. */
+export const summandName = (result: string, index: number): string =>
+  `summand ${index} of ${result}`;
+
+/** The keys of a result's summands among these values. */
+export function summandNames(result: string, values: object): string[] {
+  const names: string[] = [];
+  while (summandName(result, names.length) in values) names.push(summandName(result, names.length));
+  return names;
+}
+
 /**
  * Reads the values of tensors and disposes them. A GPU is waited for only once: all downloads are
  * requested before any is awaited.
@@ -84,11 +95,23 @@ export function statsOf(names: readonly string[], scalars: readonly ArrayLike<nu
   const metrics = Object.fromEntries(Object.entries(values).filter(([name]) => !isHidden(name)));
   const weight = values[weightName];
   if (weight !== undefined) return { metrics: weight === 0 ? zeros(metrics) : metrics, weight };
-  const divisors = [lossName, ...Object.keys(metrics)].flatMap((name) => {
+  const divisorOf = (name: string): ShardOutcome['lossDivisor'] => {
     const keys = divisorNames(name);
     const [count, floor] = [values[keys.count], values[keys.floor]];
-    if (count === undefined) return [];
-    return [[name, floor === undefined ? { count } : { count, floor }] as const];
+    if (count === undefined) return undefined;
+    const summands = summandNames(name, values).map((each) => ({
+      value: values[each]!,
+      ...divisorOf(each),
+    }));
+    return {
+      count,
+      ...(floor !== undefined && { floor }),
+      ...(summands.length > 0 && { summands }),
+    };
+  };
+  const divisors = [lossName, ...Object.keys(metrics)].flatMap((name) => {
+    const divisor = divisorOf(name);
+    return divisor === undefined ? [] : [[name, divisor] as const];
   });
   const { [lossName]: lossDivisor, ...metricDivisors } = Object.fromEntries(divisors);
   return { metrics, ...(lossDivisor && { lossDivisor }), metricDivisors };

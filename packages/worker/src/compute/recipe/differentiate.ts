@@ -60,17 +60,18 @@ export function eagerPhase(
           return [name, [...trained, ...weights[name]!.slice(trained.length)]] as const;
         });
         const all = { ...weights, ...Object.fromEntries(own) };
-        const { loss, stats, predictions } = callWeighedLoss(model, phase, all, pass, {
+        // Regularizers of the updated networks only: the weights of the others are constants here.
+        const penalties = (): Tensor[] =>
+          own.flatMap(([name, each]) => networks[name]!.penalty(each) ?? []);
+        const { total, stats, predictions } = callWeighedLoss(model, phase, all, pass, {
           inputs,
           share,
+          penalties,
         });
         // The tape's own tidy would dispose metrics before they can be returned.
         for (const [name, metric] of Object.entries(stats)) kept[name] = tf.keep(metric.clone());
         if (recipe.isFromScript && predictions)
           kept[predictionsName] = tf.keep(predictions.clone());
-        // Regularizers of the updated networks only: the weights of the others are constants here.
-        const penalties = own.flatMap(([name, each]) => networks[name]!.penalty(each) ?? []);
-        const total = penalties.reduce<Scalar>((sum, each) => tf.add(sum, each), loss as Scalar);
         const divisor = stats[divisorNames(lossName).count];
         if (divisor === undefined) return total;
         // Weighting the loss costs less than weighting every gradient.
@@ -109,18 +110,28 @@ export function eagerPhase(
   };
 }
 
-/** Calls a loss. `stats`: its metrics, with its `weight` or else the counts by which it divides. */
+/** Calls a loss, and adds its penalties. `stats`: its metrics, with its `weight` or else the counts by which it divides. */
 function callWeighedLoss(
   model: Model,
   phase: Phase,
   weights: WeightsByNetwork,
   pass: ForwardPass,
-  { inputs, share }: { readonly inputs: Readonly<Record<string, Tensor>>; readonly share: number },
-): { loss: Tensor; stats: Record<string, Tensor>; predictions: Tensor | undefined } {
+  {
+    inputs,
+    share,
+    penalties,
+  }: {
+    readonly inputs: Readonly<Record<string, Tensor>>;
+    readonly share: number;
+    readonly penalties: () => Tensor[];
+  },
+): { total: Scalar; stats: Record<string, Tensor>; predictions: Tensor | undefined } {
+  const add = (loss: Tensor, all: readonly Tensor[]): Scalar =>
+    all.reduce<Scalar>((sum, each) => model.tf.add(sum, each), loss as Scalar);
   const networks = applyAll(model.networks, weights, pass);
   if (!weighsPhase(model, phase)) {
     const { loss, metrics, weight, predictions } = callLoss(model, phase, networks, inputs);
-    return { loss, stats: withWeight(metrics, weight), predictions };
+    return { total: add(loss, penalties()), stats: withWeight(metrics, weight), predictions };
   }
   const finder = createCountFinder(model.tf, {
     networks,
@@ -135,10 +146,12 @@ function callWeighedLoss(
     const { loss, metrics, weight, predictions } = finder.run((watched) =>
       callLoss(model, phase, watched, inputs),
     );
+    const added = penalties();
+    const total = finder.run(() => add(loss, added));
     if (finder.weightOf([loss], weight) !== undefined)
-      return { loss, stats: withWeight(metrics, weight), predictions };
-    const divisors = divisorsOf(finder, { ...metrics, [lossName]: loss });
-    return { loss, stats: { ...metrics, ...divisors }, predictions };
+      return { total, stats: withWeight(metrics, weight), predictions };
+    const divisors = divisorsOf(finder, { ...metrics, [lossName]: total });
+    return { total, stats: { ...metrics, ...divisors }, predictions };
   } finally {
     finder.dispose();
   }

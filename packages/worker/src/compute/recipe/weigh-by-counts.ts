@@ -20,13 +20,13 @@ export function weighsEvaluation({ recipe, run }: Model): boolean {
   return recipe.isPure !== true;
 }
 
-/** The weights and floors of those results that divide by a count, under their `divisorNames`. */
+/** The weights and floors of those results that divide by a count, under their `divisorNames`, and any summands. */
 export function divisorsOf(
   finder: CountFinder,
   results: Readonly<Record<string, Tensor>>,
 ): Record<string, Tensor> {
-  const divisors: Record<string, Tensor> = {};
-  for (const [name, result] of Object.entries(results)) {
+  const divisors: Record<string, Tensor> = finder.takeApart(results);
+  for (const [name, result] of Object.entries({ ...results, ...divisors })) {
     const division = finder.divisionOf(result);
     if (division === undefined) continue;
     const names = divisorNames(name);

@@ -4,7 +4,9 @@
  * only a proposal: `prove-means.ts` checks it before a run is split.
  */
 import { type Apply, stepName, type Tensor, type Tf } from '@lockstep/shared';
+import { summandName } from '../inputs/tensors.ts';
 import { floorOfClip } from './divisors.ts';
+import { type Summand, summandsOf } from './summands.ts';
 import { isWithin, type KernelCall, watchKernels } from './watch-kernels.ts';
 
 /** A scalar that adds up something of all samples, and through which no gradient flows. */
@@ -26,6 +28,8 @@ export interface Division {
   readonly divisor: Tensor;
   /** Whether a function of `tf.losses` has divided, by a count that its caller cannot see. */
   readonly isOfLosses: boolean;
+  /** Whether a guard may change the quotient of a whole batch, as max(count, 1) does. */
+  readonly hasFloor: boolean;
   /** Returns the count without its guard, as a weight. */
   readonly count: () => Tensor;
   /** Returns the weight of the quotient. It is never zero. */
@@ -40,6 +44,7 @@ interface Origin {
   readonly isLearned: boolean;
   readonly count?: Count | undefined;
   readonly division?: Division | undefined;
+  readonly summands?: readonly Summand[] | undefined;
 }
 
 export interface Counted {
@@ -57,6 +62,8 @@ export interface CountFinder {
   /** Calls the function. It must use the networks that it is given here. */
   run<Result>(call: (networks: Record<string, Apply>) => Result): Result;
   divisionOf(result: Tensor): Division | undefined;
+  /** Returns the summands of those results that no single count weights rightly, by `summandName`. */
+  takeApart(results: Readonly<Record<string, Tensor>>): Record<string, Tensor>;
   /** Returns the `weight` that a function has declared for its results, unless their counts are more exact. */
   weightOf(results: readonly Tensor[], declared: Tensor | undefined): Tensor | undefined;
   dispose(): void;
@@ -110,11 +117,19 @@ export function createCountFinder(tf: Tf, counted: Counted): CountFinder {
     if (known.length === 0) return;
     const hasSamples = known.some((each) => each.hasSamples);
     const inherited = known.find((each) => each.division)?.division;
+    const summands =
+      inherited && !division ? summandsOf(tf, call, (x) => originOf(x)?.summands, keep) : undefined;
     for (const { dataId, dtype } of call.outputs) {
       const isLearned = dtype === 'float32' && known.some((each) => each.isLearned);
       const mayCount = hasSamples && !isLearned && (division ?? inherited) === undefined;
       const count = mayCount ? countOf(call, originOf, samples[0]!.shape[0], keep) : undefined;
-      origins.set(dataId, { hasSamples, isLearned, count, division: division ?? inherited });
+      origins.set(dataId, {
+        hasSamples,
+        isLearned,
+        count,
+        division: division ?? inherited,
+        summands,
+      });
     }
     division = undefined;
   }
@@ -141,12 +156,24 @@ export function createCountFinder(tf: Tf, counted: Counted): CountFinder {
     return divisions.some(({ isOfLosses }) => isOfLosses || isGuarded) ? undefined : declared;
   }
 
+  function takeApart(name: string, result: Tensor): [string, Tensor][] {
+    const { division: first, summands = [] } = originOf(result) ?? {};
+    const tensors = summands.map((each) => watchKernels(tf, { prepare, ran }, each));
+    // A shared summand is its own average under any count, unless that is raised to a floor.
+    const differs = ({ division: own, hasSamples }: Partial<Origin> = {}): boolean =>
+      own ? own !== first : hasSamples === true || first!.hasFloor;
+    if (!tensors.some((each) => differs(originOf(each)))) return [];
+    return tensors.map((each, index) => [summandName(name, index), each.clone()]);
+  }
+
   const networks = Object.entries(counted.networks).map(
     ([name, network]) => [name, new Proxy(network, { apply: applyNetwork })] as const,
   );
   return {
     run: (call) => watchKernels(tf, { prepare, ran }, () => call(Object.fromEntries(networks))),
     divisionOf: (result) => originOf(result)?.division,
+    takeApart: (results) =>
+      Object.fromEntries(Object.entries(results).flatMap((each) => takeApart(...each))),
     weightOf,
     dispose: () => tf.dispose(kept),
   };
@@ -205,6 +232,7 @@ function divide(
   const made: Division = {
     divisor,
     isOfLosses: isWithin(tf, 'computeWeightedLoss'),
+    hasFloor: mayVanish || guard?.isFloor === true,
     count: () => asWeight(count),
     weight: () => asWeight(replacement),
     floor() {

@@ -3,7 +3,7 @@
  * size of the batch and at those of its shards. `flow.ts` has the invariants.
  */
 import type { Tensor } from '@lockstep/shared';
-import { isHidden, weightName } from '../inputs/tensors.ts';
+import { isHidden, summandNames, weightName } from '../inputs/tensors.ts';
 import { asCount } from './divisors.ts';
 import type { CountFinder } from './find-counts.ts';
 import { type Divisor, Obstacle } from './flow.ts';
@@ -51,8 +51,8 @@ export function describeDivisions(
   finder: CountFinder,
   results: Readonly<Record<string, Tensor>>,
 ): Record<string, Tensor> {
-  const described: Record<string, Tensor> = {};
-  for (const [name, result] of Object.entries(results)) {
+  const described: Record<string, Tensor> = finder.takeApart(results);
+  for (const [name, result] of Object.entries({ ...results, ...described })) {
     const division = finder.divisionOf(result);
     if (division === undefined) continue;
     described[countName(name)] = division.count();
@@ -80,7 +80,7 @@ export function proveMeans(traces: readonly [Trace, ...Trace[]]): Verdict {
   const resultOf = (name: string): Operand | Obstacle =>
     flows.operandAt(({ results }) => results[name]!);
 
-  const findProblem = (name: string): Obstacle | undefined => {
+  const findProblem = (name: string, isTakenApart: boolean): Obstacle | undefined => {
     const result = resultOf(name);
     if (result instanceof Obstacle) return result;
     if (result.degree !== 0)
@@ -90,15 +90,31 @@ export function proveMeans(traces: readonly [Trace, ...Trace[]]): Verdict {
       );
     if (hasWeight) return checkWeight(flows, result, resultOf(weightName));
     if (!(countName(name) in whole.results)) return result.divisor && new Obstacle(unknownCount);
-    return checkCount(flows, result, resultOf(countName(name)), whole.results[divisorName(name)]!);
+    const divisor =
+      result.divisor && isTakenApart ? { ...result.divisor, hasSummand: false } : result.divisor;
+    return checkCount(flows, divisor, resultOf(countName(name)), whole.results[divisorName(name)]!);
   };
   /** What is wrong with a result as a whole is reported at the step that makes it. */
-  function check(name: string): Obstacle | undefined {
-    const problem = findProblem(name);
+  function checkWhole(name: string, isTakenApart = false): Obstacle | undefined {
+    const problem = findProblem(name, isTakenApart);
     const maker = whole.makers[whole.results[name]!.slot ?? -1];
     if (problem === undefined || problem.step !== undefined || !maker) return problem;
     const { reason, cause } = problem;
     return new Obstacle(`${reason}, at its ${maker.name}`, cause, whole.steps.indexOf(maker));
+  }
+
+  function check(name: string): Obstacle | undefined {
+    const summands = hasWeight ? [] : summandNames(name, whole.results);
+    if (summands.length === 0) return checkWhole(name);
+    // A run reports the sum of the summands' averages.
+    const problem = summands.map((each) => checkWhole(each)).find(Boolean);
+    if (problem !== undefined) return problem;
+    if (name !== 'loss' || !whole.isDifferentiated) return undefined;
+    // A shard has one gradient, which one count weights. Only a summand without a gradient, as the 1
+    // in 1 - sum / max(count, 1), loses nothing to a floor.
+    const isQuotientOrFixed = (each: string): boolean =>
+      countName(each) in whole.results || !whole.learned.has(whole.results[each]!.slot);
+    return checkWhole(name, summands.every(isQuotientOrFixed));
   }
 
   const obstacles = Object.fromEntries(names.map((name) => [name, check(name)]));
@@ -129,7 +145,7 @@ function checkWeight(
 /** Checks that the shards' results give the batch's, if they are weighted by the count that was found. */
 function checkCount(
   flows: Flows,
-  { divisor }: Operand,
+  divisor: Divisor | undefined,
   weight: Operand | Obstacle,
   found: Use,
 ): Obstacle | undefined {

@@ -192,9 +192,12 @@ function callSubject(
     const penalties = updatedNetworks(phase).flatMap(
       (name) => networks[name]!.penalty(weights[name]!) ?? [],
     );
-    const total = penalties.reduce((sum, penalty) => tf.add(sum, penalty), loss);
-    const divisions = describeDivisions(finder, { ...metrics, loss });
-    return withWeight({ ...metrics, loss: total, ...divisions }, finder.weightOf([loss], weight));
+    const total = run(() => penalties.reduce((sum, penalty) => tf.add(sum, penalty), loss));
+    const results = { ...metrics, loss: total };
+    return withWeight(
+      { ...results, ...describeDivisions(finder, results) },
+      finder.weightOf([loss], weight),
+    );
   } finally {
     finder.dispose();
   }
