@@ -186,6 +186,13 @@ describe('per-sample gradient clipping', () => {
         rarely(tf, tf.onesLike(x).mul([1, 2, 3, 4, 5]).reshape([5, -1]).sum(0).expandDims(1)),
       'an index that may reach the next row': ({ tf, x }) =>
         rarely(tf, tf.gather(x, tf.cast(tf.greater(x, 0), 'int32'), 1, 1)),
+      'values read in a try': ({ tf, x }) => {
+        try {
+          return tf.scalar(Number(x.dataSync()[0]! > 1e6));
+        } catch {
+          return tf.scalar(0);
+        }
+      },
       'values read by JavaScript': ({ tf, x }) => tf.scalar(Number(x.dataSync()[0]! > 1e6)),
     };
     const losses: [string, Loss][] = Object.entries(mixers).map(([name, mix]) => [

@@ -45,7 +45,8 @@ describe('the shards of a recipe', { concurrency: false }, () => {
 
   test('a masked mean is split, learns as one shard does, and has equal bits on two workers', async (t) => {
     const mask = 'tf.greater(tf.reshape(real, [-1, 4]).slice([0, 0], [-1, 2]), 0.7).toFloat()';
-    const args = await runWith(t, `y.square().mul(${mask}).sum().div(${mask}.sum().maximum(1))`);
+    const quotient = `y.square().mul(${mask}).sum().div(${mask}.sum().maximum(1))`;
+    const args = await runWith(t, `${quotient}.add(1)`);
     const split = await trainHere(t, { args });
     const whole = await trainHere(t, { args: [...args, '--shards', '1'] });
     assert.equal(await shardsOf(split), 4);

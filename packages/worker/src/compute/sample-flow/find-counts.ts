@@ -7,7 +7,7 @@ import { type Apply, stepName, type Tensor, type Tf } from '@lockstep/shared';
 import { summandName } from '../inputs/tensors.ts';
 import { floorOfClip } from './divisors.ts';
 import { type Summand, summandsOf } from './summands.ts';
-import { isWithin, type KernelCall, watchKernels } from './watch-kernels.ts';
+import { isWithin, type KernelCall, reshaping, watchKernels } from './watch-kernels.ts';
 
 /** A scalar that adds up something of all samples, and through which no gradient flows. */
 interface Count {
@@ -79,7 +79,7 @@ const leastCount = 2 ** -50;
  * shards, so its quotient vanishes if all are such.
  */
 const vanishingFloor = 2 ** 100;
-const unchanging: ReadonlySet<string> = new Set(['Cast', 'ExpandDims', 'Identity', 'Reshape']);
+const unchanging: ReadonlySet<string> = new Set([...reshaping, 'Cast']);
 
 export function createCountFinder(tf: Tf, counted: Counted): CountFinder {
   const { inputs, weights, onlyWatches = false, share = 1 } = counted;
@@ -149,13 +149,6 @@ export function createCountFinder(tf: Tf, counted: Counted): CountFinder {
     }
   }
 
-  function weightOf(results: readonly Tensor[], declared: Tensor | undefined): Tensor | undefined {
-    // As a weight, max(count, 1) would count one sample for each empty shard.
-    const isGuarded = declared !== undefined && originOf(declared)?.count?.guard !== undefined;
-    const divisions = results.flatMap((each) => originOf(each)?.division ?? []);
-    return divisions.some(({ isOfLosses }) => isOfLosses || isGuarded) ? undefined : declared;
-  }
-
   function takeApart(name: string, result: Tensor): [string, Tensor][] {
     const { division: first, summands = [] } = originOf(result) ?? {};
     const tensors = summands.map((each) => watchKernels(tf, { prepare, ran }, each));
@@ -174,9 +167,20 @@ export function createCountFinder(tf: Tf, counted: Counted): CountFinder {
     divisionOf: (result) => originOf(result)?.division,
     takeApart: (results) =>
       Object.fromEntries(Object.entries(results).flatMap((each) => takeApart(...each))),
-    weightOf,
+    weightOf: (results, declared) => weightOf(originOf, results, declared),
     dispose: () => tf.dispose(kept),
   };
+}
+
+function weightOf(
+  originOf: (tensor: Tensor) => Origin | undefined,
+  results: readonly Tensor[],
+  declared: Tensor | undefined,
+): Tensor | undefined {
+  // As a weight, max(count, 1) would count one sample for each empty shard.
+  const isGuarded = declared !== undefined && originOf(declared)?.count?.guard !== undefined;
+  const divisions = results.flatMap((each) => originOf(each)?.division ?? []);
+  return divisions.some(({ isOfLosses }) => isOfLosses || isGuarded) ? undefined : declared;
 }
 
 type Keep = (tensor: Tensor) => Tensor;

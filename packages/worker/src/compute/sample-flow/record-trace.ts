@@ -36,7 +36,7 @@ export function recordTrace(
   run: (recorder: Recorder) => Readonly<Record<string, Tensor>>,
 ): Trace {
   const slots = new WeakMap<object, number>();
-  const constants = new WeakMap<object, ArrayLike<number>>();
+  const { useOf, usesOf } = createUses(slots);
   const noises = new WeakSet<object>();
   const steps: Step[] = [];
   const makers: Step[] = [];
@@ -45,13 +45,7 @@ export function recordTrace(
   const ofSamples = new Set<number | undefined>();
   const statistics = new Set<number | undefined>();
   let isInGradient = false;
-
-  const useOf = (tensor: Tensor): Use =>
-    slots.has(tensor.dataId)
-      ? { shape: tensor.shape, slot: slots.get(tensor.dataId)! }
-      : { shape: tensor.shape, values: valuesOf(tensor, constants) };
-  const usesOf = (tensors: KernelCall['inputs']): Record<string, Use> =>
-    Object.fromEntries(Object.entries(tensors).map(([name, each]) => [name, useOf(each)]));
+  let readError: Error | undefined;
 
   function addStep({ name, attributes, inputs, outputs }: KernelCall): void {
     const given = usesOf(inputs);
@@ -107,7 +101,7 @@ export function recordTrace(
   }
 
   function read(dataId: object): void {
-    if (slots.has(dataId)) throw new Error('it reads the values of a tensor');
+    if (slots.has(dataId)) throw (readError = new Error('it reads the values of a tensor'));
   }
 
   const recorder: Recorder = {
@@ -119,7 +113,23 @@ export function recordTrace(
   };
   const watcher = { ran, answered, read, ...(hasGradients && { ranCustom }) };
   const results = usesOf(watchKernels(tf, watcher, () => run(recorder)));
+  // The function may have caught it.
+  if (readError !== undefined) throw readError;
   return { ...described, steps, makers, results, gradients, learned, statistics };
+}
+
+function createUses(slots: WeakMap<object, number>): {
+  useOf: (tensor: Tensor) => Use;
+  usesOf: (tensors: KernelCall['inputs']) => Record<string, Use>;
+} {
+  const constants = new WeakMap<object, ArrayLike<number>>();
+  const useOf = (tensor: Tensor): Use =>
+    slots.has(tensor.dataId)
+      ? { shape: tensor.shape, slot: slots.get(tensor.dataId)! }
+      : { shape: tensor.shape, values: valuesOf(tensor, constants) };
+  const usesOf = (tensors: KernelCall['inputs']): Record<string, Use> =>
+    Object.fromEntries(Object.entries(tensors).map(([name, each]) => [name, useOf(each)]));
+  return { useOf, usesOf };
 }
 
 function usesAny(inputs: Step['inputs'], slots: ReadonlySet<number | undefined>): boolean {
