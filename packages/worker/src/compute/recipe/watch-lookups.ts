@@ -3,7 +3,7 @@ import { recipePlace } from '@lockstep/models/core';
 import type { Tf } from '@lockstep/shared';
 import { currentLayer } from '../../networks/layer-errors.ts';
 import { noteLookup } from '../../networks/table-lookups.ts';
-import { type KernelCall, watchKernels } from '../privacy/watch-kernels.ts';
+import { type KernelCall, watchKernels } from '../sample-flow/watch-kernels.ts';
 
 /** By the networks of a recipe: the functions that have been watched. */
 const watched = new WeakMap<object, Set<string>>();
