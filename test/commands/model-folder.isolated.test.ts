@@ -125,8 +125,15 @@ describe('a copy of model/', { concurrency: 1 }, () => {
     await assert.rejects(loadGenerator(tf, join(copy, 'net')), /Give the whole model\//);
     const description = join(copy, 'lockstep-model.json');
     const stored = JSON.parse(await readFile(description, 'utf8')) as object;
-    await writeFile(description, JSON.stringify({ ...stored, recipe: '../other.mjs' }));
-    await assert.rejects(loadGenerator(tf, copy), /holds a bad value/);
+    const sha256 = '0'.repeat(64);
+    for (const outside of [
+      { recipe: '../other.mjs' },
+      { bases: { '../../other': { sha256 } } },
+      { bases: { backbone: { sha256, source: join(copy, '..') } } },
+    ]) {
+      await writeFile(description, JSON.stringify({ ...stored, ...outside }));
+      await assert.rejects(loadGenerator(tf, copy), /holds a bad value/);
+    }
     await writeFile(description, JSON.stringify(stored));
     await writeFile(join(copy, 'net', 'weights.bin'), 'cut');
     await assert.rejects(loadGenerator(tf, copy), /weights\.bin does not match its checksum/);

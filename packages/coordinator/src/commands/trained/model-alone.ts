@@ -137,7 +137,7 @@ async function chooseRecipe(
   return path;
 }
 
-/** Finds each base where the user says, beside an export, at the hub, or where the recipe says. */
+/** Finds each base where the user says, at the hub, beside an export, or where the recipe says. */
 async function findBases(
   folder: string,
   { bases }: ModelDescription,
@@ -163,10 +163,10 @@ async function findBases(
   for (const [name, { sha256, source }] of Object.entries(bases)) {
     const own = nameOrPathOf(specs[name] ?? {}, { recipeFile });
     let place = places.findLast((each) => (each.name ?? name) === name)?.nameOrPath;
+    place ??= source;
     // Without a `source`, a model that the recipe names at the hub is not the one that was used.
-    for (const each of [join(folder, '..', basesFolder, name), source, own])
-      if (each !== undefined && (isRemote(each) ? each === source : await exists(each)))
-        place ??= each;
+    for (const each of [join(folder, '..', basesFolder, name), own])
+      if (each !== undefined && !isRemote(each) && (await exists(each))) place ??= each;
     const base = place === undefined ? undefined : await describeBase(place, log);
     if (base?.sha256 !== sha256)
       throw new LockstepError(

@@ -7,6 +7,7 @@ import { createHash } from 'node:crypto';
 import { readFile, stat } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { knownDataSchema } from '@lockstep/data/core';
+import { isRemote } from '@lockstep/models/core';
 import {
   argumentsSchema,
   explain,
@@ -39,7 +40,9 @@ const descriptionSchema = z.object({
   /** The recipe's arguments, if it is a function. */
   given: argumentsSchema.optional(),
   /** The frozen bases that the model computes with. `source`: `hf:OWNER/NAME@COMMIT`. */
-  bases: z.record(z.string(), z.object({ sha256: hex, source: z.string().optional() })).optional(),
+  bases: z
+    .record(innerPath, z.object({ sha256: hex, source: z.string().refine(isRemote).optional() }))
+    .optional(),
   step: z.int().min(0),
   /** That of `--seed`, which decides samples. The noise of a private run does not come from it. */
   seed: settingSchemas.seed,
