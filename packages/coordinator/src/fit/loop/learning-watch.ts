@@ -66,6 +66,7 @@ export class LearningWatch {
       warmupSteps: 0,
       classes: countClasses(model, rows),
       isClassifier: true,
+      isWeighted: rows.fields.some(({ name }) => name === 'w0'),
       isPretrained: context.trainer.steps > 0 || !unwatched(() => isUntrained(model)),
       isBuiltIn: false,
       isFromScript: true,

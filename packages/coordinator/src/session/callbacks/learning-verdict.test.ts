@@ -123,6 +123,22 @@ describe('the verdict on whether a run learns', () => {
     assert.equal(verdictOf(3, 1.5, { isClassifier: true }), 'none', 'a loss with a penalty');
   });
 
+  test('is silent about a loss that passes that of guessing on its way down', () => {
+    const known = { ...classifier, isClassifier: true };
+    // A penalty on the weights begins high, and fades while the model learns.
+    for (const steps of [300, 3000]) {
+      const state = stateAfter(steps, (step) => Math.LN10 * 3 * 0.34 ** (step / (steps - 50)));
+      assert.equal(findVerdict(state, { ...known, totalSteps: steps }, healthy), undefined);
+    }
+  });
+
+  test('does not judge a weighted loss by where it has settled', () => {
+    const state = stateAfter(1000, (step) => Math.LN10 * (1.03 + 2 * 0.98 ** step));
+    const layers = [{ network: 'net', subject: 'last', units: 10, zeroUnits: 0 }];
+    const withLogits = { ...healthy, replay: { ...healthy.replay!, layers } };
+    assert.equal(findVerdict(state, { ...classifier, isWeighted: true }, withLogits), undefined);
+  });
+
   test('tells a negated loss from one that is rightly negative', () => {
     const negated = stateAfter(200, (step) => -2.3 - step ** 2 / 20);
     assert.match(findVerdict(negated, classifier, {})!, /Check the sign/);

@@ -26,6 +26,8 @@ const lossShares = { unmoved: 0.97, flat: 0.9, slow: 0.25 };
  * that of a guess. One that began with large logits comes down to `settled` at least.
  */
 const crossEntropy = { from: 0.9, to: 1.2, guess: 0.99, worstGuess: 1.02, settled: 1.05 };
+/** A loss has settled if it last fell within this share of the steps so far. */
+const settlingShare = 0.75;
 /**
  * A loss that grows so many times in the first steps shows a learning rate that is too high. Less
  * is enough if it never comes down again, since a cross-entropy of probabilities is clipped at 16.
@@ -59,6 +61,8 @@ export interface Expectation {
   readonly classes: number | undefined;
   /** Whether it is known to predict these classes, and does not only get them. */
   readonly isClassifier?: boolean;
+  /** Whether its samples have weights, which move the loss of a guess away from ln(classes). */
+  readonly isWeighted?: boolean;
   /** Whether the run starts from trained weights, whose loss need not fall. */
   readonly isPretrained: boolean;
   /** Whether the networks are Lockstep's own, which have no dead layers at their start. */
@@ -107,7 +111,7 @@ interface Course {
 }
 
 function findCourse(state: LossState, expected: Expectation, replay?: Replay): Course | undefined {
-  const { start = [], lastBlock, lowestMedian } = state;
+  const { start = [], lastBlock, lowestMedian, lastFall } = state;
   const [first] = start;
   if (first === undefined || lastBlock === undefined) return undefined;
   if (state.hasSeveralLosses || state.hasReachedZero || expected.isPretrained) return undefined;
@@ -129,9 +133,10 @@ function findCourse(state: LossState, expected: Expectation, replay?: Replay): C
   const isClassifier =
     expected.isClassifier === true ||
     (replay !== undefined && replay.layers.at(-1)?.units === expected.classes);
+  const hasSettled = (lastFall?.step ?? Infinity) <= settlingShare * lastBlock.step;
   const isCrossEntropy =
     (isUntrainedCrossEntropy(first, expected) && !mayBeRegression) ||
-    (isClassifier && times < crossEntropy.settled);
+    (isClassifier && expected.isWeighted !== true && hasSettled && times < crossEntropy.settled);
   return {
     ...lastBlock,
     first,

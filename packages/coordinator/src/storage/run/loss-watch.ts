@@ -16,6 +16,8 @@ const lossLimits = { suspect: 5, blownUp: 30 };
  * doubles by chance.
  */
 const rise = { steps: blockSteps, blocks: 3, times: 2, lostShare: 0.25 };
+/** A loss is still falling if the median of a block is below this share of that at its last fall. */
+const fallShare = 0.98;
 /** So many of a run's first losses are kept. */
 const startSteps = 10;
 /**
@@ -42,6 +44,8 @@ export interface LossState extends SignState {
   /** The median of the last finished block, and its last step. */
   lastBlock?: { readonly step: number; readonly median: number };
   lowestMedian?: number;
+  /** The last block in which the loss has clearly fallen, or else the first. */
+  lastFall?: { readonly step: number; readonly median: number };
   /** The losses of the first steps. Absent if the history does not begin with step 1. */
   start?: number[];
   /** Whether a loss was 0 or less. A policy gradient's is, and need not fall in a healthy run. */
@@ -131,6 +135,7 @@ function judgeBlock(state: LossState, step: number, firstLoss: number): void {
   state.block = [];
   state.lastBlock = { step, median };
   state.lowestMedian = lowest;
+  if (median < fallShare * (state.lastFall?.median ?? Infinity)) state.lastFall = { step, median };
   const isHigh =
     state.hasSeveralLosses !== true &&
     lowest > 0 &&
