@@ -20,6 +20,14 @@ const masked = ({ errors, mask }: Context): Tensor => errors().mul(mask).sum();
 const range = (n: number, spacing = 1): Tensor => tf.range(0, spacing * n, spacing, 'int32');
 
 const means: Record<string, Loss> = {
+  'a broadcast row of weights on two views, which a reshape separates': ({ errors }) => {
+    const views = tf.concat([errors(), errors().sqrt()]);
+    const weights = tf.onesLike(views).mul([1, 2, 3]);
+    return views
+      .reshape([2, -1, 3])
+      .mul(weights.reshape([2, -1, 3]))
+      .mean();
+  },
   'one value for each sample': ({ errors }) => errors().sum(1),
   'a sum divided by n': ({ errors, n }) => errors().sum().div(n),
   'weighted means of columns': ({ errors }) => errors().mean(0).mul([1, 2, 3]).sum(),

@@ -51,7 +51,7 @@ export function operandOf(
   if (flow instanceof Obstacle) return flow;
   const [before, after] = patternOf(use.shape, axis);
   // A reshape that cuts through a pattern would give each place in the batch another part of it.
-  const isCut = flow.pattern && (before !== flow.pattern[0] || after % flow.pattern[1] !== 0);
+  const isCut = flow.pattern && (before % flow.pattern[0] !== 0 || after % flow.pattern[1] !== 0);
   const stride = isCut ? elementCount(use.shape) / flow.pattern[0] / counts[0] : flow.stride;
   if (stride === undefined) return { ...use, ...flow, axis, run: undefined };
   const run = stride / after;
