@@ -301,6 +301,18 @@ describe('an evaluation with several denominators', () => {
       assert.ok(areClose([evaluation['loss']!], [whole.loss]));
     });
 
+  it('counts all shards if only one of a single sample is taken apart', async () => {
+    const quotients = ({ errors, mask }: Context): Tensor => {
+      const each = errors().mul(mask).sum(1).squeeze();
+      return each.div(mask.sum()).add(each.square().div(mask.sum())).sum();
+    };
+    const { prove, compute } = await openRecipe(recipeOf(quotients));
+    assert.equal(prove(8, 4, true).obstacles['loss'], undefined);
+    const whole = await compute(eager, rowsOf(7), 1);
+    const { loss, evaluation } = await compute(eager, rowsOf(7), 4, true);
+    assert.ok(areClose([loss, evaluation['loss']!], [whole.loss, whole.loss]));
+  });
+
   it('is not proved if a summand or a factor is no mean', async () => {
     const wrong: Loss[] = [
       (c) => quotient(c).add(c.errors().mean().sqrt()),

@@ -74,15 +74,27 @@ export function meanOfTotal(total: Total, ifEmpty = 0): number {
 const nothing: Total = { sum: 0, count: 0, floor: undefined, summands: [] };
 
 function addMean(total: Total, mean: Mean, samples: number): Total {
-  const { value, count = samples, floor, summands } = mean;
+  const { value, count = samples, floor } = mean;
   return {
     sum: total.sum + value * count,
     count: total.count + count,
     floor: floor === undefined ? total.floor : Math.min(total.floor ?? Infinity, floor),
-    summands:
-      summands?.map((each, at) => addMean(total.summands[at] ?? nothing, each, samples)) ??
-      total.summands,
+    summands: addSummands(total, mean, samples),
   };
+}
+
+/**
+ * Summands are used only if all shards that count have equally many. A shard of one sample may have
+ * more: `squeeze` makes the values of its sample scalars, which are then taken apart too.
+ */
+function addSummands(
+  total: Total,
+  { count, summands = [] }: Mean,
+  samples: number,
+): Total['summands'] {
+  if (summands.length === 0 && (count ?? samples) === 0) return total.summands;
+  if (total.count !== 0 && summands.length !== total.summands.length) return [];
+  return summands.map((each, at) => addMean(total.summands[at] ?? nothing, each, samples));
 }
 
 /**
