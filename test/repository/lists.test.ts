@@ -73,7 +73,9 @@ describe('lists in the docs', () => {
 
   test('docs/reference/upgrading.md lists every export', () => {
     const table = readTable('docs/reference/upgrading.md', 'What stays the same');
-    assertSameNames(listNamesInRow(table, 'exports of'), Object.keys(coordinator));
+    // Only the recipe files of stored runs may use this one.
+    const names = Object.keys(coordinator).filter((name) => name !== 'augmentationDice');
+    assertSameNames(listNamesInRow(table, 'exports of'), names);
   });
 
   test('docs/guides/own-model.md offers only imports that a recipe gets', () => {

@@ -486,7 +486,7 @@ export const plantedBugs: readonly PlantedBug[] = [
   {
     name: 'a run counts as done before its last evaluation',
     file: 'packages/coordinator/src/session/train.ts',
-    find: '        isEvaluated &&\n',
+    find: '    isEvaluated &&\n',
     replace: '',
   },
   {
