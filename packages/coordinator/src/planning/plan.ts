@@ -83,6 +83,8 @@ export interface DataDescription {
   /** Decisions that no later opening of the data makes again. */
   readonly decisions: readonly Decision[];
   readonly classOrder?: ClassOrder | undefined;
+  /** The share of the training split that the description leaves out, if it has decided that. */
+  readonly validation?: number | undefined;
   /** The noise multiplier of the statistics that a private run has computed of its table. */
   readonly statisticsNoise?: number | undefined;
   /** The tokenizer, if it was needed to describe the data. */

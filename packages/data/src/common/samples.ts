@@ -255,7 +255,7 @@ export function checkValues(
 ): string[] {
   const notes: string[] = [];
   for (const input of distinct(inputs)) {
-    const { classes, counts, missing }: Partial<NumberSpec> =
+    const { classes, counts, missing, unvaried }: Partial<NumberSpec> =
       'range' in input.spec ? {} : input.spec;
     const field = fieldOf(input, dataset);
     if (field === undefined) {
@@ -288,6 +288,8 @@ export function checkValues(
         `${dataset.source}, field '${field.name}': sample ${sample} has the value ${numbers[bad]}, and the recipe '${recipe}' has ${classes} classes, 0 to ${classes - 1}. Change data.${input.name}.classes in the recipe, or the data.`,
       );
     }
+    // The networks never get the classes of an input that training lacks.
+    if (unvaried !== undefined) continue;
     if (counts !== undefined && counts.length === classes) notes.push(...noteGaps(recipe, input));
     else if (classes !== undefined && field.shape.length === 0 && highest + 1 < classes)
       notes.push(

@@ -114,10 +114,7 @@ export function withHeldOut(
  */
 export function withValidation(dataset: Dataset, share: number, readsValidation = false): Dataset {
   const { groups, times, count, source, decisions = [] } = dataset;
-  const { train, test: validation } =
-    (groups ?? times) === undefined
-      ? splitsBy(chooseByClass(dataset, share))
-      : splitsOf(dataset, share, false);
+  const { train, test: validation } = validationSplitsOf(dataset, share);
   if (validation.length === 0 || train.length === 0)
     refuseData(
       `--validation ${share} of ${count} samples${groups === undefined ? '' : ' in their groups'} leaves one split empty. Choose another share, or train on all with --validation 0.`,
@@ -135,14 +132,37 @@ export function withValidation(dataset: Dataset, share: number, readsValidation 
   };
 }
 
+/** Whether groups and dates let `share` of the samples be set aside, and leave most for training. */
+export function canSetAside(dataset: Dataset, share: number): boolean {
+  const { train, test } = validationSplitsOf(dataset, share);
+  return test.length > 0 && test.length <= Math.max(train.length, share * dataset.count);
+}
+
+/** A class that only the chosen groups or the latest rows have is trained on all the same. */
+function validationSplitsOf(dataset: Dataset, share: number): Record<Split, Uint32Array> {
+  if ((dataset.groups ?? dataset.times) === undefined)
+    return splitsBy(chooseByClass(dataset, share));
+  const splits = splitsOf(dataset, share, false);
+  const target = findClassTarget(dataset);
+  if (target === undefined) return splits;
+  const learned = new Set(readField(dataset, target, splits.train));
+  const classes = readField(dataset, target, splits.test);
+  const isChosen = Array<boolean>(dataset.count).fill(false);
+  splits.test.forEach((id, at) => (isChosen[id] = learned.has(classes[at]!)));
+  return splitsBy(isChosen);
+}
+
+const findClassTarget = ({ fields }: Dataset): Field | undefined =>
+  fields.find(({ isTarget, names }) => isTarget && names !== undefined);
+
 /**
  * Draws `share` of the samples of each class of the target, rounded down: so the model learns every
  * class, and is judged on each that is not too rare.
  */
 function chooseByClass(dataset: Dataset, share: number): boolean[] {
-  const { count, fields } = dataset;
+  const { count } = dataset;
   const order = permutation(0, streams.permutation, 0, count);
-  const target = fields.find(({ isTarget, names }) => isTarget && names !== undefined);
+  const target = findClassTarget(dataset);
   const classes = target && readField(dataset, target, order);
   const seen = new Map<number, number>();
   const isChosen = Array<boolean>(count).fill(false);

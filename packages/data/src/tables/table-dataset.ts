@@ -311,13 +311,9 @@ async function testDataset(
     const categories = known.get(names[at]!);
     return column.role === 'ignored' || index === -1 ? [] : [{ schema: column, index, categories }];
   });
-  const keyed = timeColumnsOf(spec).map((at) => found[at]!.index);
-  if (keyed.includes(-1)) {
-    const { name } = columns[timeColumnsOf(spec)[keyed.indexOf(-1)]!]!;
-    refuseData(
-      `${table.path} has no column ${quoted(name)}, by which the run orders its rows in time. Add that column.`,
-    );
-  }
+  // The model needs no column that it does not read, but the baseline of a time series does.
+  const lacking = timeColumnsOf(spec).find((at) => found[at]!.index === -1);
+  const keyed = lacking === undefined ? timeColumnsOf(spec).map((at) => found[at]!.index) : [];
   const learned = readAs(
     table,
     columns,
@@ -335,17 +331,38 @@ async function testDataset(
   if (read.count === 0) refuseUnanswered(table, schema, 'has no values in the column');
   checkInputsRead(table, read);
   const { timeOrder } = spec;
-  const timed =
-    timeOrder &&
-    timedRowsOf({ ...timeOrder, reading: adapted(timeOrder.reading, timeOrder.column) }, read);
-  const dataset = fieldsOf(table, schema, read, [], timed && findLastValues(timed, earlier));
+  const ownOrder = timeOrder && {
+    ...timeOrder,
+    reading: adapted(timeOrder.reading, timeOrder.column),
+  };
+  const last =
+    ownOrder && findTestLastValues(table, ownOrder, read, earlier, columns[lacking ?? -1]);
+  const dataset = fieldsOf(table, schema, read, [], last?.values);
   const notes = [...remarksOn(table, schema, read), ...doubts];
   if (totalsLine !== undefined) notes.push(decisionOnTotals(table, totalsLine, false).summary);
-  if (timed !== undefined && earlier === undefined)
-    notes.push(
-      `The run's table has moved or changed, so the first row of each series in ${table.path} has no last value for the baseline.`,
-    );
+  if (last?.note !== undefined) notes.push(last.note);
   return { ...dataset, notes };
+}
+
+/** The last values of a test split's rows. `lacking`: a column of the order that the table lacks. */
+function findTestLastValues(
+  { path }: Table,
+  timeOrder: NonNullable<ColumnTableSpec['timeOrder']>,
+  read: TableColumns,
+  earlier: TimedRows | undefined,
+  lacking: ColumnSchema | undefined,
+): { readonly values: (number | undefined)[]; readonly note?: string } {
+  if (lacking !== undefined)
+    return {
+      values: Array.from({ length: read.count }),
+      note: `${path} has no column ${quoted(lacking.name)}, by which the run orders its rows in time, so no row has a last value for the baseline.`,
+    };
+  return {
+    values: findLastValues(timedRowsOf(timeOrder, read), earlier),
+    ...(earlier === undefined && {
+      note: `The run's table has moved or changed, so the first row of each series in ${path} has no last value for the baseline.`,
+    }),
+  };
 }
 
 /**

@@ -8,6 +8,7 @@ import {
   type DataSpec,
   type RecipeArguments,
   type GivenColumn,
+  learnedClass,
   listClasses,
   mostCountedClasses,
   nameFirst,
@@ -68,7 +69,10 @@ export function inheritData(earlier: RecipeArguments, now: RecipeArguments): Inh
       const { names, warning } = mergeClasses(field, was, spec, isLearned);
       if (warning !== undefined) warnings.push(warning);
       if (names === undefined) continue;
-      specs[field] = reorderClasses(withUnvariedInBoth(spec, was), names);
+      specs[field] = {
+        ...reorderClasses(spec, names),
+        ...findUnlearnedClasses([was, spec], names),
+      };
       classified.push(field);
       if (!isDeepStrictEqual(names, spec.names)) classOrder[field] = names;
     }
@@ -168,13 +172,11 @@ function changedColumns(
 }
 
 /** Returns `spec`, in which only that is unvaried which neither run can have learned. */
-function withUnvariedInBoth({ unvaried, ...spec }: NumberSpec, other: NumberSpec): NumberSpec {
-  if (unvaried === undefined || other.unvaried === undefined) return spec;
-  if (spec.dtype === 'int32')
-    return isDeepStrictEqual([spec.names, unvaried], [other.names, other.unvaried])
-      ? { ...spec, unvaried }
-      : spec;
+function withUnvariedInBoth(spec: NumberSpec, other: NumberSpec): NumberSpec {
+  const { unvaried, ...varied } = spec;
+  if (unvaried === undefined || other.unvaried === undefined) return varied;
   const { day, hour, elements: others = [] } = other.unvaried;
+  // `unvaried` keeps its place among the keys, whose order a recipe's hash depends on.
   return {
     ...spec,
     unvaried: {
@@ -185,9 +187,26 @@ function withUnvariedInBoth({ unvaried, ...spec }: NumberSpec, other: NumberSpec
   };
 }
 
+/** The classes of an input, among `names`, that none of the runs can have learned. */
+function findUnlearnedClasses(
+  runs: readonly NumberSpec[],
+  names: readonly string[],
+): Pick<NumberSpec, 'unvaried'> {
+  const learned = new Set(
+    runs.flatMap((spec) =>
+      namesOf(spec).filter((_, index) => learnedClass({ ...spec, missing: -1 }, index) === index),
+    ),
+  );
+  if (learned.size === 1 && runs.every(({ unvaried }) => unvaried?.onlyClass !== undefined))
+    return { unvaried: { onlyClass: names.findIndex((name) => learned.has(name)) } };
+  const absentClasses = [...names.keys()].filter((index) => !learned.has(names[index]!));
+  const isAffected = runs.some(({ unvaried }) => unvaried !== undefined);
+  return isAffected && absentClasses.length > 0 ? { unvaried: { absentClasses } } : {};
+}
+
 /** Gives a field the classes `names`. Those that its data lacks have no samples. */
 function reorderClasses(spec: NumberSpec, names: readonly string[]): NumberSpec {
-  const { values, counts, ...others } = spec;
+  const { values, counts, unvaried: _, ...others } = spec;
   const own = new Map(listClasses(spec).map((each) => [each.name, each]));
   // A recipe's hash depends on the order of these keys, which is that of `argumentsSchema`.
   return {

@@ -23,6 +23,7 @@ import {
   type PretrainedBase,
   LockstepError,
   type Needs,
+  type Recipe,
   type RecipeArguments,
   type RowLengths,
   type Settings,
@@ -44,16 +45,19 @@ import { needsClasses } from '../recipe-needs.ts';
 import { findTokenizer } from '../resources.ts';
 import { inheritSettings } from '../fine-tuning/earlier-run.ts';
 import { inherit } from '../fine-tuning/inherit.ts';
+import { describeTrainedRows, type ValidationFlags } from '../trained-rows.ts';
 import type { TrainingSplit } from '../training-split.ts';
 import { makeTrial } from '../trial-recipe.ts';
 
-type Flags = DataFlags & Pick<Options, 'recipe' | 'delta'>;
+type Flags = DataFlags & ValidationFlags & Pick<Options, 'recipe' | 'delta'>;
 
 interface DescriptionRequest {
   readonly flags: Flags;
   readonly needs: Needs;
   readonly settings: Settings;
   readonly draftInputs?: readonly DataInput[];
+  /** The `earlyStopping` of the recipe that these arguments would give. */
+  readonly findEarlyStopping: (given: RecipeArguments) => Recipe['earlyStopping'];
 }
 
 /** A description before anything is inherited. */
@@ -75,7 +79,15 @@ export async function describeData(
   const taken = earlier && inheritSettings(earlier, flags, defaults, needs);
   const settings = { ...settingsOf(defaults, set ?? [], 'the recipe'), ...taken?.settings };
   const target = chooseTarget(flags, needs, settings, defaults);
-  const request = { flags: { ...flags, target }, needs, settings };
+  const findEarlyStopping = (given: RecipeArguments): Recipe['earlyStopping'] => {
+    try {
+      return makeTrial(definition, given, base, context.source).recipe.earlyStopping;
+    } catch {
+      // The next stage meets the recipe's error again, and reports it.
+      return undefined;
+    }
+  };
+  const request = { flags: { ...flags, target }, needs, settings, findEarlyStopping };
   const own = await (needs.packedRows === undefined
     ? describeForInputs(request, definition, pretrained, split, context)
     : describePackedRows(request, base, split.listings, context));
@@ -174,21 +186,32 @@ async function describeSamples(
     const target = args.target?.field ?? flags.target;
     const targetSetting = typeof needs.target === 'string' &&
       target !== undefined && { [needs.target]: target };
+    const given = {
+      ...args,
+      ...(needs.imagePairs && { hasTestPairs: dataset.hasTestSplit === true }),
+      settings: { ...withFieldNames(settings, dataset), ...targetSetting },
+    };
+    const hasColumns =
+      args.target !== undefined || Object.values(args.data).some((spec) => 'mean' in spec);
+    const earlyStopping =
+      hasColumns && epsilon === undefined && !needs.columns
+        ? request.findEarlyStopping(given)
+        : undefined;
+    const trained = earlyStopping && describeTrainedRows(dataset, args.data, flags, earlyStopping);
+    const { data, dataset: rows } = trained ?? { data: args.data, dataset };
+    const bins =
+      needs.quantiles === undefined || epsilon !== undefined
+        ? 0
+        : Number(settings[needs.quantiles]);
     return {
-      given: {
-        ...args,
-        ...(needs.quantiles !== undefined &&
-          epsilon === undefined && {
-            data: withQuantiles(args.data, dataset, Number(settings[needs.quantiles])),
-          }),
-        ...(needs.imagePairs && { hasTestPairs: dataset.hasTestSplit === true }),
-        settings: { ...withFieldNames(settings, dataset), ...targetSetting },
-      },
+      given: { ...given, data: bins === 0 ? data : withQuantiles(data, rows, bins) },
+      validation: trained?.validation,
       resolvedFlags: pickResolved(flags),
       decisions: [
         // From now on the recipe has the format of media, so no later opening says how it was chosen.
         ...(dataset.decisions ?? []).filter(({ topic }) => topic === formatTopic),
         ...warnOfLabels(dataset, args, request),
+        ...(trained?.decisions ?? []),
       ],
       statisticsNoise,
     };

@@ -12,7 +12,6 @@ import {
   type Recipe,
   type RecipeArguments,
 } from '@lockstep/shared';
-import type { Options } from '../../options/option-table.ts';
 import { type DataFlags, requestOf, tableChoicesOf } from '../../training/data/open-data.ts';
 import { findChangedReading, logChangedReading } from '../changed-reading.ts';
 import { firstNamedBase } from '../initial-weights/bases.ts';
@@ -20,8 +19,9 @@ import { locateModel } from '../initial-weights/source.ts';
 import type { ConfiguredModel, LocatedData, PlanContext } from '../plan.ts';
 import { neededPairs, needsClasses } from '../recipe-needs.ts';
 import { findTokenizer } from '../resources.ts';
+import { type ValidationFlags, validationShareOf } from '../trained-rows.ts';
 
-type Flags = DataFlags & Pick<Options, 'validation' | 'steps' | 'epochs'>;
+type Flags = DataFlags & ValidationFlags;
 
 export async function locateData(
   flags: Flags,
@@ -50,7 +50,12 @@ export async function locateData(
   };
   // A command that reads no samples must work when the files are gone.
   if (open !== undefined) return { request, spec: undefined, tokenizer };
-  const plan = withValidationShare(await planData(request, listings), flags, recipe);
+  const validation = description.validation ?? flags.validation;
+  const plan = withValidationShare(
+    await planData(request, listings),
+    { ...flags, validation },
+    recipe,
+  );
   const ofValidation = plan.spec.validation !== undefined && {
     hasTestSplit: await hasTestSplit(plan),
   };
@@ -62,20 +67,16 @@ export async function locateData(
   return { request: reread, spec, change, tokenizer, ...ofValidation };
 }
 
-/**
- * Sets a share of the training split aside: that of `--validation`, or else the recipe's, unless the
- * run was given its length. A stored run has both in its config.json.
- */
+/** Sets a share of the training split aside. A stored run has the flags that decide it in its config.json. */
 function withValidationShare<Plan extends DataPlan>(
   plan: Plan,
-  { validation: asked, steps, epochs }: Flags,
+  flags: ValidationFlags,
   { name, earlyStopping }: Recipe,
 ): Plan {
   const { reader, isPrivate } = plan.spec;
   const isPossible =
     earlyStopping !== undefined && !isPrivate && ['table', 'arrays'].includes(reader.kind);
-  const isOpenEnded = isPossible && (steps ?? epochs) === undefined;
-  const validation = asked ?? (isOpenEnded ? earlyStopping.share : 0);
+  const validation = validationShareOf(flags, isPossible ? earlyStopping : undefined);
   if (validation === 0) return plan;
   if (!isPossible)
     throw new LockstepError(
