@@ -492,8 +492,8 @@ export const plantedBugs: readonly PlantedBug[] = [
   {
     name: 'a run that its patience has ended trains on when it is resumed',
     file: 'packages/coordinator/src/session/train.ts',
-    find: 'planned = endingAt(planned, step);',
-    replace: ';',
+    find: '? endingAt(given, step) : given;',
+    replace: '? given : given;',
   },
   {
     name: 'the time of a step begins with its last round',
