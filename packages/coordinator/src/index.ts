@@ -37,6 +37,8 @@ export type {
   DataSpec,
   EditSource,
   ErrorCode,
+  EvaluationContext,
+  EvaluationSpec,
   GenerateContext,
   Given,
   GivenColumn,
