@@ -367,7 +367,7 @@ const coveredElsewhere: Record<string, TestReference> = {
     file: 'test/commands/advice.test.ts',
     name: '--dry-run explains the step count',
   },
-  'coordinator inspect --run-dir runs/NAME': {
+  'coordinator inspect runs/NAME': {
     file: 'test/commands/look-at-model.test.ts',
     name: "shows each weight's norm and gradient",
   },

@@ -150,7 +150,7 @@ const patient = (row: number): string =>
     ['ct', 'mri'][row % 2],
     8 + (row % 4),
     `${60 + (row % 31)}.5`,
-    `0${1 + (row % 9)}/0${1 + (row % 7)}/2021`,
+    `0${1 + (row % 9)}/${1 + (row % 28)}/2021`,
     8 + (row % 3),
   ].join();
 const patients = Array.from({ length: 600 }, (_, row) => patient(row));
