@@ -207,7 +207,7 @@ describe('cells of ordinary tables', () => {
   test('evaluate and predict take the order of dates from their file', async () => {
     const [evaluate, predict] = await readers(
       (row) => `${1 + (row % 12)}/${1 + ((7 * row) % 28)}/2021`,
-      ['02/03/2021', '25/03/2021'],
+      ['02/03/2021', '25/03/2021', '26/03/2021'],
     );
     assert.deepEqual((await evaluate!()).slice(1, 3), [3, 2]);
     assert.deepEqual(await evaluate!(), await predict!());

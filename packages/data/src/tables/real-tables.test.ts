@@ -90,7 +90,9 @@ describe('real-world tables', () => {
       loadDataset({ ...request, split: 'train', groupBy: 'z' }),
       refused(/no such field/),
     );
-    await assert.rejects(open(visits('a'), { groupBy: 'a' }), refused(/Add --hold-out/));
+    // Without a recipe, a table may yet get a validation split.
+    const recipe = { name: 'any', data: {} };
+    await assert.rejects(open(visits('a'), { groupBy: 'a', recipe }), refused(/Add --hold-out/));
     await assert.rejects(
       open(visits('a'), { groupBy: 'b', holdOut: 0.2 }),
       refused(/no column 'b'/),
