@@ -158,7 +158,7 @@ describe('errors of fit', () => {
     await assert.rejects(fit(dense(sgd), flawed, y, { verbose: 0, batchSize: 4, lockstep }), {
       code: 'diverged',
       message:
-        /input 'x0' holds Infinity for sample 11 of the training data .* Dense layer reads\. Correct the data[^:]*$/,
+        /input 'x0' holds Infinity for sample 11 of the training data .* layer .dense_Dense\d+. \(Dense\) reads\. Correct the data[^:]*$/,
     });
   });
 

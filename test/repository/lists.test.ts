@@ -74,8 +74,8 @@ describe('lists in the docs', () => {
   test('docs/reference/upgrading.md lists every export', () => {
     const table = readTable('docs/reference/upgrading.md', 'What stays the same');
     // Only the recipe files of stored runs may use this one.
-    const names = Object.keys(coordinator).filter((name) => name !== 'augmentationDice');
-    assertSameNames(listNamesInRow(table, 'exports of'), names);
+    const names = [...listNamesInRow(table, 'exports of'), 'augmentationDice'];
+    assertSameNames(names, Object.keys(coordinator));
   });
 
   test('docs/guides/own-model.md offers only imports that a recipe gets', () => {
