@@ -3,7 +3,7 @@
  * computed again.
  */
 import { accessSync, constants, readFileSync, writeFileSync } from 'node:fs';
-import { basename, join } from 'node:path';
+import { basename, dirname, join } from 'node:path';
 import {
   cacheFolder,
   freeBytesAt,
@@ -50,43 +50,40 @@ export function cachedSha256(
   directory = cacheFolder('data-sha256'),
 ): string {
   const path = dataset.stamp === undefined ? undefined : join(directory, sha256(dataset.stamp));
-  try {
-    const known = path === undefined || recompute ? '' : readFileSync(path, 'utf8');
-    if (/^[0-9a-f]{64}$/.test(known)) return known;
-  } catch {
-    // It is not in the cache.
-  }
+  const known = path === undefined || recompute ? '' : readEntry(path);
+  if (/^[0-9a-f]{64}$/.test(known)) return known;
   logLine(`Reading all of the data once, for its SHA-256: ${dataset.source}.`);
   const computed = dataset.computeSha256(logLine);
-  try {
-    if (path === undefined) return computed;
-    makeCacheFolder(directory);
-    // A reader that finds a part of it computes it again.
-    writeFileSync(path, computed);
-  } catch {
-    // The next run computes it again.
-  }
+  if (path !== undefined) writeEntry(path, computed);
   return computed;
 }
 
 /** Returns what `compute` has returned for `key`, which must name all that the result depends on. */
 export function cachedIds(key: string, compute: () => number[]): number[] {
-  const directory = cacheFolder('data-sha256');
-  const path = join(directory, `${sha256(key)}.json`);
-  try {
-    const known: unknown = JSON.parse(readFileSync(path, 'utf8'));
-    if (Array.isArray(known) && known.every(Number.isInteger)) return known as number[];
-  } catch {
-    // It is not in the cache, or only a part of it is.
-  }
+  const path = join(cacheFolder('data-sha256'), `${sha256(key)}.json`);
+  const known = readEntry(path);
+  if (/^\[[\d,]*\]$/.test(known)) return known.match(/\d+/g)?.map(Number) ?? [];
   const computed = compute();
+  writeEntry(path, JSON.stringify(computed));
+  return computed;
+}
+
+/** Empty if the cache lacks the entry. It may be cut short, so callers check its form. */
+function readEntry(path: string): string {
   try {
-    makeCacheFolder(directory);
-    writeFileSync(path, JSON.stringify(computed));
+    return readFileSync(path, 'utf8');
+  } catch {
+    return '';
+  }
+}
+
+function writeEntry(path: string, text: string): void {
+  try {
+    makeCacheFolder(dirname(path));
+    writeFileSync(path, text);
   } catch {
     // The next run computes it again.
   }
-  return computed;
 }
 
 /** Runs `work`, and throws `disk` if it fails. `failure`: what could not be done, and where. */
