@@ -8,7 +8,18 @@ import { root } from './contents.mjs';
 
 /** Says once what TypeDoc would leave to a table of type parameters in each generic type. */
 const introduction =
-  'The type parameters of a recipe stand for the names of its networks (`N`), random inputs (`I`), fields of data (`D`), `conditionedOn` field (`C`) and bases (`B`), and for its settings (`S`).';
+  'The type parameters of a recipe stand for the names of its networks (`N`), random inputs (`I`), fields of data (`D`), `conditionedOn` field (`C`) and bases (`B`), and for its settings (`S`). Examples leave out their imports.';
+
+/** The pages that show these functions at work, and so stand in for their examples. */
+const guides = {
+  '../guides/fit.md': ['fit', 'fitDataset', 'trainOnBatch', 'predict', 'evaluate'],
+  '../guides/own-model.md': ['defineRecipe', 'loadModel', 'readPicture'],
+  'api.md': ['train', 'loadTensorFlow'],
+};
+
+/** The declarations spell the type `Settings` out, in code and in text. */
+const settingsInFull =
+  /`?Readonly`?\\?<`?Record`?\\?<`?string`?, `?string`? \\?\| `?number`? \\?\| `?boolean`?\\?>\\?>/g;
 
 export async function apiReference() {
   const folder = mkdtempSync(join(tmpdir(), 'lockstep-api-'));
@@ -51,7 +62,10 @@ export async function apiReference() {
       removeOverloadsForOtherCopies(project);
       removeRepeatedExamples(project);
     });
-    await typedoc.generateOutputs(await typedoc.convert());
+    const converted = await typedoc.convert();
+    // Only now have properties inherited their descriptions.
+    removeRepeatedDescriptions(converted);
+    await typedoc.generateOutputs(converted);
     const text = readFileSync(join(folder, 'out/README.md'), 'utf8');
     const unnamed = text.split(/^### /m).filter((part) => part.includes('__namedParameters'));
     if (unnamed.length > 0)
@@ -59,22 +73,33 @@ export async function apiReference() {
         `${unnamed.map((part) => part.split('\n')[0]).join(', ')}: a destructured parameter has no name in the reference. Name the parameter, and destructure it in the body.`,
       );
     // TypeDoc has no name for TensorFlow.js's module.
-    return linkToHeadings(`${introduction}\n\n${text.replaceAll('__module', 'Tf')}`)
-      .replace(/^#+ Type Parameters\n\n(?:\|.*\n)+\n/gm, '')
-      .replace(/\\<(?:`NoInfer`\\<`[NIDCB]`\\>|`[NIDCB]`|, )+\\>/g, keepSoleParameter)
-      .split(/^(?=##+ )/m)
-      .map(removeBoilerplate)
-      .join('')
-      .replace(/^#+ (?:Call Signature|Get Signature|Example)\n\n/gm, '')
-      .replace(/^#+ Extended by\n\n(?:- .*\n)+\n/gm, '')
-      .replace(/^#+ Extends\n\n((?:- .*\n)+)/gm, sayExtends)
-      .replace(/^### [^]*?(?=^###? )/gm, removeSoleHeading)
-      .replace(/^### (?:Fit|Train)Options\n[^]*?(?=^###? )/gm, linkToOptions)
-      .replace(/\\\| `"usage"`.*`/g, '[`ErrorCode`](exit-codes.md)')
-      .replace(/\s*\| "usage"(\s*\| "[\w-]+")+/g, ' ErrorCode')
-      .replace(/^```ts\nfunction [^`]*/gm, joinUnions)
-      .replace(/^\| Property \| Type \| Description \|\n(?:\|.*\n)+/gm, listUndescribed)
-      .replace(/^(?:\| -+ )+\|$/gm, (rule) => rule.replace(/ -+ /g, '---'));
+    return (
+      linkToHeadings(`${introduction}\n\n${text.replaceAll('__module', 'Tf')}`)
+        .replace(/^#+ Type Parameters\n\n(?:\|.*\n)+\n/gm, '')
+        .replace(/\\<(?:`NoInfer`\\<`[NIDCB]`\\>|`[NIDCB]`|, )+\\>/g, keepSoleParameter)
+        .split(/^(?=##+ )/m)
+        .map(removeBoilerplate)
+        .join('')
+        .replace(/^### (\w+)\(\)\n[^]*?(?=^###? )/gm, linkToGuide)
+        .replace(/^#+ (?:Call Signature|Get Signature|Example)\n\n/gm, '')
+        // A member's signature shows its name and its kind.
+        .replace(
+          /^(?:#### (?:Methods|Accessors|Properties|Type Declaration)|##### \w+(?:\(\))?)\n\n/gm,
+          '',
+        )
+        .replace(/\b([NIDCB]) extends string(?: = never)?/g, '$1')
+        .replace(settingsInFull, (type) =>
+          type.includes('`') ? '[`Settings`](#settings)' : 'Settings',
+        )
+        .replace(/^#+ Extended by\n\n(?:- .*\n)+\n/gm, '')
+        .replace(/^#+ Extends\n\n((?:- .*\n)+)/gm, sayExtends)
+        .replace(/^### (?:Fit|Train)Options\n[^]*?(?=^###? )/gm, linkToOptions)
+        .replace(/\\\| `"usage"`.*`/g, '[`ErrorCode`](exit-codes.md)')
+        .replace(/\s*\| "usage"(\s*\| "[\w-]+")+/g, ' ErrorCode')
+        .replace(/^```ts\nfunction [^`]*/gm, joinUnions)
+        .replace(/^(?:import .*\n)+\n/gm, '')
+        .replace(/^\| (?:Property|Name) \| Type \|.*\n.*\n((?:\|.*\n)+)/gm, listProperties)
+    );
   } finally {
     rmSync(folder, { recursive: true, force: true });
   }
@@ -90,6 +115,24 @@ function removeRepeatedProperties(project) {
         parent.extendedTypes?.some((type) => extendedBy(type)?.getChildByName([name])),
     );
   for (const property of repeated) project.removeReflection(property);
+}
+
+/** Leaves out the description of a property that only narrows the type of an inherited one. */
+function removeRepeatedDescriptions(project) {
+  const textOf = (property) => property?.comment?.summary.map(({ text }) => text).join('');
+  for (const property of project.getReflectionsByKind(ReflectionKind.Property))
+    if (
+      property.parent.extendedTypes?.some(
+        (type) => textOf(extendedBy(type)?.getChildByName([property.name])) === textOf(property),
+      )
+    )
+      property.comment = undefined;
+}
+
+function linkToGuide(section, name) {
+  const page = Object.keys(guides).find((path) => guides[path].includes(name));
+  if (page === undefined) return section;
+  return section.replace(/^#+ Example\n\n```[^]*?^```/m, `See [the guide](${page}).`);
 }
 
 /** The declaration that a type extends, also through `Omit`. */
@@ -116,13 +159,6 @@ function keepSoleParameter(list) {
 
 function sayExtends(_, list) {
   return `Extends ${list.match(/(?<=^- ).*/gm).join(' and ')}.\n`;
-}
-
-/** A type that has only properties needs no heading above their table. */
-function removeSoleHeading(section) {
-  return section.match(/^#### /gm)?.length === 1
-    ? section.replace('#### Properties\n\n', '')
-    : section;
 }
 
 /** `fit` and its like have an overload that only repeats them for a script's own copy of TF.js. */
@@ -157,12 +193,14 @@ function removeBoilerplate(section) {
   return `${title === 'Returns' ? 'Returns' : 'Takes'} ${[...links].join(', ')}.\n\n`;
 }
 
-/** Names the properties without a description below their table, in place of half-empty rows. */
-function listUndescribed(table) {
-  const undescribed = /^\| (`\S+`) \| (.*) \| - \|\n/gm;
-  const properties = [...table.matchAll(undescribed)].map(([, name, type]) => `${name}: ${type}`);
-  if (properties.length === 0) return table;
-  return `${table.replace(undescribed, '')}\nAlso ${properties.join('; ')}.\n`;
+/** Makes a list of a table of properties, whose long types would squeeze the descriptions. */
+function listProperties(_, rows) {
+  return rows
+    .replace(/^\| (`\S+`) \| (?:\\\| )?(.*?) \|(?: (.*) \|)?$/gm, (_row, name, type, text = '-') =>
+      text === '-' ? `- ${name}: ${type}` : `- ${name}: ${type}. ${text}`,
+    )
+    .replaceAll('\\|', '|')
+    .replaceAll('=> | ', '=> ');
 }
 
 /** TypeDoc breaks a parameter's union over several lines, without indenting them. */

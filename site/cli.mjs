@@ -80,22 +80,33 @@ function markdownOf(name, help, explained) {
   ].join('\n\n');
 }
 
+/** The table of commands keeps those without a section, and links to the others. */
+function linkToSections(text, names) {
+  const rows = new RegExp(`^\\| \`(?:${names.join('|')})\` \\|.*\\n`, 'gm');
+  const links = names.map((name) => `[${name}](#coordinator-${name})`).join(', ');
+  return text
+    .replace(rows, '')
+    .replace(
+      '### Commands\n\n',
+      `$&These have sections below: ${links}. The others take the options of training:\n\n`,
+    );
+}
+
 export function cliReference() {
   const main = helpOf('coordinator', 'coordinator', '--help', 'all');
-  const commands = rowsOf(/^Commands:\n([^]*?)\n\n/m.exec(main)[1]).map(([name]) => name);
+  const commands = rowsOf(/^Commands:\n([^]*?)\n\n/m.exec(main)[1])
+    .map(([name]) => [name, helpOf('coordinator', 'coordinator', name, '--help', 'all')])
+    // Some have the options of training.
+    .filter(([, help]) => help !== main);
   const explained = new Map();
   return [
     '`--help` prints the usual options of a command, with examples, and `--help all` those below. [Commands](cli.md) has the common tasks.',
-    markdownOf('coordinator', main, explained),
+    linkToSections(
+      markdownOf('coordinator', main, explained),
+      commands.map(([name]) => name),
+    ),
     markdownOf('worker', helpOf('worker', 'worker', '--help', 'all'), explained),
-    ...commands
-      .map((name) => [
-        `coordinator ${name}`,
-        helpOf('coordinator', 'coordinator', name, '--help', 'all'),
-      ])
-      // Some have the options of training.
-      .filter(([, help]) => help !== main)
-      .map(([name, help]) => markdownOf(name, help, explained)),
+    ...commands.map(([name, help]) => markdownOf(`coordinator ${name}`, help, explained)),
     markdownOf('lockstep-native', helpOf('tensorflow', 'lockstep-native', '--help'), explained),
   ].join('\n\n');
 }
