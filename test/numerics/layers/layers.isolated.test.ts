@@ -131,15 +131,6 @@ A network with one of these layers fails before training begins.
 |---|---|---|---|---|---|
 `;
 
-const method = `
-## How this is tested
-
-Each layer is trained in a small network ([test/numerics/layers/cases.ts](../../test/numerics/layers/cases.ts)); loss, gradient and output are compared with TensorFlow.js's plain
-\`cpu\` backend. Each layer that a gradient passes through is also put under a gradient penalty, whose gradient is compared with finite differences.
-Where \`wasm\` works, \`jit\` is [compared with \`wasm\`](../../test/jit/recipes.test.ts). For \`cuda\`, the operations of the same phases are compared with those that TensorFlow's library for CUDA
-[refuses on a GPU](../../packages/tensorflow/src/cuda/refused-on-gpu.ts), since their bits would not repeat there.
-`;
-
 /** A case's name in Markdown: `conv2d, dilated` is the layer `conv2d`, used in a certain way. */
 const labelOf = (name: string): string => name.replace(/^[^,]+/, '`$&`');
 const works = ({ cells }: Row): boolean =>
@@ -154,7 +145,7 @@ function documentLayers(rows: readonly Row[]): string {
       ({ name, cells }) =>
         `| ${labelOf(name)} | ${cells.join(' | ')} | ${layerCases[name]!.limitation} |\n`,
     );
-  return `${introduction}${names.join('; ')}.${refused}${lines.join('')}${method}`;
+  return `${introduction}${names.join('; ')}.${refused}${lines.join('')}`;
 }
 
 /** Reads from a text that `documentLayers` wrote what it says of a layer on `jit` and `wasm`. */
