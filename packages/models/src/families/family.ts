@@ -4,9 +4,10 @@ import type { Recipe, RecipeFunction } from '@lockstep/shared';
 export interface Family {
   /**
    * Its built-in recipes, by name. The source of each is the file of that name in the family's
-   * folder, unless `made` names another.
+   * folder, unless `made` names another. Functions may have settings of fixed types, although
+   * `RecipeFunction` takes any.
    */
-  readonly recipes: Readonly<Record<string, Recipe | RecipeFunction>>;
+  readonly recipes: Readonly<Record<string, Recipe | ((args: never) => Recipe)>>;
   /**
    * For recipes that a function makes: the name of that function's file, and its argument.
    * `coordinator recipe` writes them into a copy.

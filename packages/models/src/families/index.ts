@@ -9,36 +9,54 @@ import {
   type RecipeFunction,
   type RecipeArguments,
 } from '@lockstep/shared';
-import { autoencoders } from './autoencoder/index.ts';
-import { classifiers } from './classifier/index.ts';
+import { aae } from './autoencoder/aae.ts';
+import { digits } from './autoencoder/digits.ts';
+import { vae } from './autoencoder/vae.ts';
+import { classifier } from './classifier/classifier.ts';
+import { smallClassifier } from './classifier/small-classifier.ts';
 import { recipeNames } from './descriptions.ts';
-import { diffusions } from './diffusion/index.ts';
+import { diffusion } from './diffusion/diffusion.ts';
+import { flow } from './diffusion/flow.ts';
+import { pictures } from './diffusion/pictures.ts';
+import { points } from './diffusion/points.ts';
 import type { Family, PublishedForm } from './family.ts';
 import { gans } from './gan/index.ts';
 import { gpts } from './gpt/index.ts';
-import { llamas } from './llama/index.ts';
-import { composers } from './music/index.ts';
-import { resnets } from './resnet/index.ts';
-import { sounds } from './sound/index.ts';
-import { stylegans } from './stylegan/index.ts';
+import { dpo } from './llama/dpo.ts';
+import { llama } from './llama/llama.ts';
+import { music } from './music/music.ts';
+import { resnetClassifier } from './resnet/resnet-classifier.ts';
+import { sound } from './sound/sound.ts';
+import { stylegan } from './stylegan/stylegan.ts';
 import { tabular } from './tabular/index.ts';
-import { translators } from './translation/index.ts';
-import { videos } from './video/index.ts';
+import { cyclegan } from './translation/cyclegan.ts';
+import { pix2pix } from './translation/pix2pix.ts';
+import { video } from './video/video.ts';
 
 export const families: readonly Family[] = [
-  autoencoders,
+  // Models that learn to restore their input from a short code.
+  { recipes: { digits, aae, vae } },
   gans,
-  stylegans,
-  translators,
-  classifiers,
-  resnets,
-  diffusions,
+  // Style-based generators.
+  { recipes: { stylegan } },
+  // GANs that translate one image into another.
+  { recipes: { pix2pix, cyclegan } },
+  // Classifiers of images.
+  { recipes: { classifier, 'small-classifier': smallClassifier } },
+  // Pretrained ResNets as frozen bases, and a classifier on their features.
+  { recipes: { 'resnet-classifier': resnetClassifier } },
+  // Models that lead from noise to samples in steps: diffusion and normalizing flows.
+  { recipes: { diffusion, flow, pictures, points } },
   tabular,
   gpts,
-  llamas,
-  composers,
-  sounds,
-  videos,
+  // Open language models with Llama's architecture, as frozen bases under adapters.
+  { recipes: { llama, dpo } },
+  // Models of music.
+  { recipes: { music } },
+  // Models of short sounds.
+  { recipes: { sound } },
+  // Models of video.
+  { recipes: { video } },
 ];
 
 const all: Family['recipes'] = Object.fromEntries(
@@ -64,7 +82,7 @@ export function publishedFormOf({
  */
 export function builtIn(name: string): Recipe | RecipeFunction {
   const known = name.toLowerCase();
-  if (Object.hasOwn(all, known)) return all[known]!;
+  if (Object.hasOwn(all, known)) return all[known] as Recipe | RecipeFunction;
   const [near] = closestNames(name, recipeNames);
   const guess = near === undefined ? '' : ` Did you mean '${near}'?`;
   throw new LockstepError(

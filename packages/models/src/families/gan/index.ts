@@ -1,5 +1,4 @@
 /** Generative adversarial networks. */
-import type { RecipeFunction } from '@lockstep/shared';
 import { type Family, madeBy } from '../family.ts';
 import { conditionalGan } from './conditional-gan.ts';
 import { convGan } from './conv-gan.ts';
@@ -20,8 +19,7 @@ export const gans: Family = {
     ...critic.recipes,
     'conditional-gan': conditionalGan,
     'dense-gan': denseGan,
-    // Its settings have fixed types, and `RecipeFunction` takes any.
-    'conv-gan': convGan as unknown as RecipeFunction,
+    'conv-gan': convGan,
   },
   made: { ...convolutional.made, ...critic.made },
 };
