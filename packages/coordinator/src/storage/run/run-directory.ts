@@ -83,11 +83,6 @@ export interface RunDirectory {
   /** The term of the last coordinator that has started. */
   term(): number;
   /**
-   * How many events, evaluations and grids this process has written: the live page reads them again
-   * when it rises.
-   */
-  handedOver(): number;
-  /**
    * Writes all lines so far. Resolves when they would survive power loss. Call it before each
    * checkpoint: a resume needs them.
    */
@@ -238,12 +233,7 @@ async function openRunDirectory(
   const losses = await open(lossesName);
   const evaluations = evaluates ? await open(evaluationsName) : undefined;
   const events = await open(eventsName);
-  let handedOver = 0;
-  const append = (file: LineFile, line: string): void => {
-    file.append(line);
-    handedOver += 1;
-  };
-  const appendEvent = (event: EventLine): void => append(events, eventLine(event, now()));
+  const appendEvent = (event: EventLine): void => events.append(eventLine(event, now()));
   let lastStep = completedSteps;
   let { term } = history.events();
   return {
@@ -269,7 +259,7 @@ async function openRunDirectory(
       losses.removeLast(lastStep - step);
       lastStep = step;
     },
-    appendEvaluation: (line) => append(evaluations!, JSON.stringify(line)),
+    appendEvaluation: (line) => evaluations!.append(JSON.stringify(line)),
     appendEvent,
     async recordStart(fields) {
       term += 1;
@@ -277,22 +267,20 @@ async function openRunDirectory(
       await events.flush();
       return term;
     },
-    handedOver: () => handedOver,
     async flush() {
       for (const file of files) await file.flush();
     },
     writeConfig: (config) => writeJson(join(path, configName), config),
-    ...shownFiles(path, () => void (handedOver += 1)),
+    ...shownFiles(path),
     writeSummary: (summary) => writeJson(join(path, summaryName), summary),
     close: () => closeAll(files),
   };
 }
 
 /** Makes the functions that write grids and texts. `written` is called after each file. */
-function shownFiles(path: string, written: () => void): Pick<RunDirectory, 'writePreview'> {
+function shownFiles(path: string): Pick<RunDirectory, 'writePreview'> {
   const write = async (name: string, content: Uint8Array): Promise<string> => {
     await writeFileAtomically(join(path, name), content);
-    written();
     return join(path, name);
   };
   return {
