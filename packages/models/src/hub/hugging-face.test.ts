@@ -9,7 +9,6 @@ import {
   mkdirSync,
   readdirSync,
   readFileSync,
-  realpathSync,
   renameSync,
   rmSync,
   statSync,
@@ -268,20 +267,6 @@ describe('partial Hugging Face downloads', () => {
     await fetchTokenizer(source, silentLogger);
     assert.deepEqual(hub.requests, ['HEAD tokenizer.json', 'GET tokenizer.json']);
     await refused(/it has no config\.json/);
-  });
-
-  test('fetches a single file only if it has the requested hash', async (t) => {
-    const { hub, commit, blob } = await setUp(t);
-    const fetch = (options: object): Promise<string> =>
-      fetchFile(`${source}@${commit}`, 'model.safetensors', silentLogger, options);
-    await assert.rejects(fetch({ isCachedOnly: true }), { code: 'init-invalid' });
-    assert.deepEqual(hub.requests, []);
-    const path = await fetch({ sha256 });
-    assert.equal(await fetch({ sha256, isCachedOnly: true }), path);
-    writeFileSync(path, 'changed');
-    await assert.rejects(fetch({ sha256 }), { message: /does not have the SHA-256/ });
-    for (const each of new Set([realpathSync(path), blob, path])) rmSync(each, { force: true });
-    assert.deepEqual(readFileSync(await fetch({ sha256 })), weights);
   });
 });
 

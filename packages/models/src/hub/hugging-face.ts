@@ -6,7 +6,6 @@ import { join, relative, sep } from 'node:path';
 import { exists, type Logger, tokenizerName } from '@lockstep/shared';
 import { adapterFiles } from '../formats/peft-adapter.ts';
 import { filesOf, indexFile, weightsFile } from '../formats/published-model.ts';
-import { hasHash } from './file-hash.ts';
 import { configFile, type FileFacts, openRepository, type Repository } from './repository.ts';
 import { cannotFetch, isRemote } from './source.ts';
 
@@ -101,31 +100,13 @@ export async function fetchModel(source: string, log: Logger): Promise<string> {
   return folder;
 }
 
-interface FileOptions {
-  /** The hash that the file must have. It is read once more to check that. */
-  readonly sha256?: string;
-  /** Fails at once, without a request, if the file is not cached. */
-  readonly isCachedOnly?: boolean;
-}
-
 /** Fetches one file of a model. Resolves with its path. */
-export async function fetchFile(
-  source: string,
-  name: string,
-  log: Logger,
-  { sha256, isCachedOnly }: FileOptions = {},
-): Promise<string> {
+export async function fetchFile(source: string, name: string, log: Logger): Promise<string> {
   if (name.split(/[/\\]/).some((part) => part === '' || part === '..'))
     cannotFetch(source, `'${name}' is not a file in a model's folder`);
-  const repository = await openRepository(source, name, log, isCachedOnly);
+  const repository = await openRepository(source, name, log);
   if (!(await repository.fetch(name, log))) refuseMissing(repository, name);
-  const path = join(repository.folder, name);
-  if (sha256 !== undefined && !(await hasHash(path, sha256)))
-    cannotFetch(
-      source,
-      `${path} does not have the SHA-256 ${sha256}. If it was changed, remove it and the file that it links to`,
-    );
-  return path;
+  return join(repository.folder, name);
 }
 
 /** Fetches the tokenizer.json of a model alone. Resolves with its path. */

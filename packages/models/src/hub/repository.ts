@@ -65,10 +65,8 @@ export async function openRepository(
   source: string,
   firstFile: string,
   log: Logger,
-  isCachedOnly = false,
 ): Promise<Repository> {
-  const read = await readSettings();
-  const settings = { ...read, isOffline: read.isOffline || isCachedOnly };
+  const settings = await readSettings();
   const keyOf = (name: string): string => JSON.stringify([name, settings]);
   const repository = opened.get(keyOf(source)) ?? (await open(source, firstFile, settings, log));
   for (const name of [source, repository.pinned]) opened.set(keyOf(name), repository);

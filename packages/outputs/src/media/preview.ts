@@ -49,11 +49,10 @@ function previewRequest(recipe: Recipe, { medium, format }: RecipeMedia): Previe
 /** The most pixels in a row of a grid. Wide samples get fewer columns. */
 const widestRow = 1024;
 
-/** Draws samples as one PNG, with at most `columns` in a row. */
+/** Draws samples as one PNG, with at most `gridColumns` in a row. */
 export function encodeDrawings(
   { output, format }: RecipeMedia,
   samples: readonly Sample[],
-  columns = gridColumns,
 ): Promise<Buffer> {
   const drawings = samples.map((sample) => output.draw(sample, format));
   const [height, width, channels] = drawings[0]!.shape;
@@ -63,7 +62,7 @@ export function encodeDrawings(
     count: samples.length,
     shape: channels === 3 ? [height, width, 3] : [height, width],
     range: [0, 255],
-    columns: Math.max(1, Math.min(columns, samples.length, Math.floor(widestRow / width))),
+    columns: Math.max(1, Math.min(gridColumns, samples.length, Math.floor(widestRow / width))),
     ...(samples.length === 1 && { gutter: 0 }),
   });
 }

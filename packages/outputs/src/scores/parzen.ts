@@ -23,14 +23,10 @@ export const parzenSigmas: readonly number[] = Array.from(
  */
 export async function parzenScore(
   samples: Rows,
-  {
-    validation,
-    test,
-    sigmas = parzenSigmas,
-  }: { readonly validation: Rows; readonly test: Rows; readonly sigmas?: readonly number[] },
+  { validation, test }: { readonly validation: Rows; readonly test: Rows },
 ) {
-  const means = (await logLikelihoods(samples, validation, sigmas)).map(meanOf);
-  const tried = sigmas.map((sigma, index) => ({ sigma, mean: means[index]! }));
+  const means = (await logLikelihoods(samples, validation, parzenSigmas)).map(meanOf);
+  const tried = parzenSigmas.map((sigma, index) => ({ sigma, mean: means[index]! }));
   const best = tried.reduce((a, b) => (b.mean > a.mean ? b : a));
   const [rows] = await logLikelihoods(samples, test, [best.sigma]);
   const mean = meanOf(rows!);
