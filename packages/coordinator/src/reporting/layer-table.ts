@@ -1,5 +1,5 @@
 /** The networks of a recipe as `--dry-run` shows them: a table of layers for each. Pure. */
-import { counted } from '@lockstep/data/core';
+import { counted, grouped } from '@lockstep/data/core';
 import {
   type LayerSummary,
   type ModelSummary,
@@ -62,12 +62,9 @@ function listLayers(layers: readonly LayerSummary[], isComplete: boolean): strin
 
 /** Groups the layers that differ only by the numbers in their names. */
 function groupRepeats(layers: readonly LayerSummary[]): LayerSummary[][] {
-  const groups = new Map<string, LayerSummary[]>();
-  for (const layer of layers) {
-    const key = JSON.stringify({ ...layer, name: layer.name.replaceAll(/\d+/g, '0') });
-    groups.set(key, [...(groups.get(key) ?? []), layer]);
-  }
-  return [...groups.values()];
+  const keyOf = (layer: LayerSummary): string =>
+    JSON.stringify({ ...layer, name: layer.name.replaceAll(/\d+/g, '0') });
+  return [...grouped(layers, keyOf).values()];
 }
 
 function tableOf(groups: readonly (readonly LayerSummary[])[]): string[] {

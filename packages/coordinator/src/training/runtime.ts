@@ -4,6 +4,7 @@
  * that the process stays responsive. Events that arrive meanwhile are queued.
  */
 import {
+  byteLengthOf,
   type CarrierName,
   type Carriers,
   type Clock,
@@ -190,7 +191,7 @@ export class Runtime {
   }
 
   private receive(peer: PeerId, pieces: Pieces, carrier: CarrierName): void {
-    this.moved(carrier, 'received', byteLength(pieces));
+    this.moved(carrier, 'received', byteLengthOf(pieces));
     if (this.flooding.has(peer)) return;
     const leave = this.backlog.enter(peer, pieces);
     if (leave === undefined) this.flooding.add(peer);
@@ -489,7 +490,7 @@ export class Runtime {
     const framedMs = clock.nowMs();
     this.sending(framedMs);
     if (effect.isHandedOut && carriers.post(effect.to, message))
-      this.moved('shm', 'sent', byteLength(message));
+      this.moved('shm', 'sent', byteLengthOf(message));
     else this.send(message, effect.to);
     this.spent('data', loadedMs - startMs);
     this.spent('serialise', framedMs - loadedMs);
@@ -574,7 +575,7 @@ export class Runtime {
   }
 
   private send(frames: Frames, to: PeerId): void {
-    this.moved('inline', 'sent', byteLength(frames));
+    this.moved('inline', 'sent', byteLengthOf(frames));
     this.options.transport.send(to, frames);
   }
 
@@ -620,8 +621,4 @@ function endingAfter(error: unknown): Ending {
     reason: error instanceof Error ? error.message : String(error),
     bug: error,
   };
-}
-
-function byteLength(frames: Frames): number {
-  return frames.reduce((sum, frame) => sum + frame.byteLength, 0);
 }

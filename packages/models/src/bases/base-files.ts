@@ -5,7 +5,7 @@ import { basename, dirname, join, relative, resolve } from 'node:path';
 import {
   type BaseFile,
   type BaseSpec,
-  cacheFolderOfUser,
+  cacheFolder,
   exists,
   isDirectory,
   type Logger,
@@ -153,7 +153,7 @@ export async function tensorsOfBase(
  * its content, and has this name too.
  */
 export function cachedBaseFile(file: Pick<BaseFile, 'sha256'>): string {
-  return join(cacheFolderOfUser(), 'lockstep', 'bases', `${file.sha256}.safetensors`);
+  return join(cacheFolder('bases'), `${file.sha256}.safetensors`);
 }
 
 /** Whether a path holds exactly this file of a base. */
@@ -187,12 +187,7 @@ export async function findBaseFile(file: BaseFile, log: Logger): Promise<string 
  */
 async function sha256OfFile(path: string, log: Logger): Promise<string> {
   const stats = await stat(path);
-  const note = join(
-    cacheFolderOfUser(),
-    'lockstep',
-    'base-sha256',
-    sha256(`${resolve(path)} ${stampOf(stats)}`),
-  );
+  const note = join(cacheFolder('base-sha256'), sha256(`${resolve(path)} ${stampOf(stats)}`));
   const known = await readFile(note, 'utf8').catch(() => '');
   if (/^[0-9a-f]{64}$/.test(known)) return known;
   if (stats.size > announcedBytes) log.info(`Reading all of ${path} once, for its SHA-256.`);

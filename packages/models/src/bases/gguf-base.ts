@@ -4,7 +4,7 @@
 import { readdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import {
-  cacheFolderOfUser,
+  cacheFolder,
   elementCount,
   exists,
   type PretrainedBase,
@@ -122,9 +122,7 @@ export async function unpackTokenizer(path: string): Promise<string> {
     [tokenizerName]: JSON.stringify(tokenizer),
   };
   const folder = join(
-    cacheFolderOfUser(),
-    'lockstep',
-    'tokenizers',
+    cacheFolder('tokenizers'),
     sha256(Object.values(files).join('\n')).slice(0, 16),
   );
   await onDisk(folder, async () => {

@@ -4,7 +4,7 @@
  */
 import { readFile } from 'node:fs/promises';
 import { join, resolve } from 'node:path';
-import { cacheFolderOfUser, homeFolder, LockstepError, parseUrl, system } from '@lockstep/shared';
+import { cacheFolder, homeFolder, LockstepError, parseUrl, system } from '@lockstep/shared';
 
 export interface Settings {
   /** The address of the hub or a mirror, with its user and password if it has them. */
@@ -45,7 +45,7 @@ export async function readSettings(): Promise<Settings> {
     },
     token: await readToken(pathIn('HF_TOKEN_PATH') ?? join(home, 'token')),
     cache: pathIn('HF_HUB_CACHE') ?? pathIn('HUGGINGFACE_HUB_CACHE') ?? join(home, 'hub'),
-    plainCache: join(cacheFolderOfUser(), 'lockstep', 'models'),
+    plainCache: cacheFolder('models'),
     isOffline: isSet('HF_HUB_OFFLINE') || isSet('TRANSFORMERS_OFFLINE'),
   };
 }

@@ -89,7 +89,7 @@ export function splitRows(values: Float32Array, count: number): Float32Array[] {
   );
 }
 
-export function joinRows(rows: readonly Float32Array[]): Float32Array {
+export function joinRows(rows: readonly ArrayLike<number>[]): Float32Array {
   const values = new Float32Array(rows.reduce((sum, { length }) => sum + length, 0));
   let end = 0;
   for (const row of rows) values.set(row, (end += row.length) - row.length);

@@ -13,6 +13,7 @@ import {
 import {
   elementCount,
   inputRows,
+  joinRows,
   type LayersModel,
   sequence,
   type Tensor,
@@ -203,19 +204,12 @@ export function runProbe(tf: Tf, probe: Probe, samples: number): Float32Array | 
   let found: Float32Array | undefined;
   try {
     tf.tidy(() => {
-      found = joinNumbers(probe.compute(probe.make(samples)).map((each) => each.dataSync()));
+      found = joinRows(probe.compute(probe.make(samples)).map((each) => each.dataSync()));
     });
     return found;
   } catch {
     return undefined;
   }
-}
-
-function joinNumbers(parts: readonly ArrayLike<number>[]): Float32Array {
-  const joined = new Float32Array(parts.reduce((sum, { length }) => sum + length, 0));
-  let end = 0;
-  for (const part of parts) joined.set(part, (end += part.length) - part.length);
-  return joined;
 }
 
 /** Whether numbers differ by more than rounding. Those that are not finite do not. */

@@ -5,11 +5,11 @@
  */
 import { realpath, stat, writeFile } from 'node:fs/promises';
 import { isAbsolute, join, resolve, sep } from 'node:path';
-import { cacheFolderOfUser, makeDirectory } from '@lockstep/shared';
+import { cacheFolder, makeDirectory } from '@lockstep/shared';
 import { linesOf, parseLine } from '../../storage/disk/line-file.ts';
 import { eventsName } from '../../storage/run/line-files.ts';
 
-const trustFolder = (): string => join(cacheFolderOfUser(), 'lockstep', 'trusted-code');
+const trustFolder = (): string => cacheFolder('trusted-code');
 
 /** Windows has no user ids. */
 const isOwn = ({ uid }: { readonly uid: number }): boolean => uid === (process.getuid?.() ?? uid);

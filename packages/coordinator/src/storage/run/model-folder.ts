@@ -3,7 +3,6 @@
  * them. People publish it, also of a private run. So it has no path of this machine, no hash of the
  * data, and nothing of the optimizers or of the privacy key.
  */
-import { createHash } from 'node:crypto';
 import { readFile, stat } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { knownDataSchema } from '@lockstep/data/core';
@@ -15,6 +14,7 @@ import {
   makeDirectory,
   objectIn,
   settingSchemas,
+  sha256,
   systemErrorCode,
   writeFileAtomically,
 } from '@lockstep/shared';
@@ -72,8 +72,6 @@ export interface ModelContents {
   /** The tokenizer and the recipe's code, by their paths in the folder. */
   readonly inputs: Files;
 }
-
-const sha256 = (bytes: Uint8Array): string => createHash('sha256').update(bytes).digest('hex');
 
 const hashesIn = (folder: string, files: Files): [string, string][] =>
   [...files].map(([name, bytes]) => [folder + name, sha256(bytes)]);

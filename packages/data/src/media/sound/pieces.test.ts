@@ -1,9 +1,10 @@
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import fc from 'fast-check';
+import { joinRows } from '@lockstep/shared';
 import type { Audio } from './decoders/audio.ts';
 import { lengthOf, soundFormat } from './format.ts';
-import { joined, piecesOf } from './pieces.ts';
+import { piecesOf } from './pieces.ts';
 import { resample } from './resample.ts';
 import { all, amplitudeOf, differenceOf, tone } from './testing.ts';
 
@@ -52,9 +53,11 @@ describe('audio clips', () => {
       [9.9, -0.2, 8000],
       [0.01, 0, 44_100],
     ] as const) {
-      const recording = joined([silence(before, rate), tone(500, 0.2, rate), silence(2, rate)]).map(
-        (value) => value + offset,
-      );
+      const recording = joinRows([
+        silence(before, rate),
+        tone(500, 0.2, rate),
+        silence(2, rate),
+      ]).map((value) => value + offset);
       const { pieces, remarks } = await cut([recording], rate);
       assert.deepEqual([pieces.map((each) => each.length), remarks], [[length], '']);
       assert.ok(Math.abs(pieces[0]!.findIndex((value) => Math.abs(value) > 0.1) - lead) <= 1);
@@ -73,7 +76,7 @@ describe('audio clips', () => {
       async (tenths, partLength) => {
         const sounds = tenths.map((_, index) => tone(500 * (index + 1), 0.3, 8000));
         const { pieces, remarks } = await cut(
-          [joined(sounds.flatMap((sound, index) => [silence(tenths[index]! / 10), sound]))],
+          [joinRows(sounds.flatMap((sound, index) => [silence(tenths[index]! / 10), sound]))],
           8000,
           partLength,
         );

@@ -2,6 +2,7 @@
  * Cuts a recording into pieces of one channel, each of which begins where a sound does. It holds a
  * few seconds of it at a time.
  */
+import { joinRows } from '@lockstep/shared';
 import type { Remark } from '../medium.ts';
 import type { Audio } from './decoders/audio.ts';
 import { lengthOf, secondsOf, shownSeconds, type SoundFormat } from './format.ts';
@@ -35,7 +36,9 @@ export async function* stretchesOf(
   const take = (): Stretch => {
     const { rate, channels } = waiting[0]!;
     const samples = mixDown(
-      channels.map((_, channel) => centred(joined(waiting.map((each) => each.channels[channel]!)))),
+      channels.map((_, channel) =>
+        centred(joinRows(waiting.map((each) => each.channels[channel]!))),
+      ),
       remark,
     );
     for (const sample of samples) peak = Math.max(peak, Math.abs(sample));
@@ -48,16 +51,6 @@ export async function* stretchesOf(
     if (length >= stretchSeconds * audio.rate) yield take();
   }
   if (length > 0) yield take();
-}
-
-export function joined(parts: readonly Float32Array[]): Float32Array {
-  const all = new Float32Array(parts.reduce((sum, { length }) => sum + length, 0));
-  let at = 0;
-  for (const part of parts) {
-    all.set(part, at);
-    at += part.length;
-  }
-  return all;
 }
 
 /** Removes a DC offset, in place. */
@@ -152,7 +145,7 @@ export async function* piecesOf(
     yield* cut(
       rest === undefined
         ? stretch
-        : { ...stretch, samples: joined([rest.samples, stretch.samples]) },
+        : { ...stretch, samples: joinRows([rest.samples, stretch.samples]) },
       false,
     );
   }

@@ -4,11 +4,10 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, describe, test } from 'node:test';
 import { fileURLToPath } from 'node:url';
-import { sha256 } from '@lockstep/shared';
+import { joinRows, sha256 } from '@lockstep/shared';
 import { checkMutations } from '../../../../../../test/support/mutations.ts';
 import { listedFile } from '../../../common/file-list.ts';
 import { UnusableSource } from '../../medium.ts';
-import { joined } from '../pieces.ts';
 import { all, differenceOf, tone } from '../testing.ts';
 import { damaged } from './audio.ts';
 import { decodeSound } from './decode.ts';
@@ -27,7 +26,7 @@ async function decoded(...parts: (Uint8Array | string)[]) {
   writeFileSync(path, Buffer.concat(parts.map((part) => Buffer.from(part))));
   const audio = await all(decodeSound(listedFile('sound', path), (remark) => remarks.add(remark)));
   const channels = audio[0]!.channels.map((_, channel) =>
-    joined(audio.map((each) => each.channels[channel]!)),
+    joinRows(audio.map((each) => each.channels[channel]!)),
   );
   return { channels, rate: audio[0]!.rate, remarks: [...remarks] };
 }
@@ -85,7 +84,10 @@ describe('audio decoders', () => {
     const hashes: string[] = [];
     for (const name of ['tones.mp3', 'tones.ogg', 'tones.opus'])
       hashes.push(
-        sha256(new Uint8Array(joined((await decoded(fixture(name))).channels).buffer)).slice(0, 16),
+        sha256(new Uint8Array(joinRows((await decoded(fixture(name))).channels).buffer)).slice(
+          0,
+          16,
+        ),
       );
     assert.deepEqual(hashes, ['253fe9e95cb0a92b', 'db17a6df2c4836fd', 'e3dfa07b42b0ce46']);
   });
