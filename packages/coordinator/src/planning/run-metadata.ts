@@ -14,22 +14,25 @@ import { z } from 'zod';
 import type { ConfigFile } from '../options/resolve-options.ts';
 import { type PlanValues, planValuesSchema } from './plan-values.ts';
 
+const count = z.int().min(0).optional();
+
 /** How the key of a run follows from its secret. No field tells anything of the secret. */
-export interface KeyFacts {
+const keyFactsSchema = z.object({
   /**
    * A hash of the run's settings: runs that share a secret and differ in anything have independent
    * batches and noise.
    */
-  readonly salt: string;
+  salt: z.string(),
   /** Tells whether a resumed run has the secret and the options that it began with. */
-  readonly check: string;
+  check: z.string(),
   /** The round from which this key holds, if the run began with another (`start/resume-privacy.ts`). */
-  readonly sinceRound?: number | undefined;
+  sinceRound: count,
   /** The rounds that earlier keys have spent on steps which the run then gave up. */
-  readonly lostRounds?: number | undefined;
+  lostRounds: count,
   /** The furthest step that the run had computed with this key when it was last resumed. */
-  readonly reachedStep?: number | undefined;
-}
+  reachedStep: count,
+});
+export type KeyFacts = Readonly<z.infer<typeof keyFactsSchema>>;
 
 const facts = [
   'lockstepVersion',
@@ -59,15 +62,6 @@ export interface RunMetadata extends Partial<Readonly<Record<(typeof facts)[numb
   /** Marks a run that trains with noise, but whose first steps have broken the guarantee. */
   readonly hasNoEpsilon?: true;
 }
-
-const count = z.int().min(0).optional();
-const keyFactsSchema = z.object({
-  salt: z.string(),
-  check: z.string(),
-  sinceRound: count,
-  lostRounds: count,
-  reachedStep: count,
-});
 
 /** Reads the metadata in a config.json. Migrated and hand-written files have fewer fields. */
 export function readRunMetadata({ about }: ConfigFile): RunMetadata {

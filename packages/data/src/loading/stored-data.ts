@@ -6,7 +6,7 @@ import { type KnownChats, knownChatsSchema } from '../specs/chats.ts';
 import { layoutSpecSchema } from '../specs/layouts.ts';
 import { type KnownPairs, knownPairsSchema } from '../specs/pairs.ts';
 import { type KnownTable, knownTableSchema } from '../specs/tables.ts';
-import { type DatasetSpec, datasetSpecSchema } from './spec.ts';
+import { datasetSpecSchema } from './spec.ts';
 
 /**
  * The edition of the readers. Raise it with a correction by which a stored spec gives other samples,
@@ -62,11 +62,17 @@ export type StageData = z.infer<typeof stageDataSchema>;
 export const storedDataSchema = z.object({
   format: z.literal(3),
   reading: z.int().min(0).max(newestReading),
+  /** Absent only with `known`, or with an `earlier` reading. */
   spec: datasetSpecSchema.optional(),
+  /** Present as long as `reading` is not the newest. */
   earlier: earlierReadingSchema.optional(),
+  /** Whether the run has read its tables or texts in an encoding that it has not stored. */
   lacksEncoding: z.literal(true).optional(),
+  /** Each change of the run's samples, the oldest first. */
   changes: z.array(readingChangeSchema).readonly().optional(),
+  /** Whether each sample was read and split independently of the others from the first step on. */
   beganIndependent: z.boolean().optional(),
+  /** The data of the runs that this one began from, the nearest first. */
   earlierStages: z.array(stageDataSchema).readonly().optional(),
   decisions: z.array(
     z.object({ topic: z.string(), summary: z.string(), value: z.unknown().optional() }),
@@ -82,22 +88,11 @@ export const knownDataSchema = z.object({
 export type KnownData = z.infer<typeof knownDataSchema>;
 
 /** What a run keeps about its data. */
-export interface StoredData {
-  readonly reading: number;
+export interface StoredData extends Readonly<
+  Omit<z.infer<typeof storedDataSchema>, 'format' | 'decisions'>
+> {
   /** What a model that is used without its run has in place of a spec. No config.json has it. */
   readonly known?: KnownData | undefined;
-  /** Absent only with `known`, or with an `earlier` reading. */
-  readonly spec?: DatasetSpec | undefined;
-  /** Present as long as `reading` is not the newest. */
-  readonly earlier?: EarlierReading | undefined;
-  /** Whether the run has read its tables or texts in an encoding that it has not stored. */
-  readonly lacksEncoding?: true | undefined;
-  /** Each change of the run's samples, the oldest first. */
-  readonly changes?: readonly ReadingChange[] | undefined;
-  /** Whether each sample was read and split independently of the others from the first step on. */
-  readonly beganIndependent?: boolean | undefined;
-  /** The data of the runs that this one began from, the nearest first. */
-  readonly earlierStages?: readonly StageData[] | undefined;
   readonly decisions: readonly Decision[];
 }
 
