@@ -277,7 +277,7 @@ async function openRunDirectory(
   };
 }
 
-/** Makes the functions that write grids and texts. `written` is called after each file. */
+/** Makes the functions that write grids and texts. */
 function shownFiles(path: string): Pick<RunDirectory, 'writePreview'> {
   const write = async (name: string, content: Uint8Array): Promise<string> => {
     await writeFileAtomically(join(path, name), content);
