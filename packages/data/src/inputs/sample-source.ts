@@ -54,7 +54,7 @@ function imageSource(spec: RealSpec, { pictureSize, known }: TrainingRequest): S
 
   async function* imagesOf(files: readonly ListedFile[]): AsyncGenerator<NewSample> {
     for (const { name, path } of files)
-      yield { rows: [[name]], sample: await read(path).catch(asRefusal) };
+      yield { count: 1, cellsAt: () => [name], sample: await read(path).catch(asRefusal) };
   }
 
   return {
@@ -77,7 +77,7 @@ function imageSource(spec: RealSpec, { pictureSize, known }: TrainingRequest): S
           refuseData(
             `The sample at index ${index} is not a path: the model needs the path of an image file, or its bytes.`,
           );
-        yield { rows: [[typeof path === 'string' ? path : '']], sample: await read(path) };
+        yield { count: 1, cellsAt: () => [], sample: await read(path) };
       }
     },
   };

@@ -26,8 +26,11 @@ export interface ModelSample {
 }
 
 export interface NewSample {
-  /** Identifies each sample beside its answer: the cells of its row, or the name of its file. */
-  readonly rows: readonly (readonly string[])[];
+  readonly count: number;
+  /** Identifies a sample beside its answer: the cells of its row, or the name of its file. */
+  cellsAt(row: number): readonly string[];
+  /** The row as its file has it, if that is a file of text. */
+  textAt?(row: number): string | undefined;
   /** The samples as the model gets them, or why the image of the only one cannot be read. */
   readonly sample: ModelSample | LockstepError;
 }
@@ -47,8 +50,8 @@ export type FileChoices = Pick<TableFormat, 'sheet' | 'encoding'>;
 
 export interface SampleSource {
   /**
-   * Opens a file or a folder. The rows of a table of columns come in
-   * batches of `batchSize`, and images one by one. Throws `data-invalid`, also while samples are read.
+   * Opens a file or a folder. The rows of a table of columns come in parts of batches of `batchSize`,
+   * and images one by one. Throws `data-invalid`, also while samples are read.
    */
   open(path: string, choices?: FileChoices, batchSize?: number): Promise<NewSamples>;
   /** Reads the values of a program in the same way: rows as objects, or the paths of images. */

@@ -27,6 +27,10 @@ export interface RowBlock {
   /** The `line` of each row. */
   readonly lines: Uint32Array;
   cellsOf(column: number): readonly string[];
+  /** A column whose cells were given as numbers that float32 can hold, with NaN for the empty ones. */
+  numbersOf?(column: number): Float64Array | undefined;
+  /** A row as its file has it, with separators and quotation marks. */
+  textAt?(row: number): string;
 }
 
 /** Rows of a table's text, of which only the bounds of the cells are known until they are read. */
@@ -61,6 +65,11 @@ export class TextBlock implements RowBlock {
     return column < this.widthOf(row)
       ? cellAt(this.#text, this.#bounds, this.#firsts[row]! + column)
       : undefined;
+  }
+
+  textAt(row: number): string {
+    const end = this.#bounds[this.#firsts[row + 1]! - 1]!;
+    return this.#text.slice(this.#bounds[this.#firsts[row]!], end - 1);
   }
 
   /** Every row must have this column. */

@@ -69,10 +69,10 @@ export async function forEachRow(
   for await (const rows of table.portions()) for (const row of rows) visit(row);
 }
 
+export type BlockSource = Pick<Table, 'portions' | 'blocks'> | { blocks(): Iterable<RowBlock> };
+
 /** Reads the rows of data in blocks, for those who go through them column by column. */
-export async function* blocksOf(
-  table: Pick<Table, 'portions' | 'blocks'>,
-): AsyncGenerator<RowBlock> {
+export async function* blocksOf(table: BlockSource): AsyncGenerator<RowBlock> {
   if (table.blocks !== undefined) return yield* table.blocks();
   for await (const portion of table.portions()) {
     let rows: Row[] = [];

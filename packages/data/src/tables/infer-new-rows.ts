@@ -14,7 +14,7 @@ import type {
 import { convertPixels } from '../pixels/read-pixels.ts';
 import { sniffOtherTable, sniffTable } from '../rows/infer-format.ts';
 import { cellOf, readAs, type Table } from '../rows/table.ts';
-import type { Row } from '../rows/table-rows.ts';
+import type { Row, RowBlock } from '../rows/table-rows.ts';
 import { withDateOrdersOf } from './infer-date-orders.ts';
 import { readOtherRows } from './infer-other-rows.ts';
 import { inferFurtherColumns, inferOtherForm, inferPixelColumns } from './infer-pixels.ts';
@@ -63,12 +63,12 @@ export function rowSource(
       return { ...table, ...found, samples: batches(batchSize) };
     },
     async *of(values, batchSize) {
-      const rows = rowsOfProgram(values, ofPrograms);
+      const block = rowsOfProgram(values, ofPrograms);
       const table = {
         path: 'The samples',
         names: ofPrograms.map((column) => column.schema.name),
-        maximumRows: rows.length,
-        portions: () => [rows],
+        maximumRows: values.length,
+        blocks: () => [block],
         locationOf: (index: number) => `the one at index ${index}`,
       };
       // Their dates come a few at a time, so they keep the order of the training rows, if those had one.
@@ -89,22 +89,43 @@ export function rowSource(
 }
 
 /** Turns objects into rows with the model's columns. The `line` of each is its index. */
-function rowsOfProgram(objects: readonly unknown[], columns: readonly ModelColumn[]): Row[] {
+function rowsOfProgram(objects: readonly unknown[], columns: readonly ModelColumn[]): RowBlock {
+  const lines = new Uint32Array(objects.length);
+  // Writing a number as a cell and parsing it takes longer than a network does, so numbers are kept.
+  const numbers = columns.map(() => new Float64Array(lines.length));
+  /** The cells of all other values. */
+  const others: (string[] | undefined)[] = [];
   let names: readonly string[] = [];
-  let positions: readonly number[] | undefined;
-  return Array.from(objects, (object, index) => {
+  let keys: readonly string[] | undefined;
+  for (let index = 0; index < lines.length; index += 1) {
+    const object = objects[index];
     if (typeof object !== 'object' || object === null)
       refuseData(
         `The sample at index ${index} is not a row: the model needs an object with a value for each column.`,
       );
     const own = Object.keys(object);
     const isAsBefore = own.length === names.length && own.every((name, at) => name === names[at]);
-    if (positions === undefined || !isAsBefore)
-      positions = positionsOf(columns, own, `The sample at index ${index}`);
+    if (keys === undefined || !isAsBefore)
+      keys = positionsOf(columns, own, `The sample at index ${index}`).map((at) => own[at]!);
     names = own;
-    const values: unknown[] = Object.values(object);
-    return { line: index, cells: positions.map((position) => cellOf(values[position])) };
-  });
+    lines[index] = index;
+    for (let column = 0; column < keys.length; column += 1) {
+      const value = (object as Record<string, unknown>)[keys[column]!] ?? NaN;
+      // Adding 0 makes 0 of -0, as its cell does.
+      if (typeof value === 'number' && Math.abs(Math.fround(value)) !== Infinity)
+        numbers[column]![index] = value + 0;
+      else (others[column] ??= Array<string>(lines.length))[index] = cellOf(value);
+    }
+  }
+  return {
+    lines,
+    cellsOf(column) {
+      const cells = others[column] ?? Array<string>(lines.length);
+      for (let row = 0; row < lines.length; row += 1) cells[row] ??= cellOf(numbers[column]![row]);
+      return cells;
+    },
+    numbersOf: (column) => (others[column] === undefined ? numbers[column] : undefined),
+  };
 }
 
 async function* samplesOf(
@@ -113,7 +134,7 @@ async function* samplesOf(
 ): AsyncGenerator<NewSample> {
   for await (const rows of table.portions())
     for (const row of rows)
-      yield { rows: [row.cells.slice(0, table.names.length)], sample: read(row) };
+      yield { count: 1, cellsAt: () => row.cells.slice(0, table.names.length), sample: read(row) };
 }
 
 export async function openPixels(

@@ -135,7 +135,7 @@ const mostWarnings = 10;
 
 export interface NewRows {
   readonly warnings: readonly string[];
-  /** The rows in batches of `size`, with their samples. */
+  /** The rows with their samples, in parts that add up to batches of `size`. */
   readonly batches: (size: number) => AsyncGenerator<NewSample>;
 }
 
@@ -169,43 +169,44 @@ export async function readNewRows(
       ? []
       : `The column ${quoted(name)} holds values that the model does not know in ${unread.count} of ${read.count} rows, first ${quoted(unread.cell)} in ${table.locationOf(unread.line)}. Such cells are read as missing.`,
   );
-  const sampleOf = (first: number, rows: NewSample['rows']): ModelSample => {
+  const sampleOf = (first: number, count: number, cellIn: CellReader): ModelSample => {
     const parts = read.columns.map(({ field: { shape }, values }) =>
-      values.subarray(first * elementCount(shape), (first + rows.length) * elementCount(shape)),
+      values.subarray(first * elementCount(shape), (first + count) * elementCount(shape)),
     );
-    const unread = read.columns.flatMap(({ schema, field, unread: some }, at) =>
-      (some === undefined ? [] : rows).flatMap((cells, row) => {
-        const cell = cells[positions[at]!]!;
-        const isUnread =
-          isMissingAt(parts[at]!, row * elementCount(field.shape)) && !isBlank(schema, cell);
-        return isUnread ? { row, column: schema.name, cell } : [];
-      }),
-    );
+    const unread: ModelSample['unread'][number][] = [];
+    for (const [at, { schema, field, unread: some }] of read.columns.entries())
+      for (let row = 0; some !== undefined && row < count; row += 1) {
+        if (!isMissingAt(parts[at]!, row * elementCount(field.shape))) continue;
+        const cell = cellIn(row, positions[at]!);
+        if (!isBlank(schema, cell)) unread.push({ row, column: schema.name, cell });
+      }
     return { values: parts.map((part, at) => inputOf(columns[at]!.spec, part)), unread };
   };
   async function* batches(size: number): AsyncGenerator<NewSample> {
     let first = 0;
-    let rows: string[][] = [];
     for await (const block of blocksOf(table)) {
-      const cells = table.names.map((_, column) => block.cellsOf(column));
-      for (let row = 0; row < block.lines.length; row += 1) {
-        if (rows.push(rowOf(cells, row)) < size) continue;
-        yield { rows, sample: sampleOf(first, rows) };
-        first += size;
-        rows = [];
+      /** Only the columns that are asked for are made. */
+      const cells: (readonly string[])[] = [];
+      for (let next = 0; next < block.lines.length;) {
+        const start = next;
+        const count = Math.min(block.lines.length - start, size - (first % size));
+        const cellIn: CellReader = (row, column) =>
+          (cells[column] ??= block.cellsOf(column))[start + row]!;
+        yield {
+          count,
+          cellsAt: (row) => table.names.map((_, column) => cellIn(row, column)),
+          textAt: (row) => block.textAt?.(start + row),
+          sample: sampleOf(first, count, cellIn),
+        };
+        first += count;
+        next += count;
       }
     }
-    if (rows.length > 0) yield { rows, sample: sampleOf(first, rows) };
   }
   return { warnings: warnings.slice(0, mostWarnings), batches };
 }
 
-function rowOf(columns: readonly (readonly string[])[], row: number): string[] {
-  // oxlint-disable-next-line unicorn/no-new-array -- Much faster than `map`.
-  const cells = new Array<string>(columns.length);
-  for (let column = 0; column < cells.length; column += 1) cells[column] = columns[column]![row]!;
-  return cells;
-}
+type CellReader = (row: number, column: number) => string;
 
 async function cellAt(table: ColumnSource, line: number, column: number): Promise<string> {
   for await (const block of blocksOf(table))

@@ -4,6 +4,7 @@
  */
 import type { Field } from '../common/dataset.ts';
 import {
+  type BlockSource,
   blocksOf,
   type Example,
   maximumCells,
@@ -148,8 +149,9 @@ interface Extras {
 /** What is needed of a table to read its columns. */
 export type ColumnSource = Pick<
   Table,
-  'path' | 'names' | 'separator' | 'maximumRows' | 'portions' | 'blocks' | 'locationOf'
->;
+  'path' | 'names' | 'separator' | 'maximumRows' | 'locationOf'
+> &
+  BlockSource;
 
 /** Reads columns into memory. `maximumCategories`: that of the table's schema. */
 export async function readColumns(
@@ -186,8 +188,15 @@ export async function readColumns(
     const block = target === undefined ? whole : withTargets(whole, target);
     const { length } = block.lines;
     if (count + length > rows) refuseLargeTable(table.path);
-    const cells = wanted.map(({ index }) => block.cellsOf(index));
-    readers.forEach((reader, column) => reader.add(count, cells[column]!, block.lines));
+    const cells = wanted.map(
+      ({ schema, index }) =>
+        (schema.type === 'number' && block.numbersOf?.(index)) || block.cellsOf(index),
+    );
+    readers.forEach((reader, column) => {
+      const own = cells[column]!;
+      if (own instanceof Float64Array) reader.values.set(own, count);
+      else reader.add(count, own, block.lines);
+    });
     if (hashOf !== undefined)
       for (let row = 0; row < length; row += 1)
         hashes[count + row] = hashOf(JSON.stringify(cells.map((column) => column[row])));
@@ -228,6 +237,7 @@ const oneMore = (before: Counted | undefined, line: number, cell: string): Count
 });
 
 interface ColumnReader {
+  readonly values: TableColumn['values'];
   /** Reads the cells of the rows from `first` on. */
   add(first: number, cells: readonly string[], lines: Uint32Array): void;
   end(rows: number): TableColumn;
@@ -279,6 +289,7 @@ function readNumbers({ schema, takesAnyUnit }: WantedColumn, rows: number): Colu
     }
   };
   return {
+    values,
     add: isDate ? addDates : addNumbers,
     end: (count) => ({
       schema,
@@ -319,6 +330,7 @@ function readCategories(
     return met.get(name);
   };
   return {
+    values,
     add(first, cells, lines) {
       /** Each different cell of the block is parsed once. */
       const parsed = new Map<string, Category | undefined>();

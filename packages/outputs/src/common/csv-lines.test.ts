@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import fc from 'fast-check';
-import { createLineWriter, csvLine } from './csv-lines.ts';
+import { createPlainCheck, csvLine } from './csv-lines.ts';
 
 describe('CSV output', () => {
   test('escapes text that a spreadsheet would run as a formula, but not numbers', () => {
@@ -14,12 +14,18 @@ describe('CSV output', () => {
     );
   });
 
-  test('the writer of many rows gives the lines of csvLine', () => {
+  test('a plain line is what csvLine writes', () => {
     const cell = fc.string({ unit: fc.constantFrom(...'1a.-=,;|\t\n" '.split('')), maxLength: 3 });
     const separators = fc.constantFrom(',', ';', '|', '\t', '.', ']');
     fc.assert(
-      fc.property(fc.array(cell, { minLength: 1, maxLength: 3 }), separators, (cells, separator) =>
-        assert.equal(createLineWriter(cells.length, separator)(cells), csvLine(cells, separator)),
+      fc.property(
+        fc.array(cell, { minLength: 1, maxLength: 3 }),
+        separators,
+        (cells, separator) => {
+          const line = cells.join(separator);
+          if (createPlainCheck(cells.length, separator)(line))
+            assert.equal(csvLine(cells, separator), `${line}\n`);
+        },
       ),
       { numRuns: 2000, seed: 1 },
     );

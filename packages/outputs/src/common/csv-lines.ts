@@ -21,19 +21,15 @@ export function csvLine(cells: readonly string[], separator: string): string {
   return `${written.join(separator)}\n`;
 }
 
-/** Like `csvLine`, and faster, for many rows of `width` cells. */
-export function createLineWriter(
-  width: number,
-  separator: string,
-): (cells: readonly string[]) => string {
-  if (!/^[,;|\t]$/.test(separator)) return (cells) => csvLine(cells, separator);
-  // Most rows have only cells like these, which need neither an apostrophe nor quotes.
-  const cell = String.raw`(?:-[\d.]+|[\w.]*)`;
+/**
+ * Makes a fast test for a line that has `width` cells, none of which needs an apostrophe or quotes. So
+ * `csvLine` would write it as it is. Most rows are like that.
+ */
+export function createPlainCheck(width: number, separator: string): (line: string) => boolean {
+  if (!/^[,;|\t]$/.test(separator)) return () => false;
+  const cell = String.raw`(?:-[\d.]+|[\w.][^",;|\t\r\n]*(?<!\s))?`;
   const plainLine = new RegExp(`^${cell}(?:[${separator}]${cell}){${width - 1}}$`);
-  return (cells) => {
-    const line = cells.join(separator);
-    return plainLine.test(line) ? `${line}\n` : csvLine(cells, separator);
-  };
+  return (line) => plainLine.test(line);
 }
 
 /** Python's `print_row`, which writes a row to standard output as `coordinator predict` does. */

@@ -1,7 +1,7 @@
 /** The output of `coordinator predict`: the user's table, with columns for the predictions. */
-import type { NewSamples } from '@lockstep/data/core';
+import type { NewSample, NewSamples } from '@lockstep/data/core';
 import { LockstepError, type Logger } from '@lockstep/shared';
-import { createLineWriter } from '../common/csv-lines.ts';
+import { createPlainCheck, csvLine } from '../common/csv-lines.ts';
 import { answerOf, batchesOf, type BatchPredictor, type Task } from './predictor.ts';
 
 /** The most images that the log names as unread. */
@@ -25,34 +25,42 @@ export async function* predictAsCsv(
   );
   const numberOf = (value: number): string =>
     table.hasDecimalComma ? sevenDigits(value).replace('.', ',') : sevenDigits(value);
-  const cellsOf = (numbers: Float32Array): string[] => {
-    const { prediction, probability } = answerOf(task.target, numbers);
-    return typeof prediction === 'number'
-      ? [numberOf(prediction)]
-      : [prediction, numberOf(probability!)];
-  };
-  const lineOf = createLineWriter(table.names.length + added.length, separator);
+  const isPlain = createPlainCheck(table.names.length + added.length, separator);
+  function lineOf(part: NewSample, row: number, numbers: Float32Array, first: number): string {
+    const { prediction, probability } = answerOf(task.target, numbers, first);
+    const cells =
+      typeof prediction === 'number'
+        ? [numberOf(prediction)]
+        : [prediction, numberOf(probability!)];
+    // Most rows are written as they were read, and so need not be split into cells.
+    let line =
+      (separator === table.separator && part.textAt?.(row)) || part.cellsAt(row).join(separator);
+    for (const cell of cells) line += separator + cell;
+    return isPlain(line) ? `${line}\n` : csvLine([...part.cellsAt(row), ...cells], separator);
+  }
   // Without a byte-order mark, Excel does not read the file as UTF-8.
-  let header = (table.isFromSpreadsheet ? '\ufeff' : '') + lineOf([...table.names, ...added]);
+  let text =
+    (table.isFromSpreadsheet ? '\ufeff' : '') + csvLine([...table.names, ...added], separator);
 
   let answered = 0;
   let failed = 0;
   for await (const batch of batchesOf(table.samples, task.batchSize)) {
-    const answers = (
-      await model.answer(
-        batch.flatMap(({ sample }) => (sample instanceof LockstepError ? [] : [sample])),
-      )
-    ).values();
-    const lines = batch.flatMap(({ rows, sample }) => {
-      if (sample instanceof LockstepError) {
-        if ((failed += 1) <= mostWarnings) log.warn(sample.message);
-        return lineOf([...rows[0]!, ...added.map(() => '')]);
+    const numbers = await model.answer(
+      batch.flatMap(({ sample }) => (sample instanceof LockstepError ? [] : [sample])),
+    );
+    let first = 0;
+    for (const part of batch) {
+      if (part.sample instanceof LockstepError) {
+        if ((failed += 1) <= mostWarnings) log.warn(part.sample.message);
+        text += csvLine([...part.cellsAt(0), ...added.map(() => '')], separator);
+        continue;
       }
-      answered += rows.length;
-      return rows.map((cells) => lineOf([...cells, ...cellsOf(answers.next().value!)]));
-    });
-    yield header + lines.join('');
-    header = '';
+      answered += part.count;
+      for (let row = 0; row < part.count; row += 1, first += task.target.classes ?? 1)
+        text += lineOf(part, row, numbers, first);
+    }
+    yield text;
+    text = '';
   }
   if (answered === 0)
     throw new LockstepError(

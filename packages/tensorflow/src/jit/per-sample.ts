@@ -103,7 +103,7 @@ export function openSampleTracer(tf: Tf, threads: number) {
   };
 }
 
-const mostSamples = 256;
+const mostSamples = 1024;
 /**
  * The elements of a plan's largest tensor. Few stay in the caches, but large weights are read once for
  * each batch. So it is about as large as the weights, within these bounds.
