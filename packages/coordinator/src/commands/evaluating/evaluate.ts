@@ -28,13 +28,8 @@ import {
 } from '@lockstep/shared';
 import { optionTable } from '../../options/option-table.ts';
 import { createShareLog } from '../trained/progress-log.ts';
-import { readDataSpec, readTrainedRun } from '../trained/trained-run.ts';
-import {
-  readCommandFlags,
-  samplingTable,
-  tileTable,
-  withTrained,
-} from '../trained/with-trained.ts';
+import { readDataSpec, readTrainedRun, tileTable } from '../trained/trained-run.ts';
+import { readCommandFlags, samplingTable, withTrained } from '../trained/with-trained.ts';
 import { findOtherData, withRecipeEvaluations } from './recipe-evaluations.ts';
 
 /** The options for a model that was trained on files of pairs. */

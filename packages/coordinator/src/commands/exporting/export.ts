@@ -17,8 +17,12 @@ import { writeModelFolder } from '../../storage/run/model-folder.ts';
 import { trainedNetworks } from '../../storage/run/results.ts';
 import { runWithSettings, settingsTable } from '../trained/other-settings.ts';
 import { toStoredRun } from '../trained/stored-run.ts';
-import { readTrainedRun, type TrainedRun, trainedRunTable } from '../trained/trained-run.ts';
-import { samplingTable } from '../trained/with-trained.ts';
+import {
+  inferenceTable,
+  readTrainedRun,
+  type TrainedRun,
+  trainedRunTable,
+} from '../trained/trained-run.ts';
 
 const exportTable = {
   ...trainedRunTable,
@@ -36,7 +40,7 @@ const exportTable = {
     describe: 'Type of the stored weights. q8_0 quantizes them to 8 bits, for gguf',
     check: choice(dtypes),
   },
-  logLevel: samplingTable.logLevel,
+  logLevel: inferenceTable.logLevel,
 } as const satisfies OptionTable;
 
 const usage = {

@@ -31,9 +31,8 @@ import {
 } from '@lockstep/shared';
 import { loadForInference } from '@lockstep/tensorflow';
 import { createShareLog } from '../trained/progress-log.ts';
-import { samplingTable, tileTable } from '../trained/with-trained.ts';
 import { readStoredModel } from '../trained/stored-run.ts';
-import { modelTable, trainedRunTable } from '../trained/trained-run.ts';
+import { inferenceTable, modelTable, tileTable, trainedRunTable } from '../trained/trained-run.ts';
 
 /** The options that only a model which translates images takes. */
 const imageTable = {
@@ -80,8 +79,8 @@ const predictTable = {
       'Encoding of the table, unless it has a byte-order mark. That of the training data does not apply',
   },
   sheet: tableOptions.sheet,
-  backend: { ...samplingTable.backend, defaultDescription: 'the fastest that works' },
-  logLevel: samplingTable.logLevel,
+  backend: { ...inferenceTable.backend, defaultDescription: 'the fastest that works' },
+  logLevel: inferenceTable.logLevel,
 } as const satisfies OptionTable;
 
 const usage = {

@@ -4,12 +4,15 @@ import { readdir } from 'node:fs/promises';
 import { join, resolve } from 'node:path';
 import type { DatasetSpec } from '@lockstep/data/core';
 import {
+  backendChoices,
+  choice,
   commandFor,
   type DeviceKind,
   filePath,
   LockstepError,
   listOf,
   type Logger,
+  logLevels,
   msg,
   option,
   type OptionSyntax,
@@ -69,6 +72,30 @@ export const modelTable = {
     describe: 'For a copy of model/: where its frozen base is, unless that is from the hub',
     placeholder: '[NAME=]PATH ...',
     check: listOf(text),
+  },
+} as const satisfies OptionTable;
+
+export const inferenceTable = {
+  backend: {
+    default: 'auto',
+    defaultDescription: 'that of the run',
+    describe: 'Compute backend',
+    check: choice(backendChoices),
+  },
+  logLevel: {
+    default: 'info',
+    describe: 'Lowest level of log messages to print',
+    check: choice(logLevels),
+  },
+} as const satisfies OptionTable;
+
+/** The option of `predict` and `evaluate` for the tiles of a model that translates images. */
+export const tileTable = {
+  memoryMb: {
+    defaultDescription: '128, or 1500 for a model whose tiles would have seams',
+    describe:
+      'Memory for the tensors of a translated image, in MB. Larger images are cut into tiles',
+    check: whole(1, 1_000_000),
   },
 } as const satisfies OptionTable;
 

@@ -10,22 +10,18 @@ import {
   type TrainedModel,
 } from '@lockstep/outputs';
 import {
-  backendChoices,
   checkOptionValues,
-  choice,
   createLogger,
   defaultsOf,
   errorTable,
   filePath,
   forOutput,
   type Logger,
-  logLevels,
   type OptionTable,
   parseCommandLine,
   type ProgramUsage,
   stopSignals,
   type ValuesOf,
-  whole,
 } from '@lockstep/shared';
 import { stepName } from '../../storage/checkpoint/name.ts';
 import { createInference, type Inference } from './inference.ts';
@@ -33,6 +29,7 @@ import { findModelFolder, readModelAlone } from './model-alone.ts';
 import { modelWithSettings, runWithSettings, settingsTable } from './other-settings.ts';
 import { toStoredRun } from './stored-run.ts';
 import {
+  inferenceTable,
   readTrainedRun,
   type TrainedRun,
   trainedRunTable,
@@ -43,32 +40,13 @@ export const samplingTable = {
   ...trainedRunTable,
   ...settingsTable,
   seed: everyKindFlags.seed,
-  backend: {
-    default: 'auto',
-    defaultDescription: 'that of the run',
-    describe: 'Compute backend',
-    check: choice(backendChoices),
-  },
+  backend: inferenceTable.backend,
   to: {
     defaultDescription: 'a new one in the run directory',
     describe: 'Output directory',
     check: filePath,
   },
-  logLevel: {
-    default: 'info',
-    describe: 'Lowest level of log messages to print',
-    check: choice(logLevels),
-  },
-} as const satisfies OptionTable;
-
-/** The option of `predict` and `evaluate` for the tiles of a model that translates images. */
-export const tileTable = {
-  memoryMb: {
-    defaultDescription: '128, or 1500 for a model whose tiles would have seams',
-    describe:
-      'Memory for the tensors of a translated image, in MB. Larger images are cut into tiles',
-    check: whole(1, 1_000_000),
-  },
+  logLevel: inferenceTable.logLevel,
 } as const satisfies OptionTable;
 
 interface CommandFlags<Table extends OptionTable> {
