@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import fc from 'fast-check';
-import { createRowReader } from './table-rows.ts';
+import { createRowReader, rowsInStart } from './table-rows.ts';
 
 describe('table rows', () => {
   test('reads the quotation marks of a long cell like those of a short one', () => {
@@ -27,6 +27,20 @@ describe('table rows', () => {
             );
       }),
     );
+  });
+
+  test('finds every whole row in the start of a text, also after a long one', () => {
+    for (const length of [1, 10, 1000, 100_001]) {
+      const rows = [['a'], ['b\n'.repeat(length)], ['c']];
+      const start = `${rows.map(([cell]) => `"${cell}"\n`).join('')}d`;
+      const found = Array.from(rowsInStart('a.csv', start, { firstLine: 1 }), ({ cells }) => cells);
+      assert.deepEqual(found, rows);
+    }
+  });
+
+  test('gives a row as its file has it', () => {
+    const [block] = createRowReader('a.csv', { firstLine: 1 }).read('1, 2\n\n"a\nb",,\n');
+    assert.deepEqual([block!.textAt(0), block!.textAt(1)], ['1, 2', '"a\nb",,']);
   });
 
   test('parses whole rows regardless of chunk boundaries', () => {

@@ -106,7 +106,13 @@ type Dialect = Pick<TableLayout, 'separator' | 'firstLine'>;
 
 /** The whole rows in the start of a table's text. */
 export function* rowsInStart(path: string, start: string, dialect: Dialect): Generator<Row> {
-  for (const block of createRowReader(path, dialect).read(start)) yield* block;
+  const reader = createRowReader(path, dialect);
+  // Most callers stop after a few rows. Each piece is as long as all before it, so no row waits.
+  for (let shift = 12, from = 0; shift >= 0; shift -= 1) {
+    const end = start.length >> shift;
+    for (const block of reader.read(start.slice(from, end))) yield* block;
+    from = end;
+  }
 }
 
 /** Splits a table's text into rows. `path` is for messages. */
