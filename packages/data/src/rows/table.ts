@@ -69,11 +69,13 @@ export async function forEachRow(
   for await (const rows of table.portions()) for (const row of rows) visit(row);
 }
 
-export type BlockSource = Pick<Table, 'portions' | 'blocks'> | { blocks(): Iterable<RowBlock> };
+export type BlockSource =
+  | Pick<Table, 'portions' | 'blocks'>
+  | { readonly blocks: () => Iterable<RowBlock>; readonly portions?: undefined };
 
 /** Reads the rows of data in blocks, for those who go through them column by column. */
 export async function* blocksOf(table: BlockSource): AsyncGenerator<RowBlock> {
-  if (table.blocks !== undefined) return yield* table.blocks();
+  if (table.portions === undefined || table.blocks !== undefined) return yield* table.blocks!();
   for await (const portion of table.portions()) {
     let rows: Row[] = [];
     for (const row of portion) {
@@ -156,7 +158,8 @@ export function cellOf(value: unknown): string {
     return Number.isNaN(value.getTime())
       ? ''
       : value.toISOString().replace(/(T00:00:00)?\.000Z$/, '');
-  return JSON.stringify(value);
+  // JSON has no functions or symbols.
+  return JSON.stringify(value) ?? typeof value;
 }
 
 /** Quotes a cell or a name in a message: on one line, and cut if it is long. */

@@ -174,39 +174,50 @@ export async function readNewRows(
       values.subarray(first * elementCount(shape), (first + count) * elementCount(shape)),
     );
     const unread: ModelSample['unread'][number][] = [];
-    for (const [at, { schema, field, unread: some }] of read.columns.entries())
-      for (let row = 0; some !== undefined && row < count; row += 1) {
+    for (const [at, { schema, field, unread: some }] of read.columns.entries()) {
+      if (some === undefined) continue;
+      for (let row = 0; row < count; row += 1) {
         if (!isMissingAt(parts[at]!, row * elementCount(field.shape))) continue;
         const cell = cellIn(row, positions[at]!);
         if (!isBlank(schema, cell)) unread.push({ row, column: schema.name, cell });
       }
+    }
     return { values: parts.map((part, at) => inputOf(columns[at]!.spec, part)), unread };
   };
-  async function* batches(size: number): AsyncGenerator<NewSample> {
-    let first = 0;
-    for await (const block of blocksOf(table)) {
-      /** Only the columns that are asked for are made. */
-      const cells: (readonly string[])[] = [];
-      for (let next = 0; next < block.lines.length;) {
-        const start = next;
-        const count = Math.min(block.lines.length - start, size - (first % size));
-        const cellIn: CellReader = (row, column) =>
-          (cells[column] ??= block.cellsOf(column))[start + row]!;
-        yield {
-          count,
-          cellsAt: (row) => table.names.map((_, column) => cellIn(row, column)),
-          textAt: (row) => block.textAt?.(start + row),
-          sample: sampleOf(first, count, cellIn),
-        };
-        first += count;
-        next += count;
-      }
-    }
-  }
-  return { warnings: warnings.slice(0, mostWarnings), batches };
+  return {
+    warnings: warnings.slice(0, mostWarnings),
+    batches: (size) => partsOf(table, size, sampleOf),
+  };
 }
 
 type CellReader = (row: number, column: number) => string;
+
+/** Cuts each block of a table where a batch of `size` rows ends. */
+async function* partsOf(
+  table: ColumnSource,
+  size: number,
+  sampleOf: (first: number, count: number, cellIn: CellReader) => ModelSample,
+): AsyncGenerator<NewSample> {
+  let first = 0;
+  for await (const block of blocksOf(table)) {
+    /** Only the columns that are asked for are made. */
+    const cells: (readonly string[])[] = [];
+    for (let next = 0; next < block.lines.length;) {
+      const start = next;
+      const count = Math.min(block.lines.length - start, size - (first % size));
+      const cellIn: CellReader = (row, column) =>
+        (cells[column] ??= block.cellsOf(column))[start + row]!;
+      yield {
+        count,
+        cellsAt: (row) => table.names.map((_, column) => cellIn(row, column)),
+        textAt: (row) => block.textAt?.(start + row),
+        sample: sampleOf(first, count, cellIn),
+      };
+      first += count;
+      next += count;
+    }
+  }
+}
 
 async function cellAt(table: ColumnSource, line: number, column: number): Promise<string> {
   for await (const block of blocksOf(table))

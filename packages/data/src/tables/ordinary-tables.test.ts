@@ -14,7 +14,7 @@ import { sampleSourceFor } from '../inputs/sample-source.ts';
 import { knownTableOf } from '../loading/stored-data.ts';
 import { loadDataset } from '../plan-data.ts';
 import { sniffTable } from '../rows/infer-format.ts';
-import { forEachRow } from '../rows/table.ts';
+import { cellOf, forEachRow } from '../rows/table.ts';
 import { loadAsRun, refused, said, valuesOf, writeFiles } from '../testing.ts';
 import { fieldNames } from './table-schema.ts';
 
@@ -65,6 +65,47 @@ async function readers(trained: (row: number) => string, cells: readonly string[
       ),
   ];
 }
+
+describe('new rows', () => {
+  const spec: DataInput['spec'] = { shape: [], dtype: 'float32', missing: -1 };
+  const source = sampleSourceFor([{ name: 'x', spec } as DataInput], { known: {} });
+  async function partsOf(samples: ReturnType<typeof source.of>) {
+    const parts = [];
+    for await (const part of samples) parts.push(part);
+    return parts;
+  }
+
+  test("a program's numbers are read as their cells are", async () => {
+    const usual = [1.234, -0, 0.1 + 0.2, 1e21, -1e-60, 2 ** 24 + 1, NaN, null, undefined];
+    const read = async (values: readonly unknown[]) =>
+      (
+        await partsOf(
+          source.of(
+            values.map((x) => ({ x })),
+            4,
+          ),
+        )
+      ).map(({ sample }) => sample);
+    for (const other of [3.4e38, 3.5e38, -Infinity, '2', 'many', 3n, true, Math.abs])
+      assert.deepEqual(await read([...usual, other]), await read([...usual, other].map(cellOf)));
+  });
+
+  test('those of a long file come in parts that end where batches do', async () => {
+    const folder = await folderWith({ 'a.csv': `x,y\n${lines(9000, (row) => `${row},a`)}` });
+    let first = 0;
+    for (const part of await partsOf(
+      (await source.open(join(folder, 'a.csv'), {}, 1000)).samples,
+    )) {
+      assert.ok((first % 1000) + part.count <= 1000);
+      assert.deepEqual(
+        [part.cellsAt(0), part.textAt!(0), 'values' in part.sample && part.sample.values[0]![0]],
+        [[String(first), 'a'], `${first},a`, first],
+      );
+      first += part.count;
+    }
+    assert.equal(first, 9000);
+  });
+});
 
 describe('the order of day and month', () => {
   const monthly = (row: number): string => `01/${1 + (row % 12)}/${2000 + (row >> 2)}`;

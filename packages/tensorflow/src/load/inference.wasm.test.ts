@@ -45,6 +45,13 @@ describe('compileInference', { skip: whyNoJit() ?? false }, () => {
     assert.ok(all.every((value, index) => Math.abs(value - wanted[index]!) < 1e-3));
   });
 
+  test('more samples than are computed at once keep their order', async (t) => {
+    const tf = await start(t);
+    const x = draw(tf, [2500, 3]);
+    const run = compile(t, tf, (inputs) => [tf.neg(inputs['x']!)]);
+    assert.deepEqual(run(x), [...tf.neg(x).dataSync()]);
+  });
+
   test("a root of pooled features keeps Winograd's algorithm, and a root of pixels does not", async (t) => {
     const tf = await start(t);
     const filter = draw(tf, [3, 3, 64, 64], 2) as Tensor4D;
