@@ -99,6 +99,13 @@ function movements({ pick, size, flip }: Choices, { label, z, n }: Context): Ope
     pick([tf.tensor([0, 1], [2], 'int32'), tf.zeros([n], 'int32'), z.greater(0).toInt()]);
   return [
     (a) => a.reshape(pick([[-1], [-1, size()], [size(), -1], [size(), -1, size()]])),
+    (a, b, axis) => {
+      const row = tf.range(1, 3).reshape(along(a, axis, -1, 1));
+      const pairs = tf.stack([a, a], axis);
+      const shape = pick([[-1], [-1, size()], [size(), -1], [2, -1, 2]]);
+      const weights = tf.onesLike(pairs).mul(row.expandDims(-1)).reshape(shape);
+      return flip() ? weights : weights.mul(tf.concat([a, b]).reshape(shape));
+    },
     (a) => a.transpose(a.rank === 3 ? pick(permutations) : undefined),
     (a, _, axis) => a.reverse(axis),
     (a, b, axis) => tf.concat([a, pick([b, a.square(), tf.onesLike(a)])], axis),

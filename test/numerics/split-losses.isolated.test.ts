@@ -28,6 +28,25 @@ const means: Record<string, Loss> = {
       .mul(weights.reshape([2, -1, 3]))
       .mean();
   },
+  'a broadcast row of weights on two views, which are flattened': ({ errors }) => {
+    const views = tf.concat([errors(), errors().sqrt()]);
+    return tf.onesLike(views).mul([1, 2, 3]).flatten().sqrt().mul(views.flatten()).mean();
+  },
+  'a broadcast row of weights on two views, which a reshape joins': ({ errors, n }) => {
+    const weights = tf.onesLike(tf.stack([errors(), errors()])).mul([1, 2, 3]);
+    return errors()
+      .mul(weights.reshape([n, 2, 3]).max(1))
+      .mean();
+  },
+  'a mean of a broadcast row that a reshape cuts up': ({ errors, y, kernel }) => {
+    const rows = tf.zerosLike(y).add(kernel.slice(0, [1, 3]));
+    return rows.reshape([3, -1]).sin().mean().add(errors().mean());
+  },
+  'a mean of samples that a reshape spreads over two axes': ({ errors, y }) =>
+    errors()
+      .reshape([3, -1])
+      .mul(y.reshape([3, -1]))
+      .mean(),
   'one value for each sample': ({ errors }) => errors().sum(1),
   'a sum divided by n': ({ errors, n }) => errors().sum().div(n),
   'weighted means of columns': ({ errors }) => errors().mean(0).mul([1, 2, 3]).sum(),

@@ -14,7 +14,10 @@ export interface Flow {
   readonly degree: number;
   /** Absent if any will do: the elements are equal along the samples' axis, or noise that is drawn alike. */
   readonly stride?: number | undefined;
-  /** Without a stride, if they differ along other axes: the elements before and after that axis. */
+  /**
+   * For elements that are equal along the samples' axis, but differ along others, as a broadcast row's
+   * do: [b, r] says that they form b blocks, each of which repeats a row of r elements.
+   */
   readonly pattern?: readonly [number, number] | undefined;
   /** For `apart`: a mean has been added to each f(sample), so only linear kernels may follow. */
   readonly hasMean?: boolean | undefined;

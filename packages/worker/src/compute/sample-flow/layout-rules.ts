@@ -2,7 +2,7 @@
 import { isDeepStrictEqual } from 'node:util';
 import { elementCount } from '@lockstep/shared';
 import { type Flow, Obstacle } from './flow.ts';
-import { type Counts, findAxis, type Operand, patternOf } from './operands.ts';
+import { type Counts, findAxis, type Operand, withRun } from './operands.ts';
 import type { Step } from './trace.ts';
 
 export const kernelSet = (names: string): ReadonlySet<string> => new Set(names.split(/\s+/));
@@ -61,7 +61,15 @@ export function layoutOf(call: Call, output: number): Layout | Obstacle {
   if (name === 'SplitV' && outputs.some((_, index) => axisOf(index) !== operands[0]!.axis))
     return refuse('takes a part of the batch');
 
-  const apart = operands.filter(({ kind }) => kind === 'apart');
+  const given = operands.filter(({ kind }) => kind === 'apart');
+  const ownRun = given.find((each) => each.run !== undefined && !each.pattern)?.run;
+  const apart = given.map((each) => withRun(counts[0], each, ownRun));
+  const inOrder = layoutInOrder(call, apart, axis);
+  if (inOrder !== undefined) return inOrder;
+  const isSpread = ({ run = 1, ...each }: Operand): boolean =>
+    !Number.isInteger(run) || each.shape[each.axis]! % (run * counts[0]) !== 0;
+  if (apart.some(isSpread)) return new Obstacle('a reshape spreads the samples over two axes');
+
   const fixedRun = apart.find((each) => each.run !== undefined)?.run;
   const repeats = name === 'Concat' || (name === 'Tile' && apart.length > 0);
   const run = fixedRun ?? (repeats || axis < 0 ? 1 : shape[axis]! / counts[0]);
@@ -80,7 +88,7 @@ export function layoutOf(call: Call, output: number): Layout | Obstacle {
       return refuse('may combine samples');
     const keepsAnyStride = elementwise.has(name) || (name === 'Tile' && apart.length > 0);
     if (fixedRun === undefined && keepsAnyStride)
-      return { axis, pattern: operands.some(hasPattern) ? patternOf(shape, axis) : undefined };
+      return { axis, pattern: findPattern(operands, shape, axis) };
     return { axis, stride: run * elementCount(shape.slice(axis + 1)) };
   }
   if (apart.length === 0)
@@ -89,8 +97,41 @@ export function layoutOf(call: Call, output: number): Layout | Obstacle {
   return isTotal ? { axis, isTotal } : refuse('combines samples');
 }
 
-const hasPattern = ({ kind, pattern, shape, values }: Operand): boolean =>
-  kind === 'apart' ? pattern !== undefined : (values?.length ?? elementCount(shape)) > 1;
+/** The layout after a kernel that sees only the order of its operands' elements, whatever their shape is. */
+function layoutInOrder(
+  { steps: [{ name, outputs }], operands }: Call,
+  [first, ...others]: readonly Operand[],
+  axis: number,
+): Layout | undefined {
+  const isBroadcast = ({ kind, shape }: Operand) => kind !== 'apart' && elementCount(shape) > 1;
+  if (first === undefined || operands.some(isBroadcast)) return undefined;
+  if ((name === 'Mean' || name === 'Sum') && elementCount(outputs[0]!.shape) === 1)
+    return { axis, isTotal: true };
+  if (!elementwise.has(name)) return undefined;
+  const { stride, pattern, shape } = first;
+  if (others.length === 0) return { axis, stride, pattern };
+  const isAlike = (each: Operand): boolean =>
+    each.stride === stride && each.axis === first.axis && isDeepStrictEqual(each.shape, shape);
+  return stride !== undefined && others.every(isAlike) ? { axis, stride } : undefined;
+}
+
+/** The pattern of an output whose operands are all equal along `axis`, from the axes along which they differ. */
+function findPattern(
+  operands: readonly Operand[],
+  shape: readonly number[],
+  axis: number,
+): Flow['pattern'] {
+  const uneven = operands.filter(({ kind, pattern, values }) =>
+    kind === 'apart' ? pattern !== undefined : values?.length !== 1,
+  );
+  const differs = (at: number): boolean =>
+    at !== axis && uneven.some((each) => (each.shape.at(at - shape.length) ?? 1) > 1);
+  const axes = [...shape.keys()].filter(differs);
+  if (axes.length === 0) return undefined;
+  const lastBefore = axes.findLast((at) => at < axis) ?? -1;
+  const firstAfter = axes.find((at) => at > axis) ?? shape.length;
+  return [elementCount(shape.slice(0, lastBefore + 1)), elementCount(shape.slice(firstAfter))];
+}
 
 /** Whether a kernel whose output has the samples along `axis` keeps them apart. */
 function keepsApart(call: Call, axis: number, run: number): boolean {

@@ -13,7 +13,10 @@ export type Counts = readonly [number, ...number[]];
 export interface Operand extends Flow, Use {
   /** The axis of the samples, or -1. */
   readonly axis: number;
-  /** How many neighbours along the axis belong to one sample. Undefined if any number will do. */
+  /**
+   * How many neighbours along the axis belong to one sample. Undefined if any number will do. It may be
+   * a fraction, if a reshape has spread the samples over two axes.
+   */
   readonly run: number | undefined;
 }
 
@@ -50,14 +53,24 @@ export function operandOf(
   const flow = known ?? flowOfConstant(counts, uses as Required<Use>[], axis);
   if (flow instanceof Obstacle) return flow;
   const [before, after] = patternOf(use.shape, axis);
-  // A reshape that cuts through a pattern would give each place in the batch another part of it.
-  const isCut = flow.pattern && (before % flow.pattern[0] !== 0 || after % flow.pattern[1] !== 0);
-  const stride = isCut ? elementCount(use.shape) / flow.pattern[0] / counts[0] : flow.stride;
-  if (stride === undefined) return { ...use, ...flow, axis, run: undefined };
-  const run = stride / after;
-  if (!Number.isInteger(run) || use.shape[axis]! % (run * counts[0]) !== 0)
-    return new Obstacle('a reshape spreads the samples over two axes');
-  return { ...use, ...flow, stride, axis, run };
+  let { stride } = flow;
+  if (flow.pattern) {
+    const [blocks, row] = flow.pattern;
+    // After a reshape that cuts through a pattern, not every stride gives the samples equal elements.
+    const isCut = before % blocks !== 0 || after % row !== 0;
+    stride = isCut ? elementCount(use.shape) / blocks / counts[0] : undefined;
+  }
+  return { ...use, ...flow, stride, axis, run: stride === undefined ? undefined : stride / after };
+}
+
+/** Gives a pattern the run of another operand, if each sample then gets whole rows of every block. */
+export function withRun(count: number, operand: Operand, run: number | undefined): Operand {
+  const { pattern, shape, axis } = operand;
+  if (pattern === undefined || run === undefined) return operand;
+  const stride = run * patternOf(shape, axis)[1];
+  const [blocks, row] = pattern;
+  const fits = stride % row === 0 && elementCount(shape) % (blocks * stride * count) === 0;
+  return fits ? { ...operand, stride, run } : operand;
 }
 
 export function patternOf(shape: readonly number[], axis: number): [number, number] {
