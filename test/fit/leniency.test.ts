@@ -123,15 +123,31 @@ describe('unusual fit arguments', () => {
 
   test('shards are refused for a loss that is no mean, unless it has isPerShard', async () => {
     const loss = (target: Tensor, output: Tensor): Tensor =>
-      tf.sum(tf.squaredDifference(target, output));
+      tf.square(tf.sum(tf.onesLike(target))).mul(tf.squaredDifference(target, output).mean());
     const args = (more: object) => ({ ...quiet, lockstep: { ...lockstep, shards: 4, ...more } });
     const [ours, theirs] = twins(() => dense(sgd, { loss }));
     const whole = (theirs.evaluate(x, y) as Tensor).dataSync()[0]!;
     const { history } = await fit(ours, x, y, args({ isPerShard: true }));
-    assertClose(history, { loss: [whole / 4] });
+    assertClose(history, { loss: [whole / 16] });
     await assert.rejects(fit(ours, x, y, args({})), {
-      message: /is a sum.*Give lockstep: \{ shards: 1 \}.*isPerShard: true/,
+      message: /its Square .*Give lockstep: \{ shards: 1 \}.*isPerShard: true/,
     });
+  });
+
+  test("a sum divided by a constant is split, and has model.fit's result", async () => {
+    const scaled = (target: Tensor, output: Tensor): Tensor =>
+      tf.sum(tf.squaredDifference(target, output)).div(6);
+    const [ours, theirs] = twins(() => {
+      const layer = tf.layers.dense({ inputShape: [3], units: 1, kernelRegularizer: 'l1l2' });
+      const model = tf.sequential({ layers: [layer] });
+      model.compile({ optimizer: sgd(), loss: scaled, metrics: [scaled, 'mae'] });
+      return model;
+    });
+    // The last batch of an epoch is shorter.
+    const args = { ...quiet, batchSize: 6, epochs: 2, validationData: [x, y] as [Tensor, Tensor] };
+    const { history } = await fit(ours, x, y, { ...args, lockstep: { ...lockstep, shards: 4 } });
+    assertClose(history, (await theirs.fit(x, y, args)).history);
+    assertClose(weightsOf(ours), weightsOf(theirs));
   });
 
   test('precision and recall are those of the whole batch, and cost no shards', async () => {

@@ -109,8 +109,8 @@ export function rowsOf(
   };
 }
 
-/** Builds the networks of a recipe that trains only one. */
-export async function openRecipe(recipe: Recipe, isPrivate = false) {
+/** Builds the networks of a recipe that trains only one. `isSum`: whether a run takes its loss for a sum. */
+export async function openRecipe(recipe: Recipe, { isPrivate = false, isSum = false } = {}) {
   const networks: Networks = await buildNetworks(tf, recipe, { isPrivate }, backend);
   const weights = Object.fromEntries(
     Object.entries(networks).map(([name, { manifest, split, splitState }]) => [
@@ -122,10 +122,17 @@ export async function openRecipe(recipe: Recipe, isPrivate = false) {
     ]),
   );
   const model = { tf, recipe, networks };
+  const sums = [{ phase: recipe.phases[0]!.name, result: 'loss' }];
+  const runOf = (batchSize: number, shardCount: number) => ({
+    batchSize,
+    shardCount,
+    ...(isSum && shardCount > 1 && { sums }),
+  });
   return {
     prove: (batchSize: number, shardCount: number, isEvaluation = false) => {
       const subject = isEvaluation ? { evaluation: 0 } : { phase: 0 };
-      return proveSplit(backend, model, weights, subject, batchSize, shardCount);
+      const run = runOf(batchSize, shardCount);
+      return proveSplit(backend, { ...model, run }, weights, subject, batchSize, shardCount);
     },
     /** The norms of the samples' gradients in batches of one size, if they may be clipped in one pass. */
     normsInOnePass: (batches: readonly Rows[]): number[][] | undefined =>
@@ -143,7 +150,9 @@ export async function openRecipe(recipe: Recipe, isPrivate = false) {
     /** The loss, metrics and gradient of a batch, and its evaluation, as a run adds them up. */
     async compute(on: Backend, rows: Rows, shardCount: number, evaluates = false) {
       const batchSize = rows['label']!.length;
-      const runner = createRecipeRunner(on, recipe, networks, batchSize, { run: { shardCount } });
+      const runner = createRecipeRunner(on, recipe, networks, batchSize, {
+        run: runOf(batchSize, shardCount),
+      });
       const sizes = shardSizes(batchSize, shardCount);
       const shards = shardStarts(batchSize, shardCount).map((start, shard) =>
         sliceRows(rows, start / batchSize, (start + sizes[shard]!) / batchSize),

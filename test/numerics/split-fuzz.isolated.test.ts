@@ -164,8 +164,7 @@ function randomLoss(seed: number, context: Context): Tensor {
 const factorOf = ({ net }: Context): Tensor =>
   tf.addN(Object.values(net.weights).map((each) => each.mean())).add(2);
 
-test('a random loss that is proved to be a mean has the same gradient in shards', async () => {
-  const programs = isLong ? 20_000 : 1000;
+async function compareShards(programs: number, isSum: boolean): Promise<void> {
   const splits = [
     [8, 4],
     [8, 2],
@@ -176,6 +175,7 @@ test('a random loss that is proved to be a mean has the same gradient in shards'
   let seed = 0;
   const { prove, compute } = await openRecipe(
     recipeOf((context) => randomLoss(seed, context).mul(factorOf(context))),
+    { isSum },
   );
   let compared = 0;
   for (let program = 0; program < programs; program += 1) {
@@ -191,8 +191,14 @@ test('a random loss that is proved to be a mean has the same gradient in shards'
     assert.ok(areClose(split.gradient, whole.gradient), `the gradient of program ${seed}`);
     compared += 1;
   }
-  assert.ok(compared > programs / 10, `only ${compared} programs were proved`);
-});
+  assert.ok(compared > programs / (isSum ? 20 : 10), `only ${compared} programs were proved`);
+}
+
+test('a random loss that is proved to be a mean has the same gradient in shards', () =>
+  compareShards(isLong ? 20_000 : 750, false));
+
+test('a random loss that is proved to be a sum has the same gradient in shards', () =>
+  compareShards(isLong ? 10_000 : 250, true));
 
 test('a random sum of two metrics that is proved has the same value in shards', async () => {
   const programs = isLong ? 10_000 : 200;
@@ -223,7 +229,7 @@ test('a random loss that is clipped in one pass gives each sample its own gradie
     const x = context.net(context.x).matMul(tf.range(0, 12).sin().reshape([3, 4]));
     return randomLoss(seed, { ...context, x, kernel: tf.range(0, 24).cos().reshape([4, 6]) });
   }
-  const { normsInOnePass } = await openRecipe(recipeOf(loss), true);
+  const { normsInOnePass } = await openRecipe(recipeOf(loss), { isPrivate: true });
   let compared = 0;
   for (let program = 0; program < programs; program += 1) {
     seed = fuzzSeed * programs + program;

@@ -55,6 +55,15 @@ describe('the shards of a recipe', { concurrency: false }, () => {
     assert.deepEqual(await weightsOf(onTwo), await weightsOf(split));
   });
 
+  test('a sum divided by a constant is split, and learns as one shard does, also after a resume', async (t) => {
+    const args = await runWith(t, 'y.square().sum().div(16)');
+    const { directory } = await trainHere(t, { args: [...args, '--shards', '3'] });
+    const split = await trainHere(t, { directory, args: ['--resume', '--steps', '4'] });
+    const whole = await trainHere(t, { args: [...args.slice(0, -1), '4', '--shards', '1'] });
+    assert.equal(await shardsOf(split), 3);
+    assertEqualWithinRounding(await split.losses(), await whole.losses());
+  });
+
   for (const name of ['contrastive', 'branching', 'fixed'] as const)
     test(`a ${name} loss has the weights of one shard, and more are refused`, async (t) => {
       const args = await runWith(t, losses[name]);

@@ -10,6 +10,9 @@ export const name = z.string().min(1).max(128);
 /** The maximum length of human-readable text in a message. The sender truncates it. */
 export const maximumSentence = 2000;
 export const sentence = z.string().max(maximumSentence);
+
+/** The losses and metrics of phases that add up their samples, as a sum divided by a constant does. */
+export const sums = z.array(z.object({ phase: name, result: name })).readonly();
 export const count = z.int().min(0);
 export const whole = z.int().min(1);
 export const sha256 = z.string().regex(/^[0-9a-f]{64}$/);

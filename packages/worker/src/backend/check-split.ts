@@ -43,7 +43,10 @@ export async function withProof(
     compute.dispose();
     throw error;
   });
-  return { ...compute, split };
+  // In a pool, the coordinator asks for another variant.
+  if (split.sums === undefined || run.variant !== undefined) return { ...compute, split };
+  compute.dispose();
+  return { ...(await build({ ...run, sums: split.sums })), split };
 }
 
 /**

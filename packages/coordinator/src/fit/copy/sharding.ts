@@ -22,6 +22,8 @@ export interface Sharding {
   readonly fewestSamples: number;
   /** Whether the loss and metrics of a batch are the means of those of its parts. */
   readonly isMean: boolean;
+  /** The results that add up their samples. Shards then give only those of a full batch in training. */
+  readonly sums?: Split['sums'];
   /** Whether the workers have yet to prove that. */
   readonly awaitsProof?: true;
   /** Whether workers return the outputs, and the script computes the metrics of the whole batch. */
@@ -54,7 +56,7 @@ export function chooseSharding(
   batches: BatchOrder,
   { shards: wanted, isPerShard = false }: ShardOptions,
 ): Sharding {
-  const { obstacle, normalizes } = split;
+  const { obstacle, normalizes, sums } = split;
   const { batchSize } = batches;
   const isShuffled = batches.isShuffled || isPerShard;
   const usual = Math.min(
@@ -69,8 +71,12 @@ export function chooseSharding(
       'recipe-invalid',
       printed(explainUnproved(reason, wanted!, consent), scriptSyntax),
     );
-  return { shards, fewestSamples, isMean: obstacle === undefined && !isPerShard };
+  const isMean = obstacle === undefined && sums === undefined && !isPerShard;
+  return { shards, fewestSamples, isMean, ...(shards > 1 && { sums }) };
 }
+
+/** Leaves batches whole. */
+export const unsplit: Sharding = { shards: 1, fewestSamples: 1, isMean: false };
 
 /** Tells the script's user of fewer shards than usual, and of shards that are small for batch normalization. */
 export function describeSharding(

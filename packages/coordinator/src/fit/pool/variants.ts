@@ -1,6 +1,7 @@
 /** The variants that a script's pool holds, and the recipe files from which workers build them. */
 import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
+import { isDeepStrictEqual } from 'node:util';
 import { type LoadedRecipe, loadRecipe, nameRecipeFile } from '@lockstep/models/core';
 import { exists, onDisk, sha256 } from '@lockstep/shared';
 import { type Options, optionTable } from '../../options/option-table.ts';
@@ -50,6 +51,7 @@ export class Variants {
       run.batchSize === batchSize &&
       run.shardCount === sharding.shards &&
       run.seed === seed &&
+      isDeepStrictEqual(run.sums, sharding.sums) &&
       (run.checksSplit === true || sharding.awaitsProof !== true);
     const variant =
       this.held.find((each) => each.source === source && fits(each)) ??
@@ -78,6 +80,7 @@ export class Variants {
       ...collectRunSettings({ ...this.options, seed }, loaded, batch),
       ...(skipsFingerprint && { skipsFingerprint }),
       ...(sharding.awaitsProof && { checksSplit: true as const }),
+      ...(sharding.sums && { sums: sharding.sums }),
       variant: { id: this.lastId, index },
     };
     return { recipe: loaded.recipe, run, source };

@@ -36,6 +36,7 @@ import {
   describeSharding,
   normalizesBatches,
   type Sharding,
+  unsplit,
 } from '../copy/sharding.ts';
 import { unwatched } from '../script/weight-watch.ts';
 
@@ -153,7 +154,9 @@ export class ModelTrainer {
         if (all.length > 0 && call.model.stopTraining) return all.flat();
         const requested = alike.slice(start, start + requestLength.steps);
         start += requested.length;
-        await this.takeTurn(call, sharding, async (turn) => {
+        const isShortSum = sharding.sums && requested[0]!.ids.length < call.batchSize;
+        const own = isShortSum ? { ...sharding, ...unsplit, sums: undefined } : sharding;
+        await this.takeTurn(call, own, async (turn) => {
           const startMs = performance.now();
           let trainedMs = startMs;
           const results = await trainBatches(turn, requested, (...step) => {
@@ -175,9 +178,7 @@ export class ModelTrainer {
     this.prepare(call, batches[0]!);
     const trained = await this.findSharding(call, batches[0]!);
     // Only training returns outputs, so the metrics of a validation need whole batches.
-    const sharding = trained.returnsOutputs
-      ? { shards: 1, fewestSamples: 1, isMean: false }
-      : trained;
+    const sharding = (trained.returnsOutputs ?? trained.sums) ? unsplit : trained;
     // Larger batches than those of training are cut to that size, which only a mean allows.
     const batchSize = sharding.isMean
       ? call.batchSize

@@ -61,10 +61,13 @@ async function replayPhases(inspection: Inspection & { ask: 'replays' }): Promis
   const tried = [...(isNative ? (['tensorflow'] as const) : []), 'jit', 'wasm'] as const;
   const { backend } = await loadBackend('auto', undefined, undefined, onCpu(tried));
   const recipe = await findRecipe(run.recipe, recipeFile);
+  // A run of an earlier release may have a recipe that is refused today. It has no sums.
+  const mayHaveSums = recipeFile !== undefined && run.shardCount > 1;
+  const split = mayHaveSums ? await judgeSplit(backend, run, recipeFile).catch(() => {}) : {};
   const compute = await createCompute({
     backend: backendFor({ execution: 'eager' }, backend),
     recipe,
-    run,
+    run: { ...run, ...(split?.sums && { sums: split.sums }) },
   });
   for (const [name, manifest] of Object.entries(compute.manifests)) {
     const stored = networks.find((each) => each.name === name);

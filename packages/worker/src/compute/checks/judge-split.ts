@@ -4,7 +4,6 @@
  * counterexample, without which no metric is refused or left out, and no earlier run loses its shards.
  */
 import {
-  dataInputsOf,
   LockstepError,
   maximumSentence,
   type Recipe,
@@ -19,12 +18,13 @@ import { buildNetworks } from '../../networks/networks.ts';
 import { subjectOf } from '../../networks/subjects.ts';
 import { findRecipe } from '../find-recipe.ts';
 import { type Proof, proveSplit, type Subject } from '../sample-flow/prove-split.ts';
-import type { Networks, WeightsByNetwork } from '../recipe/recipe-functions.ts';
+import type { Model, Networks, WeightsByNetwork } from '../recipe/recipe-functions.ts';
 import { createRecipeRunner, type RecipeRunner } from '../recipe/recipe-runner.ts';
 import { areMeansOfShards, findFunctionsOfMeans, type MeansOf } from '../recipe/shard-means.ts';
+import { averagesShards } from '../recipe/weigh-by-counts.ts';
 import { fixedWeights } from './fixed-weights.ts';
 
-type JudgedRun = Pick<RunSettings, 'batchSize' | 'shardCount' | 'bases' | 'privacy' | 'isNew'>;
+type JudgedRun = NonNullable<Model['run']> & Pick<RunSettings, 'bases' | 'isNew'>;
 
 interface Judged {
   readonly recipe: Recipe;
@@ -61,11 +61,18 @@ export async function judgeRecipe(backend: Backend, given: Recipe, run: JudgedRu
     ...(await openBases(tf, run.bases, recipe.bases, { standIn: lazyZeros })),
   };
   const zeros = zerosFor(networks, lazyZeros);
-  const judged: Judged = {
+  const judgedAs = (run: JudgedRun): Judged => ({
     recipe,
     run,
     prove: (subject) =>
-      proveSplit(backend, { tf, recipe, networks }, zeros, subject, run.batchSize, run.shardCount),
+      proveSplit(
+        backend,
+        { tf, recipe, networks, run },
+        zeros,
+        subject,
+        run.batchSize,
+        run.shardCount,
+      ),
     async compute(search) {
       const runner = createRecipeRunner(backend, recipe, networks, run.batchSize, { run });
       const weights = fixedWeights({ networks, backend });
@@ -76,11 +83,13 @@ export async function judgeRecipe(backend: Backend, given: Recipe, run: JudgedRu
         tf.dispose(Object.values(weights).flat());
       }
     },
-  };
+  });
   try {
-    const split = await judgePhases(judged);
+    const judged = judgedAs(run);
+    const proofs = provePhases(judged);
+    const split = await judgePhases(judged, proofs);
     await checkEvaluations(judged, split);
-    return split;
+    return (await judgeSums(judged, proofs, judgedAs)) ?? split;
   } finally {
     tf.dispose(Object.values(zeros).flat());
     for (const network of Object.values(networks)) network.dispose();
@@ -102,16 +111,48 @@ function zerosFor(
   );
 }
 
-async function judgePhases(judged: Judged): Promise<Split> {
-  const { recipe, run, prove, compute } = judged;
-  const proofs = new Map<number, Proof>();
+/** The proofs of the phases that need one, by their indices. */
+type Proofs = ReadonlyMap<number, Proof>;
+
+function provePhases(judged: Judged): Proofs {
+  const { recipe, prove } = judged;
+  const needed = [...recipe.phases.entries()].filter(([, phase]) => averagesShards(judged, phase));
+  return new Map(needed.map(([phase]) => [phase, prove({ phase })]));
+}
+
+/**
+ * A loss such as sum / 32 is a mean, once each shard divides it by its share of the batch. So the results
+ * that may be sums are divided in that way, and proved again. Undefined if that splits no further loss.
+ */
+async function judgeSums(
+  { recipe, run }: Judged,
+  proofs: Proofs,
+  judgedAs: (run: JudgedRun) => Judged,
+): Promise<Split | undefined> {
+  // Beside a regularizer, the obstacle of a sum is their addition.
+  const sums = [...proofs].flatMap(([index, { causes }]) =>
+    Object.keys(causes)
+      .filter((name) => (name === 'loss' ? isOfTotals(causes[name]) : causes[name] === 'sum'))
+      .map((result) => ({ phase: recipe.phases[index]!.name, result })),
+  );
+  if (run.shardCount === 1 || !sums.some(({ result }) => result === 'loss')) return undefined;
+  const judged = judgedAs({ ...run, sums });
+  const again = provePhases(judged);
+  if ([...again.values()].some(({ obstacles }) => obstacles['loss'])) return undefined;
+  // An evaluation that is no mean needs whole batches. Those of a script get them.
+  const evaluations = recipe.isFromScript ? [] : (recipe.evaluations ?? []);
+  const isMean = (_: unknown, evaluation: number): boolean =>
+    !Object.values(judged.prove({ evaluation }).obstacles).some(Boolean);
+  if (!evaluations.every(isMean)) return undefined;
+  const split = await judgePhases(judged, again);
+  return split.obstacle === undefined ? { ...split, sums } : undefined;
+}
+
+async function judgePhases(judged: Judged, proofs: Proofs): Promise<Split> {
+  const { recipe, run, compute } = judged;
   let split: Split = {};
-  for (const [index, phase] of recipe.phases.entries()) {
-    // A private phase is computed sample by sample, whatever its shards are.
-    const isPrivate = run.privacy !== undefined && dataInputsOf(recipe, phase).length > 0;
-    if (phase.isPerShard === true || isPrivate) continue;
-    const proof = prove({ phase: index });
-    proofs.set(index, proof);
+  for (const [index, proof] of proofs) {
+    const phase = recipe.phases[index]!;
     const { obstacles, causes } = proof;
     const subject = subjectOf(recipe, `phase '${phase.name}'`);
     // `model.fit` broadcasts in the same way.
@@ -147,7 +188,7 @@ async function judgePhases(judged: Judged): Promise<Split> {
 /** Finds the metrics of phases whose average over shards would not be their value for the batch. */
 async function findUnreported(
   judged: Judged,
-  proofs: ReadonlyMap<number, Proof>,
+  proofs: Proofs,
 ): Promise<NonNullable<Split['unreported']>> {
   const unreported = [];
   for (const [index, proof] of proofs) {

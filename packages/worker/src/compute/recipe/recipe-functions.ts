@@ -37,7 +37,7 @@ export interface Model {
   readonly networks: Networks;
   readonly watch?: StateWatch | undefined;
   /** Without it, no result is weighted by a count that it divides by. */
-  readonly run?: Pick<RunSettings, 'shardCount' | 'privacy'> | undefined;
+  readonly run?: Pick<RunSettings, 'batchSize' | 'shardCount' | 'privacy' | 'sums'> | undefined;
 }
 
 export function whereIs(
@@ -130,7 +130,25 @@ export function callLoss(
       'its loss function must return a float32 scalar, such as tf.mean(...), or { loss } with one, and must not be async',
     );
   checkStats(tf, result?.metrics ?? {}, result?.weight, fail);
-  return result!;
+  return withSums(model, phase, inputs, result!);
+}
+
+/** Divides the run's `sums` by the shard's share, so that their average over the shards is their total. */
+function withSums(
+  { tf, run }: Model,
+  phase: Phase,
+  inputs: PhaseInputs['inputs'],
+  written: PhaseResult,
+): PhaseResult {
+  const own = run?.sums?.filter((each) => each.phase === phase.name) ?? [];
+  if (own.length === 0) return written;
+  const count = inputs[phase.inputs.find((name) => name !== stepName)!]!.shape[0];
+  const asMean = (name: string, value: Tensor): Tensor =>
+    own.some(({ result }) => result === name) ? tf.mul(value, run!.batchSize / count) : value;
+  const metrics = Object.entries(written.metrics ?? {}).map(
+    ([name, value]) => [name, asMean(name, value)] as const,
+  );
+  return { ...written, loss: asMean('loss', written.loss), metrics: Object.fromEntries(metrics) };
 }
 
 /**

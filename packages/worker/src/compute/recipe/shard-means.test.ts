@@ -161,7 +161,8 @@ const counted: Record<string, { loss: Loss; hasClasses?: false }> = {
 };
 
 const dependent: typeof counted = {
-  'the sum of all': { loss: ({ tf, losses }) => ({ loss: tf.sum(losses) }) },
+  'the root of a sum': { loss: ({ tf, losses }) => ({ loss: tf.sqrt(tf.sum(losses)) }) },
+  'a sum plus a mean': { loss: ({ losses }) => ({ loss: losses.sum().add(losses.mean()) }) },
   'the greatest of all': { loss: ({ tf, losses }) => ({ loss: tf.max(losses) }) },
 };
 
@@ -259,7 +260,7 @@ describe('check that losses are batch means', () => {
       const recipe = recipeWith(({ tf, losses }) => ({
         loss: tf.sum(tf.mul(tf.expandDims(losses, 1), tf.ones([features]))),
       }));
-      assert.match((await judge(recipe)).obstacle!, /is a sum/);
+      assert.ok(await isSplit(recipe));
     }
   });
 
@@ -300,6 +301,17 @@ describe('check that losses are batch means', () => {
       },
     ],
   });
+  test('splits a sum, with the metrics that are sums, unless an evaluation is one too', async () => {
+    const { phases } = recipeWith(({ losses, mask }) => ({
+      loss: losses.sum().div(16),
+      metrics: { total: mask.sum(), level: mask.mean() },
+    }));
+    const sums = ['total', 'loss'].map((result) => ({ phase: 'classify', result }));
+    assert.deepEqual(await judge({ ...evaluating((tf, x) => tf.mean(x)), phases }), { sums });
+    const { obstacle } = await judge({ ...evaluating((tf, x) => tf.sum(x)), phases });
+    assert.match(obstacle!, /is a sum.*shape\[0\].* at its RealDiv/);
+  });
+
   const perShardPhases = ({ phases }: Recipe): Recipe['phases'] =>
     phases.map((phase) => ({ ...phase, isPerShard: true }));
   const functionsOfMeans: Record<string, Parameters<typeof evaluating>[0]> = {

@@ -4,12 +4,20 @@ import { divisorNames } from '../inputs/tensors.ts';
 import type { CountFinder } from '../sample-flow/find-counts.ts';
 import type { Model } from './recipe-functions.ts';
 
+/** Whether the average of a phase's shards must be its loss for the whole batch. */
+export function averagesShards(
+  { recipe, run }: Pick<Model, 'recipe' | 'run'>,
+  phase: Phase,
+): boolean {
+  // A private phase is computed sample by sample, whatever its shards are.
+  const isPrivate = run?.privacy !== undefined && dataInputsOf(recipe, phase).length > 0;
+  return phase.isPerShard !== true && !isPrivate;
+}
+
 /** Whether a phase's shards are weighted by counts. Lockstep's own recipes return their `weight`. */
-export function weighsPhase({ recipe, run }: Model, phase: Phase): boolean {
-  if (run === undefined || run.shardCount === 1) return false;
-  // A private phase is computed sample by sample.
-  const isPrivate = run.privacy !== undefined && dataInputsOf(recipe, phase).length > 0;
-  return recipe.isPure !== true && phase.isPerShard !== true && !isPrivate;
+export function weighsPhase(model: Model, phase: Phase): boolean {
+  const { recipe, run } = model;
+  return (run?.shardCount ?? 1) > 1 && recipe.isPure !== true && averagesShards(model, phase);
 }
 
 /** A recipe's evaluation is a mean over all its batches, so it is weighted even with one shard. */
