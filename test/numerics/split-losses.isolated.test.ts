@@ -47,6 +47,8 @@ const means: Record<string, Loss> = {
       .reshape([3, -1])
       .mul(y.reshape([3, -1]))
       .mean(),
+  'tf.batchNorm without an offset or a scale': ({ errors }) =>
+    tf.batchNorm(tf.batchNorm(errors(), [1], [2], undefined, [3]), [1, 2, 3], [1, 2, 3]).mean(),
   'one value for each sample': ({ errors }) => errors().sum(1),
   'a sum divided by n': ({ errors, n }) => errors().sum().div(n),
   'weighted means of columns': ({ errors }) => errors().mean(0).mul([1, 2, 3]).sum(),
@@ -288,6 +290,12 @@ describe('proveSplit', () => {
       const { prove } = await openRecipe(recipeOf(loss));
       assert.match(prove(32, 4).obstacles['loss'] ?? 'proved', reason);
     });
+
+  it('lets a private run clip tf.batchNorm without an offset or a scale in one pass', async () => {
+    const recipe = recipeOf(means['tf.batchNorm without an offset or a scale']!);
+    const { normsInOnePass } = await openRecipe(recipe, { isPrivate: true });
+    assert.ok(normsInOnePass([rowsOf(4)])![0]!.every((norm) => norm > 0));
+  });
 
   it('tells a broadcast and a function of a mean, also with one shard', async () => {
     const causes = [];
