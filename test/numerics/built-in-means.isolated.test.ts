@@ -11,6 +11,7 @@ import { loadRecipe, recipeNames } from '@lockstep/models';
 import {
   type Apply,
   defaultShardCount,
+  findNormalizing,
   type LayersModel,
   mnistArguments,
   type Recipe,
@@ -26,7 +27,7 @@ import { tinyConfig, writeTinyLlama } from '../../packages/models/src/families/l
 import { writeTinyResNet } from '../../packages/models/src/families/resnet/testing.ts';
 import { proveSplit } from '../../packages/worker/src/compute/sample-flow/prove-split.ts';
 import { openBases } from '../../packages/worker/src/networks/base.ts';
-import { buildNetworks } from '../../packages/worker/src/networks/networks.ts';
+import { buildNetworks, manifestsOf } from '../../packages/worker/src/networks/networks.ts';
 import { backend, openRecipe, recipeOf, tf } from './split-batches.ts';
 
 const folder = mkdtempSync(join(tmpdir(), 'lockstep-means-'));
@@ -74,7 +75,7 @@ async function assertProved(recipe: Recipe): Promise<boolean> {
     proofs.flatMap(({ obstacles }) => Object.values(obstacles).filter(Boolean)),
     [],
   );
-  return proofs.some(({ normalizes }) => normalizes);
+  return findNormalizing(manifestsOf(networks)).length > 0;
 }
 
 const number = { shape: [], dtype: 'float32', mean: 2, deviation: 1 };

@@ -22,10 +22,14 @@ export const predictionsName = 'the predictions';
 /** Stands for a phase's loss in `divisorNames`, since a metric may be called 'loss'. */
 export const lossName = 'the loss';
 
-/** Keys under which the count by which a result divides, and its floor, are returned among metrics. */
-export const divisorNames = (result: string): { count: string; floor: string } => ({
+/**
+ * Keys under which the count by which a result divides, and its floor, are returned among metrics. A
+ * proof also gets the divisor as it is written.
+ */
+export const divisorNames = (result: string): Record<'count' | 'floor' | 'divisor', string> => ({
   count: `count of ${result}`,
   floor: `floor of ${result}`,
+  divisor: `divisor of ${result}`,
 });
 
 /** Key under which a summand of a result with several denominators is returned among metrics. */

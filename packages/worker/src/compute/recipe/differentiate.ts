@@ -15,7 +15,7 @@ import {
   type WeightsByNetwork,
   whereIs,
 } from './recipe-functions.ts';
-import { divisorsOf, weighsPhase } from './weigh-by-counts.ts';
+import { weighsPhase } from './weigh-by-counts.ts';
 import { createCountFinder } from '../sample-flow/find-counts.ts';
 import {
   divisorNames,
@@ -148,9 +148,7 @@ function callWeighedLoss(
     );
     const added = penalties();
     const total = finder.run(() => add(loss, added));
-    if (finder.weightOf([loss], weight) !== undefined)
-      return { total, stats: withWeight(metrics, weight), predictions };
-    const divisors = divisorsOf(finder, { ...metrics, [lossName]: total });
+    const divisors = finder.weigh({ ...metrics, [lossName]: total }, weight, [loss]);
     return { total, stats: { ...metrics, ...divisors }, predictions };
   } finally {
     finder.dispose();

@@ -18,7 +18,7 @@ import {
   type WeightsByNetwork,
 } from './recipe-functions.ts';
 import { countNothing, type MeansOf } from './shard-means.ts';
-import { divisorsOf, weighsEvaluation } from './weigh-by-counts.ts';
+import { weighsEvaluation } from './weigh-by-counts.ts';
 import { createCountFinder } from '../sample-flow/find-counts.ts';
 import { statsOf, weighed, weightName, withWeight } from '../inputs/tensors.ts';
 
@@ -140,9 +140,7 @@ function callWeighedMetrics(
     const { [weightName]: weight, ...metrics } = finder.run((watched) =>
       callMetrics(model, index, watched, inputs),
     );
-    if (finder.weightOf(Object.values(metrics), weight) !== undefined)
-      return withWeight(metrics, weight);
-    return { ...metrics, ...divisorsOf(finder, metrics) };
+    return { ...metrics, ...finder.weigh(metrics, weight) };
   } finally {
     finder.dispose();
   }

@@ -1,7 +1,5 @@
-/** Gives each result of a recipe's function that divides by a count that count as its weight. */
-import { dataInputsOf, type Phase, type Tensor } from '@lockstep/shared';
-import { divisorNames } from '../inputs/tensors.ts';
-import type { CountFinder } from '../sample-flow/find-counts.ts';
+/** Decides which functions of a recipe have their results weighted by the counts that they divide by. */
+import { dataInputsOf, type Phase } from '@lockstep/shared';
 import type { Model } from './recipe-functions.ts';
 
 /** Whether the average of a phase's shards must be its loss for the whole batch. */
@@ -26,21 +24,4 @@ export function weighsEvaluation({ recipe, run }: Model): boolean {
   // Its shards are whole batches.
   if (recipe.infers !== undefined) return false;
   return recipe.isPure !== true;
-}
-
-/** The weights and floors of those results that divide by a count, under their `divisorNames`, and any summands. */
-export function divisorsOf(
-  finder: CountFinder,
-  results: Readonly<Record<string, Tensor>>,
-): Record<string, Tensor> {
-  const divisors: Record<string, Tensor> = finder.takeApart(results);
-  for (const [name, result] of Object.entries({ ...results, ...divisors })) {
-    const division = finder.divisionOf(result);
-    if (division === undefined) continue;
-    const names = divisorNames(name);
-    const floor = division.floor();
-    divisors[names.count] = division.weight();
-    if (floor !== undefined) divisors[names.floor] = floor;
-  }
-  return divisors;
 }

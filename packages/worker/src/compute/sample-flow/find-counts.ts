@@ -4,7 +4,7 @@
  * only a proposal: `prove-means.ts` checks it before a run is split.
  */
 import { type Apply, stepName, type Tensor, type Tf } from '@lockstep/shared';
-import { summandName } from '../inputs/tensors.ts';
+import { divisorNames, summandName, weightName } from '../inputs/tensors.ts';
 import { floorOfClip } from './divisors.ts';
 import { type Summand, summandsOf } from './summands.ts';
 import { isWithin, type KernelCall, reshaping, watchKernels } from './watch-kernels.ts';
@@ -23,7 +23,7 @@ interface Count {
 }
 
 /** A division by a count. */
-export interface Division {
+interface Division {
   /** The divisor as the function has written it. */
   readonly divisor: Tensor;
   /** Whether a function of `tf.losses` has divided, by a count that its caller cannot see. */
@@ -61,11 +61,15 @@ export interface Counted {
 export interface CountFinder {
   /** Calls the function. It must use the networks that it is given here. */
   run<Result>(call: (networks: Record<string, Apply>) => Result): Result;
-  divisionOf(result: Tensor): Division | undefined;
-  /** Returns the summands of those results that no single count weights rightly, by `summandName`. */
-  takeApart(results: Readonly<Record<string, Tensor>>): Record<string, Tensor>;
-  /** Returns the `weight` that a function has declared for its results, unless their counts are more exact. */
-  weightOf(results: readonly Tensor[], declared: Tensor | undefined): Tensor | undefined;
+  /**
+   * Returns what weights these results: the `weight` that the function has declared for those of `about`,
+   * unless their counts are more exact. Otherwise any summands, and what `divisorNames` names.
+   */
+  weigh(
+    results: Readonly<Record<string, Tensor>>,
+    declared: Tensor | undefined,
+    about?: readonly Tensor[],
+  ): Record<string, Tensor>;
   dispose(): void;
 }
 
@@ -119,17 +123,12 @@ export function createCountFinder(tf: Tf, counted: Counted): CountFinder {
     const inherited = known.find((each) => each.division)?.division;
     const summands =
       inherited && !division ? summandsOf(tf, call, (x) => originOf(x)?.summands, keep) : undefined;
+    const own = division ?? inherited;
     for (const { dataId, dtype } of call.outputs) {
       const isLearned = dtype === 'float32' && known.some((each) => each.isLearned);
-      const mayCount = hasSamples && !isLearned && (division ?? inherited) === undefined;
+      const mayCount = hasSamples && !isLearned && own === undefined;
       const count = mayCount ? countOf(call, originOf, samples[0]!.shape[0], keep) : undefined;
-      origins.set(dataId, {
-        hasSamples,
-        isLearned,
-        count,
-        division: division ?? inherited,
-        summands,
-      });
+      origins.set(dataId, { hasSamples, isLearned, count, division: own, summands });
     }
     division = undefined;
   }
@@ -149,6 +148,7 @@ export function createCountFinder(tf: Tf, counted: Counted): CountFinder {
     }
   }
 
+  /** The summands of a result that no single count weights rightly, by `summandName`. */
   function takeApart(name: string, result: Tensor): [string, Tensor][] {
     const { division: first, summands = [] } = originOf(result) ?? {};
     const tensors = summands.map((each) => watchKernels(tf, { prepare, ran }, each));
@@ -164,23 +164,40 @@ export function createCountFinder(tf: Tf, counted: Counted): CountFinder {
   );
   return {
     run: (call) => watchKernels(tf, { prepare, ran }, () => call(Object.fromEntries(networks))),
-    divisionOf: (result) => originOf(result)?.division,
-    takeApart: (results) =>
-      Object.fromEntries(Object.entries(results).flatMap((each) => takeApart(...each))),
-    weightOf: (results, declared) => weightOf(originOf, results, declared),
+    weigh(results, declared, about = Object.values(results)) {
+      if (declared && takesDeclared(originOf, about, declared)) return { [weightName]: declared };
+      const summands = Object.entries(results).flatMap((each) => takeApart(...each));
+      const divisors = [...Object.entries(results), ...summands].flatMap(([name, result]) =>
+        describeDivision(name, originOf(result)?.division, onlyWatches),
+      );
+      return Object.fromEntries([...summands, ...divisors]);
+    },
     dispose: () => tf.dispose(kept),
   };
 }
 
-function weightOf(
+function takesDeclared(
   originOf: (tensor: Tensor) => Origin | undefined,
   results: readonly Tensor[],
-  declared: Tensor | undefined,
-): Tensor | undefined {
+  declared: Tensor,
+): boolean {
   // As a weight, max(count, 1) would count one sample for each empty shard.
-  const isGuarded = declared !== undefined && originOf(declared)?.count?.guard !== undefined;
+  const isGuarded = originOf(declared)?.count?.guard !== undefined;
   const divisions = results.flatMap((each) => originOf(each)?.division ?? []);
-  return divisions.some(({ isOfLosses }) => isOfLosses || isGuarded) ? undefined : declared;
+  return !divisions.some(({ isOfLosses }) => isOfLosses || isGuarded);
+}
+
+/** A run needs the weight and the floor of a result. A proof checks its count against its divisor. */
+function describeDivision(
+  result: string,
+  division: Division | undefined,
+  isForProof: boolean,
+): [string, Tensor][] {
+  if (division === undefined) return [];
+  const names = divisorNames(result);
+  const other = isForProof ? division.divisor.clone() : division.floor();
+  const count: [string, Tensor] = [names.count, isForProof ? division.count() : division.weight()];
+  return other ? [count, [isForProof ? names.divisor : names.floor, other]] : [count];
 }
 
 type Keep = (tensor: Tensor) => Tensor;

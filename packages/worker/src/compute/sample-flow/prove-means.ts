@@ -2,22 +2,13 @@
  * Proves that the results of a function are means over independent samples, from its traces at the
  * size of the batch and at those of its shards. `flow.ts` has the invariants.
  */
-import type { Tensor } from '@lockstep/shared';
-import { isHidden, summandNames, weightName } from '../inputs/tensors.ts';
+import { divisorNames, isHidden, summandNames, weightName } from '../inputs/tensors.ts';
 import { asCount } from './divisors.ts';
-import type { CountFinder } from './find-counts.ts';
 import { type Divisor, Obstacle } from './flow.ts';
 import { type Flows, followFlows, gradientFlow } from './follow-flows.ts';
 import type { Operand } from './operands.ts';
 import { isZero } from './scale-rules.ts';
 import type { Trace, Use } from './trace.ts';
-
-export interface Verdict {
-  /** For each result, why it is not known to be a mean; undefined if it is one. */
-  readonly obstacles: Readonly<Record<string, Obstacle | undefined>>;
-  /** Whether that holds only if the statistics of batch normalization are taken as given. */
-  readonly normalizes: boolean;
-}
 
 /**
  * The degree of the gradient with which the backward pass of a weighted shard begins. That gradient is
@@ -43,40 +34,22 @@ const negligible: Readonly<Record<Divisor['guard'], number>> = {
 };
 
 const unknownCount = "it divides by a count that it does not return as 'weight'";
-const countName = (result: string): string => `count of ${result}`;
-const divisorName = (result: string): string => `divisor of ${result}`;
-
-/** Further results for a trace, by which the proof checks the counts that a run would find. */
-export function describeDivisions(
-  finder: CountFinder,
-  results: Readonly<Record<string, Tensor>>,
-): Record<string, Tensor> {
-  const described: Record<string, Tensor> = finder.takeApart(results);
-  for (const [name, result] of Object.entries({ ...results, ...described })) {
-    const division = finder.divisionOf(result);
-    if (division === undefined) continue;
-    described[countName(name)] = division.count();
-    described[divisorName(name)] = division.divisor.clone();
-  }
-  return described;
-}
+const countName = (result: string): string => divisorNames(result).count;
 
 /**
- * `traces`: at least two, the largest first. The result `weightName` is the weight of the others, and
- * `loss` is the one whose gradient is taken.
+ * Says for each result why it is not known to be a mean; undefined if it is one. The statistics of batch
+ * normalization are taken as given. `traces`: at least two, the largest first. The result `weightName`
+ * is the weight of the others, and `loss` is the one whose gradient is taken.
  */
-export function proveMeans(traces: readonly [Trace, ...Trace[]]): Verdict {
+export function proveMeans(
+  traces: readonly [Trace, ...Trace[]],
+): Record<string, Obstacle | undefined> {
   const [whole] = traces;
   const names = Object.keys(whole.results).filter((name) => !isHidden(name));
-  // Spectral normalization reports a vector too, but no mean.
-  const normalizes = whole.steps.some(
-    ({ name, outputs }) => name === 'Mean' && whole.statistics.has(outputs[0]!.slot),
-  );
   const hasWeight = weightName in whole.results;
   const isWeighted = hasWeight || countName('loss') in whole.results;
   const flows = followFlows(traces, isWeighted ? unknownFactor : 0);
-  if (flows instanceof Obstacle)
-    return { obstacles: Object.fromEntries(names.map((name) => [name, flows])), normalizes };
+  if (flows instanceof Obstacle) return Object.fromEntries(names.map((name) => [name, flows]));
   const resultOf = (name: string): Operand | Obstacle =>
     flows.operandAt(({ results }) => results[name]!);
 
@@ -92,7 +65,12 @@ export function proveMeans(traces: readonly [Trace, ...Trace[]]): Verdict {
     if (!(countName(name) in whole.results)) return result.divisor && new Obstacle(unknownCount);
     const divisor =
       result.divisor && isTakenApart ? { ...result.divisor, hasSummand: false } : result.divisor;
-    return checkCount(flows, divisor, resultOf(countName(name)), whole.results[divisorName(name)]!);
+    return checkCount(
+      flows,
+      divisor,
+      resultOf(countName(name)),
+      whole.results[divisorNames(name).divisor]!,
+    );
   };
   /** What is wrong with a result as a whole is reported at the step that makes it. */
   function checkWhole(name: string, isTakenApart = false): Obstacle | undefined {
@@ -119,7 +97,7 @@ export function proveMeans(traces: readonly [Trace, ...Trace[]]): Verdict {
 
   const obstacles = Object.fromEntries(names.map((name) => [name, check(name)]));
   if (whole.gradients.length > 0) obstacles['loss'] ??= checkGradients(flows);
-  return { obstacles, normalizes };
+  return obstacles;
 }
 
 /**

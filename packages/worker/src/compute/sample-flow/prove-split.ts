@@ -5,7 +5,7 @@
 import { dataInputs, shardSizes, stepName, type Tensor, updatedNetworks } from '@lockstep/shared';
 import type { Backend } from '@lockstep/tensorflow';
 import type { ForwardPass } from '../../networks/pass.ts';
-import { weightName, withWeight } from '../inputs/tensors.ts';
+import { weightName } from '../inputs/tensors.ts';
 import {
   applyAll,
   callLoss,
@@ -17,7 +17,7 @@ import { findSecondActivation } from './find-second-activation.ts';
 import type { Cause, Obstacle } from './flow.ts';
 import { createCountFinder } from './find-counts.ts';
 import { describeFailure, locate, type Tracer } from './locate.ts';
-import { describeDivisions, proveMeans } from './prove-means.ts';
+import { proveMeans } from './prove-means.ts';
 import { type Recorder, recordTrace, type TraceOptions } from './record-trace.ts';
 import type { Trace } from './trace.ts';
 
@@ -32,8 +32,6 @@ export interface Proof {
   readonly obstacles: Readonly<Record<string, string | undefined>>;
   /** The kind of each obstacle. */
   readonly causes: Readonly<Record<string, Cause | undefined>>;
-  /** Whether batch normalization takes statistics of the samples. The proof takes these as given. */
-  readonly normalizes: boolean;
   /** Names a softmax or sigmoid, with its place, whose result the loss takes for logits. */
   readonly secondActivation?: string;
 }
@@ -62,9 +60,9 @@ export function proveSplit(
     traces = counts.map((count) => trace(count));
   } catch (error) {
     const reason = describeFailure(recipe, error);
-    return { obstacles: { loss: reason }, causes: { loss: 'untraceable' }, normalizes: false };
+    return { obstacles: { loss: reason }, causes: { loss: 'untraceable' } };
   }
-  const { obstacles, normalizes } = proveMeans(traces as [Trace, ...Trace[]]);
+  const obstacles = proveMeans(traces as [Trace, ...Trace[]]);
   const step = isDifferentiated ? findSecondActivation(traces[0]!) : undefined;
   const forEach = <Value>(read: (obstacle: Obstacle) => Value): Record<string, Value | undefined> =>
     Object.fromEntries(Object.entries(obstacles).map(([name, each]) => [name, each && read(each)]));
@@ -74,7 +72,6 @@ export function proveSplit(
       recipe.isFromScript && each !== obstacles['loss'] ? each.reason : place(each),
     ),
     causes: forEach(({ cause }) => cause),
-    normalizes,
     ...(step !== undefined && {
       secondActivation: place({ reason: traces[0]!.steps[step]!.name.toLowerCase(), step }),
     }),
@@ -183,8 +180,7 @@ function callSubject(
       const { [weightName]: declared, ...metrics } = run((watched) =>
         callMetrics(model, subject.evaluation, watched, inputs),
       );
-      const weight = finder.weightOf(Object.values(metrics), declared);
-      return withWeight({ ...metrics, ...describeDivisions(finder, metrics) }, weight);
+      return { ...metrics, ...finder.weigh(metrics, declared) };
     }
     const phase = recipe.phases[subject.phase]!;
     const { loss, metrics, weight } = run((watched) => callLoss(model, phase, watched, inputs));
@@ -194,10 +190,7 @@ function callSubject(
     );
     const total = run(() => penalties.reduce((sum, penalty) => tf.add(sum, penalty), loss));
     const results = { ...metrics, loss: total };
-    return withWeight(
-      { ...results, ...describeDivisions(finder, results) },
-      finder.weightOf([loss], weight),
-    );
+    return { ...results, ...finder.weigh(results, weight, [loss]) };
   } finally {
     finder.dispose();
   }
