@@ -9,11 +9,12 @@ import { loadJitOnGpu } from '../../../packages/tensorflow/src/cuda/jit-on-gpu.t
 import { loadJit } from '../../../packages/tensorflow/src/jit/backend.ts';
 import { createCompute } from '../../../packages/worker/src/compute/compute.ts';
 import { openStep, planBuiltIn } from '../../support/built-in-step.ts';
+import { fewDigits } from '../../support/few-digits.ts';
 import { isLong } from '../../support/form.ts';
-import { trainHere } from '../../support/here.ts';
+import { trainBare, trainHere } from '../../support/here.ts';
 import { gpt2s } from '../../support/recipe-files.ts';
 import { assertLent, everyUpdateRun, mostlyEmpty, resultOf } from '../../support/replicas.ts';
-import { countsBetween, countsOf } from './stand-in.ts';
+import { type Counts, countsBetween, countsOf } from './stand-in.ts';
 
 const { gpus } = await listGpus(process.env);
 const loadGpu = (): Promise<Backend> => loadJitOnGpu(gpus[0]!);
@@ -130,6 +131,26 @@ describe('the gradient on a GPU', () => {
     assert.deepEqual([found[1] === found[0], found[2] === found[0]], [true, false]);
     assert.equal(tf.memory().numTensors, tensors);
   });
+});
+
+test("a star's round of the default GAN uploads its weights in one piece, and waits once", async (t) => {
+  const flags =
+    '--recipe conv-gan --set width=2 --batch-size 2 --shards 1 --steps 8 --grid-every 0';
+  const afterSteps: Counts[] = [];
+  await trainBare(t, {
+    args: [...fewDigits, ...`${flags} --quality-images 0 --workers 1 --topology star`.split(' ')],
+    backendOf: loadGpu,
+    stopsAfter: () => (afterSteps.push(counts()), false),
+  });
+  // The first steps compile, and the end of a step may race with the worker's next early stage.
+  const found = afterSteps.slice(1).map((after, at) => {
+    const { launches, uploads, downloads, waits } = countsBetween(afterSteps[at]!, after);
+    return `${launches} ${uploads} ${downloads} ${waits}`;
+  });
+  // Each of two rounds launches noise, a copy into the weights' tensors and two graphs, uploads weights,
+  // and downloads a gradient and losses. The one with samples also gathers and decodes them, uploads
+  // ids and labels, and downloads the reports of bad indices.
+  assert.ok(found.includes('10 4 5 2'), found.join());
 });
 
 describe("a run on GPUs has the CPU's weights, losses and evaluations", () => {

@@ -22,6 +22,12 @@ import { loadKernels } from './plan-kernels.ts';
 import type { Streams } from './streams.ts';
 import type { ChooseKernels } from './tuning.ts';
 
+/** Where the kernels of a plan note bad indices. */
+export interface Reports extends DeviceFlat {
+  /** Throws if this copy of them has one. */
+  readonly check: (words: Int32Array) => void;
+}
+
 /** What the plans of a process share. */
 export interface GpuRuntime {
   readonly streams: Pick<Streams, 'upload' | 'download' | 'wait'>;
@@ -34,8 +40,8 @@ export interface GpuRuntime {
    * as the largest has needed. `user` is the run whose results it holds.
    */
   readonly scratch: { flat?: DeviceFlat | undefined; user?: object | undefined };
-  /** Functions that throw for a bad index. `streams.wait` calls them, once the GPU has finished. */
-  readonly checks: Set<() => void>;
+  /** Those of the plans that have run. The next `streams.wait` downloads and checks them. */
+  readonly reports: Set<Reports>;
 }
 
 export function loadGpuPlan(
@@ -172,7 +178,7 @@ function callHost(
 }
 
 /** The memory that belongs to a plan alone: its constants, its reports, and the table of its regions' addresses. */
-function createOwnMemory({ streams, allocator, checks }: GpuRuntime, plan: GpuPlan) {
+function createOwnMemory({ streams, allocator, reports }: GpuRuntime, plan: GpuPlan) {
   const regions: Region[] = [
     'number',
     'constants',
@@ -184,9 +190,9 @@ function createOwnMemory({ streams, allocator, checks }: GpuRuntime, plan: GpuPl
   const table = new BigUint64Array(regions.length);
   /** The table as numbers, which are compared much faster. */
   const known = new Float64Array(regions.length);
-  const reports = new Int32Array(2 * plan.lookups.length);
+  const noReports = new Int32Array(2 * plan.lookups.length);
   // Constants take whole cache lines, so what follows them is aligned.
-  const flat = allocator.take((plan.constantBytes + table.byteLength + reports.byteLength) / 4);
+  const flat = allocator.take((plan.constantBytes + table.byteLength + noReports.byteLength) / 4);
   const tableAddress = flat.address + plan.constantBytes;
   const addresses: Partial<Record<Region, number>> = {
     number: 0,
@@ -194,21 +200,16 @@ function createOwnMemory({ streams, allocator, checks }: GpuRuntime, plan: GpuPl
     report: tableAddress + table.byteLength,
   };
   for (const { words, bytes } of plan.constants) streams.upload(flat.address + bytes, words);
-  streams.upload(addresses.report!, reports);
+  streams.upload(addresses.report!, noReports);
 
-  function check(): void {
-    streams.download(reports, addresses.report!);
-    streams.wait();
-    const at = plan.lookups.findIndex((_, lookup) => reports[2 * lookup + 1] !== 0);
+  function check(words: Int32Array): void {
+    const at = plan.lookups.findIndex((_, lookup) => words[2 * lookup + 1] !== 0);
     if (at === -1) return;
-    const error = new IndexOutOfRange(
-      plan.lookups[at]!.operation,
-      reports[2 * at]!,
-      plan.lookups[at]!.height,
-    );
-    streams.upload(addresses.report!, reports.fill(0));
-    throw error;
+    const { operation, height } = plan.lookups[at]!;
+    streams.upload(addresses.report!, noReports);
+    throw new IndexOutOfRange(operation, words[2 * at]!, height);
   }
+  const own: Reports = { address: addresses.report!, length: noReports.length, check };
 
   return {
     addresses,
@@ -232,9 +233,9 @@ function createOwnMemory({ streams, allocator, checks }: GpuRuntime, plan: GpuPl
       }
       if (hasMoved) streams.upload(tableAddress, table);
     },
-    queueCheck: (): void => void (reports.length > 0 && checks.add(check)),
+    queueCheck: (): void => void (own.length > 0 && reports.add(own)),
     close(): void {
-      checks.delete(check);
+      reports.delete(own);
       allocator.free(flat);
     },
   };

@@ -5,7 +5,7 @@ import type { DeviceFlat, Gpu, GpuMemory } from '../backend/gpu.ts';
 import type { Heap } from '../jit/heap.ts';
 import { inWordsOfWasm } from '../jit/program.ts';
 import { nvidiaDriver, pinnedStaging } from './cuda-driver.ts';
-import type { GpuRuntime } from './gpu-executable.ts';
+import type { GpuRuntime, Reports } from './gpu-executable.ts';
 import { createAllocator, type GpuTensors, openGpuTensors } from './gpu-memory.ts';
 import { openGpu } from './gpu.ts';
 import { createLauncher } from './launcher.ts';
@@ -19,14 +19,23 @@ export function openJitRuntime(tf: Tf, heap: Heap, memory: GpuMemory, device: st
   const copied = { toDevice: 0, fromDevice: 0 };
   let warn = (_sentence: string): void => {};
   const plain = openStreams({ driver }, copied, (sentence) => warn(sentence));
-  const checks = new Set<() => void>();
+  const reports = new Set<Reports>();
+  const staging = pinnedStaging();
   const streams: Streams = {
     ...plain,
     wait() {
+      const due = [...reports];
+      reports.clear();
+      const pinned = staging(due.reduce((sum, { length }) => sum + length, 0));
+      let end = 0;
+      const copies = due.map(({ address, length }) => {
+        const words = new Int32Array(pinned.buffer, 4 * end, length);
+        end += length;
+        plain.download(words, address);
+        return words;
+      });
       plain.wait();
-      const due = [...checks];
-      checks.clear();
-      for (const check of due) check();
+      due.forEach(({ check }, at) => check(copies[at]!));
     },
   };
   const allocator = createAllocator(driver, memory);
@@ -38,7 +47,7 @@ export function openJitRuntime(tf: Tf, heap: Heap, memory: GpuMemory, device: st
     launcher: createLauncher(driver, streams),
     chooseKernels: createChooser(createKernelLoader(driver), device),
     scratch: {},
-    checks,
+    reports,
   };
   // The handwritten kernels and their uploads overwrite tensors, which plans never do.
   const overwriting: Streams = {

@@ -39,11 +39,19 @@ export function openStreams(
   const work = newStream(nonBlocking);
   const downloads = newStream(nonBlocking);
   const kernels = new Map<string, unknown>();
-  const { pin, pinForUploads, unpinUnused } = createPins(driver, warn);
+  const { pin, pinForUploads, unpinUnused } = createPins(driver, wait, warn);
   const afterKernels = newEvent(withoutTiming);
   const spareEvents: unknown[] = [];
+  /** Whether `work` has got anything since the last download or wait. */
   let hasLaunched = false;
   let downloaded = Promise.resolve();
+  /** Waits for all kernels and copies. TensorFlow may use their memory only after that. */
+  function wait(): void {
+    // Otherwise the last download has waited for all of `work`.
+    if (hasLaunched) synchronize(work);
+    synchronize(downloads);
+    hasLaunched = false;
+  }
   return {
     /** The driver copies `argument` before this returns. */
     launch(name: string, blocks: number, argument: Uint8Array): void {
@@ -102,12 +110,7 @@ export function openStreams(
         spareEvents.push(event);
       }));
     },
-    /** Waits for all kernels and copies. TensorFlow may use their memory only after that. */
-    wait(): void {
-      synchronize(work);
-      synchronize(downloads);
-      hasLaunched = false;
-    },
+    wait,
     pinForUploads,
     unpinUnused,
   };
@@ -138,10 +141,12 @@ function callsOf(driver: Driver) {
  * Registers shared memory with the driver at its first use. The GPU then copies by itself, and the
  * host need not wait.
  */
-function createPins(driver: Driver, warn: (sentence: string) => void) {
+function createPins(driver: Driver, wait: () => void, warn: (sentence: string) => void) {
   const { address } = loadKoffi()!;
   const register = driver('cuMemHostRegister_v2(void *, size_t, unsigned int)');
   const unregister = driver('cuMemHostUnregister(void *)');
+  /** A copy may still use the memory. */
+  const unpin = (view: ArrayBufferView): void => (wait(), void unregister(view));
   /** By address. `view` keeps the memory mapped. */
   const pins = new Map<
     bigint,
@@ -157,7 +162,7 @@ function createPins(driver: Driver, warn: (sentence: string) => void) {
     const known = pins.get(address(view));
     if (known !== undefined && known.view.byteLength >= view.byteLength)
       return void (known.isUsed = true);
-    if (known?.isPinned) unregister(view);
+    if (known?.isPinned) unpin(view);
     const result = register(view, view.byteLength, flags);
     pins.set(address(view), { view, isPinned: result === 0, isUsed: true });
     if (result === 0 || hasWarned) return;
@@ -167,10 +172,10 @@ function createPins(driver: Driver, warn: (sentence: string) => void) {
     );
   }
 
-  /** Lets go of the memory that no copy has used since the last call. Call it after `wait`. */
+  /** Lets go of the memory that no copy has used since the last call. */
   function unpinUnused(): void {
     for (const [key, pin] of pins) {
-      if (!pin.isUsed && pin.isPinned) unregister(pin.view);
+      if (!pin.isUsed && pin.isPinned) unpin(pin.view);
       if (!pin.isUsed) pins.delete(key);
       pin.isUsed = false;
     }
@@ -181,10 +186,7 @@ function createPins(driver: Driver, warn: (sentence: string) => void) {
     pin(view: ArrayBufferView): void {
       if (isSharedMemory(view, 'write')) pinWith(view, portable);
     },
-    /**
-     * Pins another process's memory, parts of which are uploaded in round after round. Call it
-     * after `wait`.
-     */
+    /** Pins another process's memory, parts of which are uploaded in round after round. */
     pinForUploads(view: ArrayBufferView): void {
       if (!isSharedMemory(view) || isSharedMemory(view, 'write') || view.byteLength === 0) return;
       // Memory that has grown is mapped anew, and so is that of the next coordinator.

@@ -1,5 +1,5 @@
 /**
- * New weights for a GPU in a star. It copies them from the coordinator's shared memory straight
+ * New weights for a GPU in a star. It copies them from the coordinator's shared memory
  * into the tensors that it computes with: the host touches none of them, and calls that are
  * prepared with those tensors stay valid.
  */
@@ -8,6 +8,12 @@ import { type DeviceFlat, gpuFailure } from '@lockstep/tensorflow';
 import type { Weights } from '../../networks/networks.ts';
 import type { ComputeContext } from '../compute-context.ts';
 import type { Device } from './device.ts';
+
+/**
+ * Up to this length, a network is uploaded in one piece. For a larger one, an upload for each tensor
+ * costs little, and a second copy on the GPU would take much memory.
+ */
+const mostScattered = 2 ** 23;
 
 export function createDeviceWeights(
   { memory }: Device,
@@ -39,9 +45,18 @@ export function createDeviceWeights(
       };
       try {
         gpu.pinForUploads(flat);
-        upload(flat, targets.slice(0, parameters.length));
-        if (state !== undefined) upload(state, targets.slice(parameters.length));
-        gpu.wait();
+        if (flat.length > 0 && flat.length <= mostScattered)
+          memory.scatter(
+            `weights of ${network}`,
+            held.changingOf(network),
+            state ? [flat, state] : [flat],
+          );
+        else {
+          upload(flat, targets.slice(0, parameters.length));
+          if (state !== undefined) upload(state, targets.slice(parameters.length));
+        }
+        // The kernels of `jit` follow in the same stream, and the arrays stay until the next version.
+        if (backend.computesInPlace !== true) gpu.wait();
       } catch (error) {
         throw gpuFailure(error, backend) ?? error;
       }

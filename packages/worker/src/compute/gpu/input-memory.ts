@@ -4,7 +4,7 @@
  * tensor waits for the GPU, and so does each of TensorFlow's uploads.
  */
 import { elementCount, type Tensor, type Tf } from '@lockstep/shared';
-import type { DeviceFlat, Gather, Gpu } from '@lockstep/tensorflow';
+import { type DeviceFlat, type Gather, type Gpu, sliceOnDevice } from '@lockstep/tensorflow';
 import type { FieldBytes } from '../inputs/tensors.ts';
 
 export type InputMemory = ReturnType<typeof createInputMemory>;
@@ -16,6 +16,8 @@ interface Memory {
   readonly staging: ReturnType<Gpu['staging']>;
   /** The kernel that fills this memory from a table of samples. Set on first use. */
   gather?: Gather;
+  /** The kernel that copies this memory into tensors. Set on first use. */
+  scatter?: ReturnType<Gpu['scatterTo']> & { readonly tensors: readonly Tensor[] };
 }
 
 interface Table {
@@ -92,17 +94,40 @@ export function createInputMemory(tf: Tf) {
       memory.gather.fill(tableFor(input.name, rows), ids);
       return memory.tensor;
     },
+    /** Overwrites tensors, in one launch, with the elements of these arrays. */
+    scatter: (key: string, tensors: readonly Tensor[], arrays: readonly Float32Array[]): void =>
+      scatterThrough(gpu!, memoryFor(key, [lengthOf(arrays)]), tensors, arrays),
     wait(): void {
       if (memories.size > 0) gpu!.wait();
     },
     close(): void {
-      for (const { tensor, gather } of memories.values()) {
+      for (const { tensor, gather, scatter } of memories.values()) {
         tensor.dispose();
         gather?.dispose();
+        scatter?.dispose();
       }
       for (const { flat } of tables.values()) flat.tensor.dispose();
     },
   };
+}
+
+const lengthOf = (arrays: readonly Float32Array[]): number =>
+  arrays.reduce((sum, { length }) => sum + length, 0);
+
+function scatterThrough(
+  gpu: Gpu,
+  memory: Memory,
+  tensors: readonly Tensor[],
+  arrays: readonly Float32Array[],
+): void {
+  const { flat, scatter } = memory;
+  if (scatter?.tensors !== tensors) {
+    memory.scatter = { ...gpu.scatterTo(tensors), tensors };
+    scatter?.dispose();
+  }
+  let end = 0;
+  for (const array of arrays) gpu.upload(sliceOnDevice(flat, end, (end += array.length)), array);
+  memory.scatter!.fill(flat);
 }
 
 /** Copies bytes into the elements of an array, which it returns. */
