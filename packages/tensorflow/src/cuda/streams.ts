@@ -41,6 +41,7 @@ export function openStreams(
   const kernels = new Map<string, unknown>();
   const { pin, pinForUploads, unpinUnused } = createPins(driver, wait, warn);
   const afterKernels = newEvent(withoutTiming);
+  const parameters = new BigUint64Array(new ArrayBuffer(8));
   const spareEvents: unknown[] = [];
   /** Whether `work` has got anything since the last download or wait. */
   let hasLaunched = false;
@@ -56,19 +57,8 @@ export function openStreams(
     /** The driver copies `argument` before this returns. */
     launch(name: string, blocks: number, argument: Uint8Array): void {
       if (!kernels.has(name)) kernels.set(name, functionOf(module, name));
-      launch(
-        kernels.get(name),
-        blocks,
-        1,
-        1,
-        threadsOfBlock,
-        1,
-        1,
-        0,
-        work,
-        BigUint64Array.of(address(argument)),
-        null,
-      );
+      parameters[0] = address(argument);
+      launch(kernels.get(name), blocks, 1, 1, threadsOfBlock, 1, 1, 0, work, parameters, null);
       hasLaunched = true;
     },
     /** Has `add` put other work behind the kernels and uploads so far. It gets their stream. */

@@ -66,7 +66,7 @@ export function openOnGpu(
   const { prepared, owned, release } = prepareShards(context, round, weights);
   const { add, settle } = createAdder(device.accelerator, rounded, owned.tensors);
   const losses: Losses = { shards, tensors: [], counts: [], metricNames: [], areOnGpu: true };
-  const passes = zeroCopy && openPasses(context, zeroCopy, round, { prepared, owned, losses });
+  const passes = zeroCopy && openPasses(zeroCopy, round, { prepared, owned, losses });
   const isOneCall = gpu !== undefined && isSmall(weights);
   /** The pass that has begun and not ended. */
   let pass: StagedPass | undefined;
@@ -164,17 +164,12 @@ function createEnds(
 }
 
 /** The zero-copy passes of a round, whose inputs and results are tensors on the GPU. */
-function openPasses(
-  { backend: { tf } }: ComputeContext,
-  zeroCopy: ZeroCopy,
-  round: Round,
-  { prepared, owned, losses }: RoundParts,
-) {
+function openPasses(zeroCopy: ZeroCopy, round: Round, { prepared, owned, losses }: RoundParts) {
   let begun: ShardPass | undefined;
   let findPass: ReturnType<ZeroCopy['passesOf']> | undefined;
   function inputsOf(shard: number): Readonly<Record<string, Tensor>> {
     const { decode, inputs } = prepared.get(shard)!;
-    const decoded = tf.tidy(() => ({ ...decode(inputs).inputs }));
+    const decoded = decode(inputs).inputs;
     for (const [name, tensor] of Object.entries(decoded))
       if (tensor !== inputs.inputs[name]) owned.tensors.add(tensor);
     return decoded;
