@@ -39,6 +39,14 @@ describe('openResultFiles', () => {
     assert.equal(await readFile(path, 'utf8'), 'result, corrected');
   });
 
+  test("an unflushed result is recorded, and replaces no file of the user's", async (t) => {
+    const { path } = await setUp(t);
+    for (const text of ['one', 'two']) await open().writeUnflushed(path, text);
+    await appendFile(path, ', corrected');
+    await assert.rejects(open().writeUnflushed(path, 'three'), /has changed since/);
+    assert.equal(await readFile(path, 'utf8'), 'two, corrected');
+  });
+
   test('warns when it replaces the result of another known input', async (t) => {
     const { path } = await setUp(t);
     const warnings: unknown[] = [];

@@ -4,12 +4,19 @@
  * file comes into place, so a kill leaves no unrecorded result, and commands can share a folder.
  */
 import { createHash } from 'node:crypto';
-import { createReadStream } from 'node:fs';
-import { appendFile, lstat, readFile } from 'node:fs/promises';
+import { appendFileSync, createReadStream, lstatSync } from 'node:fs';
+import { readFile } from 'node:fs/promises';
 import { basename, dirname, join, resolve } from 'node:path';
+import { sha256 as hashOf } from '../numbers/sha256.ts';
 import { LockstepError } from '../program/errors.ts';
 import type { Logger } from '../program/logger.ts';
-import { ignoring, makeDirectory, onDisk, writeFileAtomically } from './files.ts';
+import {
+  ignoring,
+  makeDirectory,
+  onDisk,
+  writeFileAtomically,
+  writeFileUnflushed,
+} from './files.ts';
 import { objectIn } from './json.ts';
 
 export const resultRecordName = '.lockstep-results.jsonl';
@@ -37,6 +44,8 @@ export interface ResultFiles {
     source?: string,
     input?: string,
   ): Promise<void>;
+  /** As `write`, into a folder that exists, with the speed and the risk of `writeFileUnflushed`. */
+  writeUnflushed(path: string, content: Uint8Array | string): Promise<void>;
 }
 
 interface ResultOrigin {
@@ -82,7 +91,7 @@ function openRecords() {
       );
       if (line === last) return;
       // The line break comes first, to end a line that a full disk has cut off.
-      await appendFile(join(dirname(path), resultRecordName), `\n${line}`);
+      appendFileSync(join(dirname(path), resultRecordName), `\n${line}`);
       entries.push(entry);
     },
   };
@@ -93,7 +102,7 @@ export function openResultFiles({ flag, log }: ResultOptions): ResultFiles {
   let hasWarned = false;
 
   async function stateOf(path: string): Promise<FileState> {
-    const stats = await onDisk(path, () => ignoring(lstat(path), 'ENOENT'));
+    const stats = await onDisk(path, async () => lstatSync(path, { throwIfNoEntry: false }));
     if (stats?.isFile() === false) return 'special';
     // An empty file, as mktemp makes it, holds nothing to lose.
     if (stats === undefined || stats.size === 0) return 'replaceable';
@@ -119,7 +128,7 @@ export function openResultFiles({ flag, log }: ResultOptions): ResultFiles {
   /** Checks the path again, since computing takes time, and records its next content. */
   async function claim(path: string, entry: Entry): Promise<void> {
     await check([path]);
-    const replaced = hasWarned ? undefined : await entryOf(path);
+    const replaced = hasWarned || entry.input === undefined ? undefined : await entryOf(path);
     if (replaced !== undefined && isOfOtherInput(replaced, entry)) {
       log.warn(
         `${path} held the result of ${replaced.input}, which that of ${entry.input} replaces. To keep the results of several inputs, give each its own ${flag}.`,
@@ -150,13 +159,15 @@ export function openResultFiles({ flag, log }: ResultOptions): ResultFiles {
       await makeDirectory(dirname(path));
       await writeFileAtomically(path, recorded());
     },
+    async writeUnflushed(path, content) {
+      await onDisk(path, () => claim(path, { sha256: hashOf(content) }));
+      await writeFileUnflushed(path, content);
+    },
   };
 }
 
 const isOfOtherInput = (one: Entry, other: Entry): boolean =>
-  one.sha256 !== other.sha256 &&
-  one.input !== other.input &&
-  ![one.input, other.input].includes(undefined);
+  one.sha256 !== other.sha256 && one.input !== other.input && one.input !== undefined;
 
 /** The entries of a record, by the names of their files. */
 async function readRecord(path: string): Promise<Map<unknown, Entry[]>> {

@@ -74,7 +74,7 @@ export async function sample(argv: readonly string[]): Promise<number> {
     const write =
       options.to === undefined && model.isWithoutRun !== true
         ? writeFileUnflushed
-        : openResultFiles({ flag: '--to', log }).write;
+        : openResultFiles({ flag: '--to', log }).writeUnflushed;
     const { values, backend } = await model.generate({ sampleSeed: seed, ...request });
     if (texts?.(values) !== undefined) process.stdout.write('\n');
     for await (const [name, content] of files(values)) await write(join(directory, name), content);
