@@ -35,6 +35,13 @@ function decode(bytes: Buffer): {
 }
 
 describe('image grid', () => {
+  test('rounds levels to the nearest byte, halves upwards', async () => {
+    const levels = Float32Array.from({ length: 1021 }, (_, index) => index / 4);
+    const row = { count: 1, shape: [1, 1021], range: [0, 255], columns: 1 } as const;
+    const { at } = decode(await encodeGrid(levels, { ...row, scale: 1, gutter: 0 }));
+    levels.forEach((level, x) => assert.equal(at(x, 0), Math.round((level / 255) * 255)));
+  });
+
   test('lays out images in rows at double size, with a gutter', async () => {
     const { width, height, at } = decode(await encodeGrid(images, options));
     assert.deepEqual([width, height], [2 + 2 * 8, 2 + 2 * 6]);

@@ -4,9 +4,10 @@
  */
 import { once } from 'node:events';
 import { setImmediate } from 'node:timers/promises';
+import { constants, createDeflate, deflateSync } from 'node:zlib';
 import { elementCount } from '@lockstep/shared';
-import { PNG } from 'pngjs';
 import { toPixelByte } from './pixel-byte.ts';
+import { chunk, pngSignature, words } from './png-chunks.ts';
 
 /** Shape of an image: height, width, and 3 for colours. */
 export type ImageShape = readonly [number, number] | readonly [number, number, 3];
@@ -26,13 +27,6 @@ export interface GridOptions {
 const groundLevel = 96;
 /** PNG's colour type for each number of channels. */
 const colorTypes = { 1: 0, 3: 2 } as const;
-const encoding = {
-  inputHasAlpha: false,
-  bitDepth: 8,
-  filterType: 0,
-  deflateLevel: 9,
-  deflateStrategy: 0,
-} as const;
 /**
  * Size up to which a grid of images is drawn and compressed at once, which takes about ten
  * milliseconds.
@@ -77,46 +71,52 @@ export async function encodeGrid(images: Float32Array, options: GridOptions): Pr
   if (images.length !== count * values || count < 1 || columns < 1) {
     throw new Error(`${images.length} values do not match ${count} images of ${shape.join(' x ')}`);
   }
-  const rows = Math.ceil(count / columns);
-  const colorType = colorTypes[channels];
-  const settings = { ...encoding, colorType, inputColorType: colorType };
-  const image = {
-    width: columns * (width * scale + gutter) + gutter,
-    height: rows * (height * scale + gutter) + gutter,
-  };
-  const data = Buffer.alloc(image.width * image.height * channels, groundLevel);
+  const gridWidth = columns * (width * scale + gutter) + gutter;
+  const gridHeight = Math.ceil(count / columns) * (height * scale + gutter) + gutter;
+  // Each row begins with a byte that names its filter: none.
+  const stride = 1 + gridWidth * channels;
+  const data = Buffer.allocUnsafe(gridHeight * stride).fill(groundLevel);
+  for (let row = 0; row < gridHeight; row += 1) data[row * stride] = 0;
   let drawnBytes = 0;
   for (let index = 0; index < count; index += 1) {
     const top = gutter + Math.floor(index / columns) * (height * scale + gutter);
     const left = gutter + (index % columns) * (width * scale + gutter);
-    const target = data.subarray((top * image.width + left) * channels);
-    draw(
-      images.subarray(index * values, (index + 1) * values),
-      { ...options, scale },
-      target,
-      image.width,
-    );
+    const target = data.subarray(top * stride + 1 + left * channels);
+    draw(images.subarray(index * values, (index + 1) * values), options, scale, target, stride);
     drawnBytes += values * scale * scale;
     if (drawnBytes <= smallBytes) continue;
     drawnBytes = 0;
     await setImmediate();
   }
-  if (data.length <= smallBytes) return PNG.sync.write({ ...image, data } as PNG, settings);
-  // Given a size, pngjs would allocate four bytes per pixel; this input has one per channel.
-  const stream = Object.assign(new PNG({ ...settings, deflateLevel: largeLevel }), image, { data });
+  const parts =
+    gridWidth * gridHeight * channels <= smallBytes
+      ? [deflateSync(data, { level: 9, chunkSize: data.length + constants.Z_MIN_CHUNK })]
+      : await deflateLarge(data);
+  return Buffer.concat([
+    pngSignature,
+    // A channel has 8 bits, and rows are not interlaced.
+    chunk('IHDR', words(gridWidth, gridHeight), Buffer.from([8, colorTypes[channels], 0, 0, 0])),
+    ...parts.map((part) => chunk('IDAT', part)),
+    chunk('IEND'),
+  ]);
+}
+
+async function deflateLarge(data: Buffer): Promise<Buffer[]> {
   const parts: Buffer[] = [];
+  const stream = createDeflate({ level: largeLevel, chunkSize: 2 ** 15 });
   stream.on('data', (part: Buffer) => parts.push(part));
-  await once(stream.pack(), 'end');
-  return Buffer.concat(parts);
+  await once(stream.end(data), 'end');
+  return parts;
 }
 
 /**
  * Draws one image into the pixels of a grid. `target` begins with the image's first pixel, and
- * its rows are `stride` pixels apart.
+ * its rows are `stride` bytes apart.
  */
 function draw(
   image: Float32Array,
-  { shape, range, scale }: GridOptions & { scale: number },
+  { shape, range }: GridOptions,
+  scale: number,
   target: Uint8Array,
   stride: number,
 ): void {
@@ -124,7 +124,7 @@ function draw(
   const [black, white] = range;
   const rowBytes = width * scale * channels;
   for (let y = 0, from = 0; y < height; y += 1) {
-    const start = y * scale * stride * channels;
+    const start = y * scale * stride;
     for (let x = 0; x < width; x += 1)
       for (let channel = 0; channel < channels; channel += 1) {
         const level = toPixelByte((image[from++]! - black) / (white - black));
@@ -132,7 +132,7 @@ function draw(
           target[start + (x * scale + copy) * channels + channel] = level;
       }
     for (let copy = 1; copy < scale; copy += 1)
-      target.copyWithin(start + copy * stride * channels, start, start + rowBytes);
+      target.copyWithin(start + copy * stride, start, start + rowBytes);
   }
 }
 

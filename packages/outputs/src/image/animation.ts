@@ -2,9 +2,8 @@
  * Joins PNG files of one size into an animated PNG that loops (www.w3.org/TR/png-3, section 4.9).
  * Browsers play it, and it loses nothing.
  */
-import { crc32 } from 'node:zlib';
+import { chunk, pngSignature, words } from '../common/png-chunks.ts';
 
-const signatureBytes = 8;
 const framesPerSecond = 20;
 
 export function encodeAnimation(frames: readonly Buffer[]): Buffer {
@@ -25,9 +24,8 @@ export function encodeAnimation(frames: readonly Buffer[]): Buffer {
       index === 0 ? chunk('IDAT', pixels) : chunk('fdAT', words(sequence++), pixels),
     ];
   });
-  const signature = frames[0]!.subarray(0, signatureBytes);
   return Buffer.concat([
-    signature,
+    pngSignature,
     chunk('IHDR', header),
     chunk('acTL', words(frames.length, 0)),
     ...chunks,
@@ -38,19 +36,8 @@ export function encodeAnimation(frames: readonly Buffer[]): Buffer {
 /** The data of all chunks of one type. */
 function dataOf(png: Buffer, type: string): Buffer {
   const parts: Buffer[] = [];
-  for (let at = signatureBytes; at < png.length; at += 12 + png.readUInt32BE(at))
+  for (let at = pngSignature.length; at < png.length; at += 12 + png.readUInt32BE(at))
     if (png.toString('latin1', at + 4, at + 8) === type)
       parts.push(png.subarray(at + 8, at + 8 + png.readUInt32BE(at)));
   return Buffer.concat(parts);
-}
-
-function chunk(type: string, ...data: readonly Buffer[]): Buffer {
-  const body = Buffer.concat([Buffer.from(type, 'latin1'), ...data]);
-  return Buffer.concat([words(body.length - type.length), body, words(crc32(body))]);
-}
-
-function words(...values: readonly number[]): Buffer {
-  const bytes = Buffer.alloc(4 * values.length);
-  values.forEach((value, index) => bytes.writeUInt32BE(value, 4 * index));
-  return bytes;
 }

@@ -28,6 +28,11 @@ export async function* imageFiles(
   images: Float32Array,
   { count, shape, range, gridCount }: ImageLayout,
 ): OutputFiles {
+  // The grid is as wide as the run's previews, if the images fit into one.
+  const columns = count <= gridCount ? gridColumns : Math.ceil(Math.sqrt(count));
+  // Another thread compresses it while the images are written. Its error is thrown after them.
+  const grid = encodeGrid(images, { count, shape, range, columns });
+  grid.catch(() => {});
   const length = images.length / count;
   for (let index = 0; index < count; index += 1) {
     const image = images.subarray(index * length, (index + 1) * length);
@@ -36,9 +41,7 @@ export async function* imageFiles(
       await encodeGrid(image, { count: 1, shape, range, columns: 1, scale: 1, gutter: 0 }),
     ];
   }
-  // The grid is as wide as the run's previews, if the images fit into one.
-  const columns = count <= gridCount ? gridColumns : Math.ceil(Math.sqrt(count));
-  yield ['all.png', await encodeGrid(images, { count, shape, range, columns })];
+  yield ['all.png', await grid];
   yield ['samples.npy', encodeNpy(images, [count, ...shape])];
 }
 
