@@ -3,7 +3,6 @@
  * model would get them. For a stored run, it adds the weights of a checkpoint.
  */
 import { join } from 'node:path';
-import { encodeDrawings, encodePlayable, type RecipeMedia, withOutput } from '@lockstep/outputs';
 import {
   checkOptionValues,
   dataInputs,
@@ -11,12 +10,10 @@ import {
   filePath,
   listClasses,
   LockstepError,
-  openResultFiles,
   type OptionTable,
   parseCommandLine,
   plainLogger,
   printable,
-  type ResultFiles,
   whole,
 } from '@lockstep/shared';
 import {
@@ -29,7 +26,6 @@ import {
   sentenceOf,
   tokenizerOf,
 } from '@lockstep/data/core';
-import { mediumOf } from '@lockstep/data/media';
 import { type Options, optionTable } from '../../options/option-table.ts';
 import { resolveOptions } from '../../options/resolve-options.ts';
 import { kindOfThisMachine } from '../../planning/placement/expected-devices.ts';
@@ -45,7 +41,7 @@ import { inheritOptions } from '../../planning/fine-tuning/earlier-run.ts';
 import { readChosenCheckpoint } from '../../storage/run/chosen-checkpoint.ts';
 import { trainedRunTable } from '../trained/trained-run.ts';
 import { printWeights } from './weights.ts';
-import { gridOf, mediaOf, readSamples, sampleLines, type Samples } from './samples.ts';
+import { readSamples, sampleLines } from './samples.ts';
 
 const ownTable = {
   step: trainedRunTable.step,
@@ -224,35 +220,12 @@ async function printData(
     if (count > 0) print(`\nSamples, as the recipe ${model.recipe.name} reads them:`);
     for (const line of sampleLines(samples, dataset, tokenizer && (await tokenizerOf(tokenizer))))
       print(`    ${line}`);
-    const medium = mediumOf(model.recipe);
+    // The code for images and media is loaded only for --out.
     if (out !== undefined)
-      await writeSamples(
-        samples,
-        medium && withOutput(medium),
-        out,
-        openResultFiles({ flag: '--out', log }),
-      );
+      await (await import('./write-samples.ts')).writeSamples(samples, model, out, log, print);
   } finally {
     dataset.close();
   }
-}
-
-async function writeSamples(
-  samples: Samples,
-  media: RecipeMedia | undefined,
-  out: string,
-  results: ResultFiles,
-): Promise<void> {
-  await results.write(
-    out,
-    await (media === undefined ? gridOf(samples) : encodeDrawings(media, mediaOf(samples, media))),
-  );
-  print(`\nTheir images: ${out}`);
-  if (media === undefined) return;
-  const { ending, bytes } = await encodePlayable(media, mediaOf(samples, media));
-  const path = `${out.replace(/\.png$/i, '')}.${ending}`;
-  await results.write(path, bytes);
-  print(`To play them: ${path}`);
 }
 
 function printRecipe(

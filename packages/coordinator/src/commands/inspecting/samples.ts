@@ -1,12 +1,5 @@
-/** Some samples of a data set as a recipe reads them, in words and as a grid. */
-import { encodeGrid, encodeRows, imageShape } from '@lockstep/outputs';
-import {
-  byteTokenizer,
-  type DataInput,
-  isImageSpec,
-  LockstepError,
-  type Tokenizer,
-} from '@lockstep/shared';
+/** Some samples of a data set as a recipe reads them, and in words. */
+import { byteTokenizer, type DataInput, type Tokenizer } from '@lockstep/shared';
 import {
   createSampleReader,
   type Dataset,
@@ -15,7 +8,6 @@ import {
   isCaption,
   numbersIn,
 } from '@lockstep/data/core';
-import type { RecipeMedium, Sample } from '@lockstep/data/media';
 
 interface Column {
   readonly input: DataInput;
@@ -93,39 +85,4 @@ function inWords(
     return `${Number(value.toPrecision(7))}${standardized}`;
   });
   return shown.join(', ') + (values.length > mostNumbers ? ', ...' : '');
-}
-
-/** The images of the samples as a PNG file, those of one sample side by side. Throws `usage` if there are none. */
-export function gridOf({ ids, columns }: Samples): Promise<Buffer> {
-  const images = columns.find(({ input }) => 'range' in input.spec);
-  if (images === undefined || ids.length === 0)
-    throw new LockstepError(
-      'usage',
-      '--out writes images, but these samples have none. Drop --out.',
-    );
-  const sides = columns.filter(({ input }) => isImageSpec(input.spec));
-  if (sides.length > 1)
-    return encodeRows(
-      Array.from(ids, (_, row) =>
-        sides.map(({ input, rows }) => {
-          const [height, width, channels] = input.spec.shape as [number, number, number];
-          return { width, height, channels, pixels: Uint8Array.from(rows[row]!) };
-        }),
-      ),
-    );
-  const shape = imageShape(images.input.spec.shape, images.field.shape);
-  return encodeGrid(Float32Array.from(images.rows.flat()), {
-    count: ids.length,
-    shape,
-    range: [0, 255],
-    columns: Math.min(8, ids.length),
-  });
-}
-
-/** The samples of a medium's field. Throws `usage` if there are none. */
-export function mediaOf({ columns }: Samples, { field }: RecipeMedium): readonly Sample[] {
-  const { rows } = columns.find(({ input }) => input.name === field)!;
-  if (rows.length === 0)
-    throw new LockstepError('usage', '--out writes samples, but --count is 0. Drop one of them.');
-  return rows;
 }
