@@ -33,15 +33,15 @@ export function resizeInto(
   const [height, width, channels] = shape as readonly [number, number, number];
   const rows = spansOf(part.top, part.height, height);
   const columns = spansOf(part.left, part.width, width);
-  // Decoders give arrays of several classes, and V8 is fast only in a loop that sees one.
-  const rgba = new Uint8Array(image.rgba.buffer, image.rgba.byteOffset, image.rgba.length);
+  // A pixel is read at once, and from one class of array, whichever the decoder gives.
+  const rgba = new DataView(image.rgba.buffer, image.rgba.byteOffset, image.rgba.length);
   const rowBytes = 4 * image.width;
   for (let y = 0; y < height; y += 1) resizeRow(rgba, rowBytes, rows, y, columns, channels, out);
 }
 
 /** Writes row `y` of the scaled image. The order of the additions decides the bits. */
 function resizeRow(
-  rgba: Uint8Array,
+  rgba: DataView,
   rowBytes: number,
   rows: Spans,
   y: number,
@@ -50,6 +50,7 @@ function resizeRow(
   out: Uint8Array,
 ): void {
   const top = rows.firsts[y]! * rowBytes;
+  const lineWeights = rows.weights;
   const firstDown = rows.bounds[y]!;
   const endDown = rows.bounds[y + 1]!;
   for (let x = 0; x < firsts.length; x += 1) {
@@ -63,22 +64,29 @@ function resizeRow(
       let lineRed = 0;
       let lineGreen = 0;
       let lineBlue = 0;
-      for (let across = firstAcross, at = lineStart; across < endAcross; across += 1, at += 4) {
+      // With `| 0`, V8 does not check for an overflow.
+      for (
+        let across = firstAcross, at = lineStart;
+        across < endAcross;
+        across = (across + 1) | 0, at = (at + 4) | 0
+      ) {
         const weight = weights[across]!;
-        lineRed += weight * rgba[at]!;
-        lineGreen += weight * rgba[at + 1]!;
-        lineBlue += weight * rgba[at + 2]!;
+        const pixel = rgba.getInt32(at, true);
+        lineRed += weight * (pixel & 255);
+        lineGreen += weight * ((pixel >> 8) & 255);
+        lineBlue += weight * ((pixel >> 16) & 255);
       }
-      const lineWeight = rows.weights[down]!;
+      const lineWeight = lineWeights[down]!;
       red += lineWeight * lineRed;
       green += lineWeight * lineGreen;
       blue += lineWeight * lineBlue;
     }
     const to = (y * firsts.length + x) * channels;
-    out[to] = Math.floor(red + 0.5);
+    // Storing a byte drops the fraction.
+    out[to] = red + 0.5;
     if (channels === 1) continue;
-    out[to + 1] = Math.floor(green + 0.5);
-    out[to + 2] = Math.floor(blue + 0.5);
+    out[to + 1] = green + 0.5;
+    out[to + 2] = blue + 0.5;
   }
 }
 
