@@ -44,7 +44,8 @@ const aliases: Readonly<Record<string, string>> = {
 export const severalRejected = 'rejected answers';
 
 const objectOf = (value: unknown): Json => (isObject(value) ? presentIn(value) : {});
-const listOf = (value: unknown): unknown[] => [value ?? []].flat();
+const listOf = (value: unknown): readonly unknown[] =>
+  Array.isArray(value) ? value : value === null || value === undefined ? [] : [value];
 
 /** `record`: with names in lower case, and with its empty fields. */
 export function canonicalRecord(raw: Json): Json {

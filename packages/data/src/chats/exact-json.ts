@@ -34,10 +34,17 @@ export function isObject(value: unknown): value is Json {
  * every row.
  */
 export function presentIn(record: Json): Json {
-  return Object.fromEntries(
-    Object.entries(record).filter(([, value]) => value !== null && value !== undefined),
-  );
+  return Object.values(record).every(isPresent)
+    ? record
+    : Object.fromEntries(Object.entries(record).filter(([, value]) => isPresent(value)));
 }
+
+const isPresent = (value: unknown): boolean => value !== null && value !== undefined;
+
+const hasExactNumber = (value: unknown): boolean =>
+  typeof value === 'object' &&
+  value !== null &&
+  (value instanceof ExactNumber || Object.values(value).some(hasExactNumber));
 
 const numberOf = (digits: string): number | ExactNumber =>
   String(Number(digits)) === digits ? Number(digits) : new ExactNumber(digits);
@@ -150,6 +157,7 @@ export function exactParquetValue(value: unknown, { element, children }: SchemaT
  * which no data has and which every writer spells alike, and these are replaced in its text.
  */
 export function writtenExactly<T>(value: T, write: (ordinary: T) => string): string {
+  if (!hasExactNumber(value)) return write(value);
   const digits: string[] = [];
   const indices = new Map<string, number>();
   const standIns = (each: unknown): unknown => {
@@ -163,9 +171,7 @@ export function writtenExactly<T>(value: T, write: (ordinary: T) => string): str
     return Object.fromEntries(Object.entries(each).map(([name, inner]) => [name, standIns(inner)]));
   };
   const text = write(standIns(value) as T);
-  return digits.length === 0
-    ? text
-    : text.replaceAll(/7\.3091(\d{7})1e-291/g, (_, index: string) => digits[Number(index)]!);
+  return text.replaceAll(/7\.3091(\d{7})1e-291/g, (_, index: string) => digits[Number(index)]!);
 }
 
 /** Like `JSON.stringify`, with exact numbers. */

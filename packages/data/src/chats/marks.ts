@@ -44,11 +44,10 @@ export function withMarks(
     const isAnswer = message.role === 'assistant';
     let isSkipped = false;
     for (const [name, value] of Object.entries(message)) {
-      const number = numberIn(value);
       const weight = skipMarks.includes(name)
-        ? 1 - number
+        ? 1 - numberIn(value)
         : learnMarks.includes(name)
-          ? number
+          ? numberIn(value)
           : Number.NaN;
       // Only answers are learned, so a mark that asks to learn a question is not followed.
       const isMark = isAnswer ? !Number.isNaN(weight) : weight === 0;

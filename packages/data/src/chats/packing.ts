@@ -34,8 +34,11 @@ export interface PackedRow {
 const sidesOf = (sequence: Sequence): Sequence[] =>
   sequence.rejected === undefined ? [sequence] : [sequence, sequence.rejected];
 
-export const countOf = ({ counts, rejected }: Sequence): number =>
-  counts.reduce((sum, each) => sum + each, rejected ? countOf(rejected) : 0);
+export function countOf({ counts, rejected }: Sequence): number {
+  let sum = rejected ? countOf(rejected) : 0;
+  for (let index = 0; index < counts.length; index += 1) sum += counts[index]!;
+  return sum;
+}
 
 /** The tokens that a sequence takes in a row of its own. */
 export function roomOf(sequence: Sequence): number {
@@ -61,7 +64,10 @@ export function cutToFit(
   let end = 0;
   let counted = 0;
   for (let index = 1; index < tokens.length && index <= length && counted < predictions; index += 1)
-    if (counts[index] === 1) [end, counted] = [index + 1, counted + 1];
+    if (counts[index] === 1) {
+      end = index + 1;
+      counted += 1;
+    }
   if (end === tokens.length) return sequence;
   return end === 0
     ? undefined

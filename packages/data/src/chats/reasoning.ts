@@ -42,14 +42,15 @@ export function reasoningOf(message: Message): AnswerWithReasoning {
     .find((value) => typeof value === 'string' && value.trim() !== '');
   const fromField = withoutOuterBreaks((inField as string | undefined) ?? '');
   for (const [tag, closing] of reasoningTags) {
-    const start = content.indexOf(tag);
     const end = content.indexOf(closing);
+    if (end < 0) continue;
+    const start = content.indexOf(tag);
     // A model whose prompt opens the thought writes the closing tag alone, on a line of its own.
     const isOpened =
       start < 0
         ? closing === thinkEnd && content[end - 1] === '\n'
         : content.slice(0, start).trim() === '';
-    if (!isOpened || end < 0) continue;
+    if (!isOpened) continue;
     const inTags = withoutOuterBreaks(content.slice(start < 0 ? 0 : start + tag.length, end));
     const thought = [...new Set([fromField, inTags])].filter(Boolean).join('\n\n');
     return {

@@ -143,10 +143,10 @@ function createWriter(format: ChatFormat, location: string): Writer {
         refuseData(
           `${location}: the chat template does not end the answer with a special token, so the model could not learn to stop. Add {{ eos_token }} there.`,
         );
-      for (const [index, token] of added.entries()) {
+      added.forEach((token, index) => {
         counts.push(index <= last && tokens.length > 0 ? 1 : 0);
         tokens.push(token);
-      }
+      });
       written += text;
       return added.slice(0, last + 1);
     },
@@ -155,8 +155,8 @@ function createWriter(format: ChatFormat, location: string): Writer {
       return end === 0
         ? undefined
         : {
-            tokens: Int32Array.from(tokens.slice(0, end)),
-            counts: Uint8Array.from(counts.slice(0, end)),
+            tokens: new Int32Array(tokens.slice(0, end)),
+            counts: new Uint8Array(counts.slice(0, end)),
           };
     },
   };

@@ -83,19 +83,39 @@ describe('tokenizer files', () => {
   });
 });
 
-test('the fast spelling of bytes gives the tokens of the library', async () => {
-  const stored = JSON.parse(tokenizerJson()) as { pre_tokenizer: object };
+test('the fast encoding gives the tokens of the library', async () => {
+  const stored = JSON.parse(tokenizerJson()) as { pre_tokenizer: object; model: object };
   const bytes = stored.pre_tokenizer;
   const digits = { type: 'Digits', individual_digits: true };
-  for (const splitter of [
-    bytes,
-    { ...bytes, add_prefix_space: true },
-    { type: 'Sequence', pretokenizers: [digits, { ...bytes, use_regex: false }] },
+  const unknown = { ...stored.model, unk_token: '<|endoftext|>' };
+  const single = [{ SpecialToken: { id: '<|endoftext|>' } }, { Sequence: { id: 'A' } }];
+  for (const change of [
+    { post_processor: { type: 'TemplateProcessing', single } },
+    { pre_tokenizer: { ...bytes, add_prefix_space: true } },
+    {
+      pre_tokenizer: { type: 'Sequence', pretokenizers: [digits, { ...bytes, use_regex: false }] },
+    },
+    { pre_tokenizer: { type: 'Metaspace', prepend_scheme: 'first' }, model: unknown },
+    { pre_tokenizer: { type: 'Whitespace' }, model: { ...unknown, fuse_unk: true } },
   ]) {
-    const json = { ...stored, pre_tokenizer: splitter };
-    const plain = new Tokenizer(json, {});
+    const json = { ...stored, ...change };
+    const plain = new Tokenizer(json, {
+      unk_token: 'model' in change ? unknown.unk_token : undefined,
+    });
     const fast = await parseTokenizer(JSON.stringify(json), 'tokenizer.json');
-    const unit = fc.constantFrom('the', ' ', '\n', "'s", '12', 'ü', '世', '👋', '\x7f', '\ud800');
+    const unit = fc.constantFrom(
+      'the',
+      ' ',
+      '\n',
+      "'s",
+      '12',
+      'ü',
+      '世',
+      '👋',
+      '\x7f',
+      '\ud800',
+      '<|endoftext|>',
+    );
     const property = fc.property(fc.string({ unit }), (text) =>
       assert.deepEqual(fast.encode(text), plain.encode(text, { add_special_tokens: false }).ids),
     );

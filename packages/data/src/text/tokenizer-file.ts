@@ -40,7 +40,8 @@ interface PreTokenizer {
   readonly add_prefix_space: boolean;
   readonly use_regex: boolean;
   readonly pattern: RegExp;
-  pre_tokenize_text(text: string): string[];
+  pre_tokenize(texts: string | string[], options: unknown): string[];
+  pre_tokenize_text(text: string, options: unknown): string[];
 }
 
 /**
@@ -48,9 +49,14 @@ interface PreTokenizer {
  * its time. The bytes of a word in ASCII are its characters.
  */
 function speedUpBytes(splitter: PreTokenizer | null): void {
-  splitter?.tokenizers?.forEach(speedUpBytes);
-  const letters = splitter?.byte_encoder;
-  if (!splitter || letters === undefined) return;
+  if (splitter === null) return;
+  splitter.tokenizers?.forEach(speedUpBytes);
+  splitter.pre_tokenize = (texts, options) =>
+    typeof texts === 'string'
+      ? splitter.pre_tokenize_text(texts, options)
+      : joined(texts, (text) => splitter.pre_tokenize_text(text, options));
+  const letters = splitter.byte_encoder;
+  if (letters === undefined) return;
   const encoder = new TextEncoder();
   const spelled = (word: string): string => {
     let text = '';
@@ -65,6 +71,55 @@ function speedUpBytes(splitter: PreTokenizer | null): void {
     const spaced = splitter.add_prefix_space && !text.startsWith(' ') ? ` ${text}` : text;
     return (splitter.use_regex ? (spaced.match(splitter.pattern) ?? []) : [spaced]).map(spelled);
   };
+}
+
+/** What is used of the library's tokenizer. Its model turns the words of a section into tokens. */
+interface Encoder {
+  readonly model: {
+    readonly fuse_unk: boolean;
+    readonly tokens_to_ids: ReadonlyMap<string, number>;
+    readonly unk_token_id: number | undefined;
+    _call(words: string[]): unknown[];
+  };
+  readonly added_tokens_map: ReadonlyMap<string, { readonly id: number }>;
+  tokenize(text: string): (string | TokenIds)[];
+}
+
+/** Undefined stands for a word without a token, if there is no unknown token either. */
+type TokenIds = (number | undefined)[];
+
+const keptWords = { count: 2 ** 14, length: 64 };
+
+/**
+ * The library copies each token through several lists, and looks it up in four maps. So its model
+ * is made to return the ids of a section as one item, and the ids of a word are kept. After this,
+ * the library's own `encode` is of no use.
+ */
+function speedUpWords(encoder: Encoder): (text: string) => TokenIds {
+  const { model, added_tokens_map: added } = encoder;
+  const tokensOf = model._call.bind(model) as (words: string[]) => string[];
+  const idOf = (token: string): number | undefined =>
+    added.get(token)?.id ?? model.tokens_to_ids.get(token) ?? model.unk_token_id;
+  const kept = new Map<string, TokenIds>();
+  const idsOfWord = (word: string): TokenIds => {
+    let ids = kept.get(word);
+    if (ids !== undefined) return ids;
+    ids = tokensOf([word]).map(idOf);
+    if (kept.size === keptWords.count) kept.clear();
+    if (word.length <= keptWords.length) kept.set(word, ids);
+    return ids;
+  };
+  // Unknown tokens may be fused across words.
+  model._call = (words) => [model.fuse_unk ? tokensOf(words).map(idOf) : joined(words, idsOfWord)];
+  return (text) =>
+    joined(encoder.tokenize(text), (item) => (typeof item === 'string' ? [idOf(item)] : item));
+}
+
+/** As `flatMap`, which is several times as slow. */
+function joined<Item, Part>(items: readonly Item[], partsOf: (item: Item) => Part[]): Part[] {
+  const all: Part[] = [];
+  for (const item of items) for (const part of partsOf(item)) all.push(part);
+  return all;
 }
 
 /**
@@ -85,10 +140,9 @@ export async function parseTokenizer(text: string, path: string): Promise<Tokeni
     const stored = parseJson(text) as { readonly model?: { readonly unk_token?: string | null } };
     const parsed = new Parsed(stored, { unk_token: stored.model?.unk_token });
     speedUpBytes(parsed.pre_tokenizer as PreTokenizer | null);
-    const encode = (part: string, isWhole = false): number[] =>
-      parsed.encode(part, { add_special_tokens: isWhole }).ids;
     // Some tokenizers add a token at the end of a whole text.
-    const last = encode('a', true).at(-1);
+    const last = parsed.encode('a').ids.at(-1);
+    const encode = speedUpWords(parsed);
     const added = last === encode('a').at(-1) ? undefined : last;
     return {
       vocabulary: parsed.model!.vocab.length,
@@ -97,10 +151,9 @@ export async function parseTokenizer(text: string, path: string): Promise<Tokeni
         added,
       encode(part) {
         const tokens = encode(part);
-        // Contrary to the types, this happens.
-        if (tokens.includes(undefined as unknown as number))
+        if (tokens.includes(undefined))
           refuse('the tokenizer has no token for a word of the text, and no unknown token');
-        return tokens;
+        return tokens as number[];
       },
       decode(tokens) {
         // A network may know more tokens than the tokenizer.
