@@ -16,7 +16,7 @@ import { parseCommandLine } from '../packages/coordinator/src/options/command-li
 import { resolveOptions } from '../packages/coordinator/src/options/resolve-options.ts';
 import { resolveInitFrom } from '../packages/coordinator/src/planning/initial-weights/source.ts';
 import { planRun } from '../packages/coordinator/src/planning/plan-run.ts';
-import type { Backend } from '../packages/tensorflow/src/index.ts';
+import { type Backend, backendFor } from '../packages/tensorflow/src/index.ts';
 import { loadJitOnGpu } from '../packages/tensorflow/src/cuda/jit-on-gpu.ts';
 import type { TimedLaunch } from '../packages/tensorflow/src/jit/runtime/executable.ts';
 import { loadJit } from '../packages/tensorflow/src/jit/backend.ts';
@@ -62,7 +62,7 @@ export async function profileOnGpu(
   const backend = await loadJitOnGpu(chooseGpu(gpus, '0', problem), noteIn(timed));
   const { step, compute, close } = await openStep(
     flagsOf(await flagsFor(name)),
-    backend.withPrecision!(precision),
+    backendFor({ execution: 'graph', precision }, backend),
     'gpu',
   );
   await compute.checkReplica!(() => {});

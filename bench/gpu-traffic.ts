@@ -23,6 +23,7 @@ export async function planShard(
   const skip = (): void => {};
   const backend = jitBackend(tf, findProcessor(), undefined, {
     usesTf32,
+    tensorOver: (values, shape) => tf.tensor(values, [...shape]),
     members: {},
     onEagerPhase(obstacle) {
       throw new Error(obstacle);

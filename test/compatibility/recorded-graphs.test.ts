@@ -13,7 +13,6 @@ import { builtInRecipe, loadRecipe } from '@lockstep/models';
 import { type Recipe, sha256 } from '@lockstep/shared';
 import { recipeOf } from '../../bench/tutorial-models.ts';
 import type { Backend } from '../../packages/tensorflow/src/backend/backend.ts';
-import { tfjsNodeBackend } from '../../packages/tensorflow/src/native/graph/backend.ts';
 import { loadTensorflow } from '../../packages/tensorflow/src/native/tensorflow.ts';
 import { bindingOf } from '../../packages/tensorflow/src/native/binding/binding.ts';
 import { createCompute } from '../../packages/worker/src/compute/compute.ts';
@@ -72,8 +71,7 @@ describe('recorded graphs', () => {
   for (const [name, getRecipe] of Object.entries(recipes))
     test(`${name} keeps its graphs`, async (t) => {
       if (!requireBuild(t)) return;
-      // Without the padded products, which only some processors get, and which change no bits.
-      backend ??= tfjsNodeBackend('tensorflow', 'CPU', (await loadTensorflow()).tf);
+      backend ??= await loadTensorflow();
       const hash = await hashGraphs(backend, await getRecipe());
       if (process.env['UPDATE_GOLDEN'] === '1') {
         stored[name] = hash;

@@ -10,7 +10,7 @@ import { createCompute } from '../../packages/worker/src/compute/compute.ts';
 import type { GradientJob } from '../../packages/worker/src/compute/gradient-job.ts';
 import { longOnly } from '../support/form.ts';
 import { busyWeights, jit } from '../support/numerics.ts';
-import { onTensors, type WatchedPass, watchPasses } from '../support/watch-passes.ts';
+import { onTensors, type WatchedPass, watchPasses, withThreads } from '../support/watch-passes.ts';
 
 /** An early stage must fill a fifth of the wait. With images of this side, AVX-512 has a margin to that. */
 const side = 56;
@@ -127,7 +127,7 @@ describe('a round that is begun early on jit', () => {
       async (t) => {
         const [backend, recipe] = [await jit(), recipeOf(repeat)];
         const passes: WatchedPass[] = [];
-        const watched = watchPasses(backend.withThreads!(threads), (pass) => passes.push(pass));
+        const watched = watchPasses(withThreads(backend, threads), (pass) => passes.push(pass));
         const workers = [
           await openWorker(t, watched, recipe, wire),
           await openWorker(t, onTensors(backend), recipe, wire),
@@ -170,7 +170,7 @@ describe('a round that is begun early on jit', () => {
   test('fails for one id outside its table, in whichever thread group and shard it lies', async (t) => {
     const recipe = recipeOf(1);
     const passes: WatchedPass[] = [];
-    const watched = watchPasses((await jit()).withThreads!(2), (pass) => passes.push(pass));
+    const watched = watchPasses(withThreads(await jit(), 2), (pass) => passes.push(pass));
     const { compute, update } = await openWorker(t, watched, recipe);
     for (const name of ['left', 'right']) update(name, 0);
     const jobWith = (ids: Int32Array): GradientJob => ({
@@ -190,7 +190,7 @@ describe('a round that is begun early on jit', () => {
 
   test('fails for an id outside its table only once the round has come, and in the usual words', async (t) => {
     const recipe = recipeOf(1);
-    const { compute, update } = await openWorker(t, (await jit()).withThreads!(2), recipe);
+    const { compute, update } = await openWorker(t, withThreads(await jit(), 2), recipe);
     for (const name of ['left', 'right']) update(name, 0);
     for (let round = 0; round < 9; round += 1) await compute.gradient(jobOf(recipe, round, [0]));
     const wrong = tableOf(() => words);

@@ -45,11 +45,11 @@ const read = (tensors: readonly Tensor[]): Float32Array[] =>
 
 /** Compiles a function, and runs it. */
 export function compiled(
-  { tf, replay }: Backend,
+  { tf, graphs }: Backend,
   compute: Compute,
   inputs: readonly Tensor[],
 ): Outcome {
-  const { run, close } = replay!(({ weights }) => compute(...weights['all']!));
+  const { run, close } = graphs!.replay!(({ weights }) => compute(...weights['all']!));
   let values: Float32Array[] = [];
   nests = [];
   try {

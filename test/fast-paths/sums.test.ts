@@ -15,7 +15,7 @@ import type {
 import { toFlat } from '../../packages/worker/src/compute/recipe/lazy-sum.ts';
 import { scaleRuns } from '../support/form.ts';
 import { busyWeights, jit } from '../support/numerics.ts';
-import { onTensors, watchPasses } from '../support/watch-passes.ts';
+import { onTensors, watchPasses, withThreads } from '../support/watch-passes.ts';
 import { assertNear, createRandom, type Random } from './compiled.ts';
 
 /** Words go through two large embeddings or two small ones, and then through dense layers. */
@@ -102,7 +102,7 @@ describe("a worker's sum of its shards on jit", () => {
       };
       // With several threads, shards that are not stacked are computed by thread groups.
       const threads = [1, 1, 1, 2, 1, 6, 1, 3, 4][index % 9]!;
-      const watched = watchPasses(backend.withThreads!(threads), ({ shardCount: count, tables }) =>
+      const watched = watchPasses(withThreads(backend, threads), ({ shardCount: count, tables }) =>
         taken.add(
           `${count > 1 ? 'one plan' : 'one shard'}${tables.length > 0 ? ', with rows' : ''}`,
         ),

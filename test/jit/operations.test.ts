@@ -81,7 +81,9 @@ function resultsOf(compute: Compute, inputs: readonly Input[]): Results | undefi
 
 function compiled(compute: Compute, inputs: readonly Input[]) {
   let calls = 0;
-  const { run, close } = backend.replay!(({ weights }) => ((calls += 1), compute(weights['all']!)));
+  const { run, close } = backend.graphs!.replay!(
+    ({ weights }) => ((calls += 1), compute(weights['all']!)),
+  );
   const results = resultsOf((all) => run({ weights: { all }, inputs: {} }), inputs);
   const callsBefore = calls;
   resultsOf((all) => run({ weights: { all }, inputs: {} }), inputs);

@@ -27,6 +27,7 @@ import {
   showProgram,
   type Variable,
 } from './random-programs.ts';
+import { withThreads } from '../support/watch-passes.ts';
 
 /** A second TensorFlow.js. It has a global object of its own, and so none of Lockstep's repairs. */
 async function loadUntouched(): Promise<Tf> {
@@ -174,7 +175,7 @@ function assertFormsAgree(
   shards: readonly Values[],
   wanted: Float32Array,
 ): void {
-  const phase = backend.withThreads!(3).compile(phaseOf(tf, program, false));
+  const phase = withThreads(backend, 3).compile(phaseOf(tf, program, false));
   tf.tidy(() => {
     const all = tensorsOf(tf, weights, shards);
     const singles = all.map((inputs) => read(phase(inputs).gradient));

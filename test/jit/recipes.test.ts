@@ -27,7 +27,7 @@ import { isLong, scaleRuns } from '../support/form.ts';
 import { root } from '../support/harness.ts';
 import { relativeDistance } from '../support/numerics.ts';
 import { gpt2s } from '../support/recipe-files.ts';
-import { watchPasses } from '../support/watch-passes.ts';
+import { watchPasses, withThreads } from '../support/watch-passes.ts';
 
 const processors = findProcessors();
 const [widest, narrowest] = [await loadJit(processors[0]), await loadJit(processors.at(-1))];
@@ -48,7 +48,7 @@ async function checkStep(t: TestContext, prepared: Parameters<typeof openStep>[1
   }
   // After a few steps, shards are computed in one pass where that is faster.
   for (let repeat = 0; repeat < 4; repeat += 1) assert.deepEqual(await step(), found);
-  assert.deepEqual(await (await openStep(t, prepared, narrowest.withThreads!(3)))(), found);
+  assert.deepEqual(await (await openStep(t, prepared, withThreads(narrowest, 3)))(), found);
   return hashOf(found);
 }
 
@@ -123,7 +123,7 @@ describe('phases on jit', () => {
   for (const [name, recipe, way] of cases.slice(0, isLong ? 4 : 2))
     test(`buckets have the bits of the whole gradient, with ${name}`, async () => {
       const run = { ...bucketRun, ...way };
-      const backend = widest.withThreads!(2);
+      const backend = withThreads(widest, 2);
       const compute = await createCompute({ backend, recipe, run, warn: assert.fail });
       const replica = await replicaOf(compute, recipe, (lent) =>
         createHostReplica(compute, run, lent, systemClock),
@@ -184,7 +184,9 @@ describe('a recipe of its own on jit', () => {
   for (const [name, [compute, x, wanted]] of Object.entries(gradients))
     test(`has a finite gradient of ${name} whose divisor is 1e-20`, (t) => {
       useRepairs(tf);
-      const { run, close } = widest.replay!(({ inputs }) => [tf.grad(compute)(inputs['x']!)]);
+      const { run, close } = widest.graphs!.replay!(({ inputs }) => [
+        tf.grad(compute)(inputs['x']!),
+      ]);
       t.after(close);
       const found = tf.tidy(
         () => run({ weights: {}, inputs: { x: tf.tensor([x]) } })[0]!.dataSync()[0]!,
@@ -196,8 +198,8 @@ describe('a recipe of its own on jit', () => {
 describe('a shard beyond the memory of jit', () => {
   /** The sum of a chain of outer products, each of which the next one reads. */
   function sumChain(size: number, length: number) {
-    const { tf, replay } = widest;
-    const { run, close } = replay!(({ inputs: { x } }) => {
+    const { tf, graphs } = widest;
+    const { run, close } = graphs!.replay!(({ inputs: { x } }) => {
       const chain = [tf.matMul(x!, x!, false, true)];
       while (chain.length < length) chain.push(tf.matMul(chain.at(-1)!, chain.at(-1)!));
       return [tf.sum(chain.reduceRight((a, b) => tf.matMul(a, b)))];

@@ -20,7 +20,7 @@ const large = 2 ** 23;
 type Compute = (x: Tensor) => Tensor;
 
 function compiled(compute: Compute, x: Tensor): Float32Array {
-  const { run, close } = backend.replay!(({ inputs }) => [compute(inputs['x']!)]);
+  const { run, close } = backend.graphs!.replay!(({ inputs }) => [compute(inputs['x']!)]);
   try {
     return tf.tidy(() => run({ weights: {}, inputs: { x } })[0]!.dataSync<'float32'>());
   } finally {
@@ -95,9 +95,9 @@ describe('tracing on jit', () => {
   }))
     test(`a weight that is ${name} in each step has a gradient of linear cost`, async () => {
       let bytes = 0;
-      const { replay } = await loadJit(undefined, ({ summary }) => void (bytes += summary!.bytes));
+      const { graphs } = await loadJit(undefined, ({ summary }) => void (bytes += summary!.bytes));
       const gradient = tf.grad((x: Tensor) => steps(100, (step) => take(x, step)));
-      const { run, close } = replay!(({ inputs }) => [gradient(inputs['x']!)]);
+      const { run, close } = graphs!.replay!(({ inputs }) => [gradient(inputs['x']!)]);
       tf.tidy(() => void run({ weights: {}, inputs: { x: tf.ones([64, 100]) } }));
       close();
       assert.ok(bytes < 30 * 4 * 64 * 100, `${bytes} bytes`);
@@ -144,7 +144,7 @@ describe('tracing on jit', () => {
   });
 
   test('a dry run refuses a function that reads values', () =>
-    assert.throws(() => backend.dryRun!([tf.scalar(1)], ([x]) => void tf.neg(x!).dataSync()), {
+    assert.throws(() => backend.jit!.dryRun([tf.scalar(1)], ([x]) => void tf.neg(x!).dataSync()), {
       message: /reads a tensor's value/,
     }));
 

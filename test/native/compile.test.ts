@@ -185,7 +185,7 @@ describe('graph compilation', () => {
     const recipe = smallBatchOf('gan');
     const networks = await buildNetworks(tf, recipe);
     const backend = tfjsNodeBackend('tensorflow', '', tf);
-    if (backend.readInto === undefined) return context.skip("tfjs-node's own addon");
+    if (backend.readerOf === undefined) return context.skip("tfjs-node's own addon");
     const partCounts = new Set<number>();
     let partCount = 0;
     const counting: typeof backend.readerOf = (part) => {
@@ -193,7 +193,7 @@ describe('graph compilation', () => {
       return backend.readerOf!(part);
     };
     const joined = createRecipeRunner(
-      { ...backend, readInto: undefined, readerOf: undefined },
+      { ...backend, readerOf: undefined },
       recipe,
       networks,
       recipe.batchSize,

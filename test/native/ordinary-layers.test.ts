@@ -8,6 +8,7 @@ import { loadTensorflow } from '../../packages/tensorflow/src/native/tensorflow.
 import { createCompute } from '../../packages/worker/src/compute/compute.ts';
 import { compareWithTfjs, randomRecurrentModel } from '../numerics/random-recurrent.ts';
 import { loadNative, requireBuild } from '../support/tensorflow.ts';
+import { withThreads } from '../support/watch-passes.ts';
 
 describe('layers on TensorFlow', () => {
   test('random recurrent layers have the outputs and gradients of TF.js', async (t) => {
@@ -116,10 +117,10 @@ describe("a worker's sum of shards", () => {
     test(`used rows give the bits of whole tables, with ${title}`, async (t) => {
       if (!requireBuild(t)) return;
       const backend = await loadTensorflow();
-      const threaded = backend.withThreads!(2);
+      const threaded = withThreads(backend, 2);
       const whole: Backend = {
         ...threaded,
-        readInto: undefined,
+
         readerOf: undefined,
         compile: (eager) => Object.assign(threaded.compile(eager), { sparse: () => undefined }),
       };

@@ -14,7 +14,6 @@ import { openSession } from '../../packages/tensorflow/src/native/graph/session.
 import { nodeBackendOf } from '../../packages/tensorflow/src/native/graph/tfjs-node.ts';
 import { openThreaded } from '../../packages/tensorflow/src/native/graph/threaded-session.ts';
 import { trace } from '../../packages/tensorflow/src/native/graph/trace.ts';
-import { withPaddedProducts } from '../../packages/tensorflow/src/native/padded-products.ts';
 import { loadTensorflow } from '../../packages/tensorflow/src/native/tensorflow.ts';
 import { bindingOf } from '../../packages/tensorflow/src/native/binding/binding.ts';
 import { openStep, planBuiltIn } from '../support/built-in-step.ts';
@@ -108,7 +107,7 @@ describe('TensorFlow threads', () => {
     { skip: !system.isLinux && 'counts threads in /proc' },
     async (t) => {
       if (!requireBuild(t)) return;
-      const loaded = withPaddedProducts(await loadTensorflow());
+      const loaded = await loadTensorflow();
       const { tf } = loaded;
       const newThreads = (threads: number): number => {
         const before = readdirSync('/proc/self/task');

@@ -35,7 +35,7 @@ const baseFolders: Record<string, string> = {
   base: await writeTinyLlama(join(folder, 'llama')),
   resnet: await writeTinyResNet(join(folder, 'resnet')),
 };
-const skip = backend.dryRun === undefined && 'needs jit';
+const skip = backend.jit === undefined && 'needs jit';
 
 /** Checks every loss and metric of a recipe. Returns whether it has batch normalization. */
 async function assertProved(recipe: Recipe): Promise<boolean> {
@@ -44,14 +44,14 @@ async function assertProved(recipe: Recipe): Promise<boolean> {
     { files: [{ path: join(baseFolders[name]!, 'model.safetensors') }], config: tinyConfig },
   ]);
   const networks = {
-    ...(await buildNetworks(tf, recipe, {}, backend)),
+    ...(await buildNetworks(tf, recipe, {}, backend.jit)),
     ...(await openBases(tf, Object.fromEntries(files), recipe.bases)),
   };
   const weights = Object.fromEntries(
     Object.entries(networks).map(([name, { frozen, manifest }]) => {
       const parameters = [...manifest.parameters, ...(manifest.state?.parameters ?? [])];
       const zeros = (shape: readonly number[]): Tensor =>
-        backend.lazyZeros?.(shape) ?? tf.zeros([...shape]);
+        backend.jit?.lazyZeros(shape) ?? tf.zeros([...shape]);
       return [name, frozen ?? parameters.map(({ shape }) => zeros(shape))];
     }),
   );

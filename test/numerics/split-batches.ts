@@ -111,7 +111,7 @@ export function rowsOf(
 
 /** Builds the networks of a recipe that trains only one. `isSum`: whether a run takes its loss for a sum. */
 export async function openRecipe(recipe: Recipe, { isPrivate = false, isSum = false } = {}) {
-  const networks: Networks = await buildNetworks(tf, recipe, { isPrivate }, backend);
+  const networks: Networks = await buildNetworks(tf, recipe, { isPrivate }, backend.jit);
   const weights = Object.fromEntries(
     Object.entries(networks).map(([name, { manifest, split, splitState }]) => [
       name,

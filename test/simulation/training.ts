@@ -15,6 +15,7 @@ import {
   sequence,
   type WireFormat,
 } from '@lockstep/shared';
+import type { Backend } from '@lockstep/tensorflow';
 import type { LocalCompute } from '../../packages/worker/src/compute/compute-interface.ts';
 import { createCompute } from '../../packages/worker/src/compute/compute.ts';
 import type { GradientAnswer } from '../../packages/worker/src/compute/gradient-job.ts';
@@ -115,14 +116,18 @@ export const passes = { joined: 0, begunAhead: 0, sentTogether: 0, reportedToget
 export async function buildCompute(recipe: Recipe, run: RunSettings): Promise<LocalCompute> {
   // A function that is known to be pure is traced once instead of twice.
   const backend = watchPasses(
-    (await jit()).forPureFunctions!(),
+    (await jit()).jit!.forPureFunctions(),
     ({ shardCount, hadEarlyStage }) => {
       passes.joined += Number(shardCount > 1);
       passes.begunAhead += Number(hadEarlyStage !== undefined);
     },
   );
+  const watched: Backend = {
+    ...backend,
+    jit: { ...backend.jit!, forPureFunctions: () => watched },
+  };
   return createCompute({
-    backend: { ...backend, forPureFunctions: undefined },
+    backend: watched,
     recipe: { ...recipe, isPure: true },
     run,
   });

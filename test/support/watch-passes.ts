@@ -1,5 +1,5 @@
 /** Lets a test see the zero-copy passes that a worker computes. */
-import type { Backend, InPlaceSum } from '@lockstep/tensorflow';
+import { type Backend, backendFor, type InPlaceSum } from '@lockstep/tensorflow';
 
 export interface WatchedPass extends InPlaceSum {
   readonly shardCount: number;
@@ -40,4 +40,8 @@ export function watchPasses(backend: Backend, onPass: (pass: WatchedPass) => voi
 }
 
 /** The plain way: phases take tensors, and return their whole gradient as tensors. */
-export const onTensors = (backend: Backend): Backend => ({ ...backend, computesInPlace: false });
+export const onTensors = (backend: Backend): Backend => ({ ...backend, jit: undefined });
+
+/** The backend with so many threads. */
+export const withThreads = (backend: Backend, threads: number): Backend =>
+  backendFor({ execution: 'graph', threads }, backend);

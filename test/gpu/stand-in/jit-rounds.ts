@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { describe, test, type TestContext } from 'node:test';
 import { builtInRecipe, recipeNames } from '@lockstep/models';
 import { listGpus, type Recipe, type Tensor } from '@lockstep/shared';
-import type { Backend } from '@lockstep/tensorflow';
+import { type Backend, backendFor } from '@lockstep/tensorflow';
 import { recipeOf } from '../../../bench/tutorial-models.ts';
 import { loadJitOnGpu } from '../../../packages/tensorflow/src/cuda/jit-on-gpu.ts';
 import { loadJit } from '../../../packages/tensorflow/src/jit/backend.ts';
@@ -19,6 +19,7 @@ import { type Counts, countsBetween, countsOf } from './stand-in.ts';
 const { gpus } = await listGpus(process.env);
 const loadGpu = (): Promise<Backend> => loadJitOnGpu(gpus[0]!);
 const [cpu, gpu] = [await loadJit(), await loadGpu()];
+const inTf32 = backendFor({ execution: 'graph', precision: 'tf32' }, gpu);
 const counts = () => countsOf(process.env['STAND_IN_DIRECTORY']!, process.pid);
 const planOf = (recipe: Recipe, batchSize: number, shardCount: number) => ({
   recipe,
@@ -110,7 +111,7 @@ describe('the gradient on a GPU', () => {
       32,
       4,
     );
-    const step = await openStep(t, prepared, gpu.withPrecision!('tf32'));
+    const step = await openStep(t, prepared, inTf32);
     const first = await step();
     assert.notDeepEqual(first, await (await openStep(t, prepared, gpu))());
     for (let count = 0; count < 4; count += 1) assert.deepEqual(await step(), first);
@@ -119,7 +120,7 @@ describe('the gradient on a GPU', () => {
   test("has the CPU's fingerprint in float32 alone, and leaves no tensor", async () => {
     const tensors = tf.memory().numTensors;
     const found: string[] = [];
-    for (const backend of [cpu, gpu, gpu.withPrecision!('tf32')]) {
+    for (const backend of [cpu, gpu, inTf32]) {
       const compute = await createCompute({
         backend,
         recipe: builtInRecipe('classifier'),

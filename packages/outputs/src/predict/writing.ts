@@ -4,7 +4,6 @@ import {
   composeAttention,
   composeGelu,
   composeLayerNormalization,
-  composeSwish,
   createGrowingTexts,
   decodeAll,
   decodeStep,
@@ -50,7 +49,6 @@ export function openWriting(
       composeAttention(tf, layer, true);
       composeLayerNormalization(tf, layer);
       composeGelu(tf, layer);
-      composeSwish(tf, layer);
       watchPositions(layer);
     }
   });

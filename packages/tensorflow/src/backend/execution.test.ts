@@ -7,40 +7,37 @@ import { backendFor } from './execution.ts';
 
 const eager: PhaseFunction = () => assert.fail('no phase runs here');
 const compiled: PhaseFunction = () => assert.fail('no phase runs here');
-const fused: PhaseFunction = () => assert.fail('no phase runs here');
 
-const plain: Backend = { name: 'plain', device: '', tf: {} as Tf, compile: () => compiled };
+const plain: Backend = { name: 'wasm', device: '', tf: {} as Tf, compile: () => compiled };
 const able: Backend = {
   ...plain,
-  name: 'able',
-  withXla: () => ({ ...plain, mode: 'xla', compile: () => fused }),
+  name: 'tensorflow',
+  configure: (settings) => ({
+    ...able,
+    mode: Object.values(settings).join(' '),
+    graphs: { hasStages: true },
+  }),
 };
 
 describe('backendFor', () => {
-  test("selects eager, graph or XLA execution from the run's settings", () => {
-    assert.equal(backendFor({ execution: 'eager' }, able).compile(eager), eager);
+  test('compiles nothing for an eager run', () => {
+    const backend = backendFor({ execution: 'eager' }, able);
+    assert.deepEqual([backend.compile(eager), backend.graphs], [eager, undefined]);
     assert.equal(backendFor({ execution: 'graph' }, able).compile(eager), compiled);
-    const xla = backendFor({ execution: 'xla' }, able);
-    assert.deepEqual([xla.compile(eager), xla.mode], [fused, 'xla']);
-    assert.equal(backendFor({ execution: 'graph' }, able).mode, undefined);
   });
 
-  test("selects the precision from the run's settings", () => {
-    const precise: Backend = {
-      ...plain,
-      withPrecision: (precision) => ({ ...able, name: precision }),
-    };
-    assert.equal(backendFor({ execution: 'graph' }, precise).name, 'float32');
-    assert.equal(
-      backendFor({ execution: 'xla', precision: 'bf16' }, { ...precise, withPrecision: () => able })
-        .mode,
-      'xla',
-    );
+  test("passes on the run's precision, XLA and threads", () => {
+    assert.equal(backendFor({ execution: 'graph', threads: 3 }, able).mode, 'float32 false 3');
+    assert.equal(backendFor({ execution: 'xla', precision: 'bf16' }, able).mode, 'bf16 true 1');
+    assert.equal(backendFor({ execution: 'eager', precision: 'tf32' }, able).mode, 'tf32 false 1');
+  });
+
+  test('rejects only bfloat16 on a backend that has only float32', () => {
     // Without TF32, float32 is what a run with TF32 computes.
     assert.equal(backendFor({ execution: 'graph', precision: 'tf32' }, plain), plain);
     assert.throws(
       () => backendFor({ execution: 'graph', precision: 'bf16' }, plain),
-      /^LockstepError: The run uses --precision bf16, .* plain /,
+      /^LockstepError: The run uses --precision bf16, .* wasm /,
     );
   });
 
@@ -51,7 +48,7 @@ describe('backendFor', () => {
       (error) =>
         error instanceof LockstepError &&
         error.code === 'backend-unavailable' &&
-        /^The run uses --execution xla, .* plain /.test(error.message),
+        /^The run uses --execution xla, .* wasm /.test(error.message),
     );
   });
 });

@@ -124,7 +124,7 @@ export function openGpuTensors(
       copied.forEach(readLater);
       copied.clear();
     },
-    /** As `Backend.tensorOver`. */
+    /** As `Jit.tensorOver`. */
     tensorOver(values: Float32Array, shape: readonly number[]): Tensor {
       const tensor = allocate(shape);
       streams.upload(flats.get(tensor.dataId)!.address, values, true);

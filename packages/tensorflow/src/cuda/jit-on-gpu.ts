@@ -82,6 +82,7 @@ export async function loadJitOnGpu(gpu: Gpu, profile?: Engine['onLaunch']): Prom
   const {
     card,
     engine,
+    tensorOver,
     members,
     verdict: { difference, underflow },
   } = opened;
@@ -93,6 +94,7 @@ export async function loadJitOnGpu(gpu: Gpu, profile?: Engine['onLaunch']): Prom
     );
     return jitBackend(tf, processor, profile, {
       usesTf32,
+      tensorOver,
       engine: { ...engine, refuse: own.length === 0 ? refuseWrongCard : undefined },
       members: {
         ...members,
@@ -103,15 +105,8 @@ export async function loadJitOnGpu(gpu: Gpu, profile?: Engine['onLaunch']): Prom
           remark: `${name} rounds numbers near 1e-38 otherwise than a CPU, so it trains only with cards that do the same, and its weights may differ from a CPU's.`,
         }),
         usesTf32,
-        hasStages: false,
-        withPrecision(precision) {
-          if (precision === 'bf16')
-            throw new LockstepError(
-              'backend-unavailable',
-              `The backend jit has no bfloat16. Use the backend cuda, which '${nativeCommand('cuda')}' installs, or --precision tf32.`,
-            );
-          return precision === 'tf32' && isAmpere(card) ? (inTf32 ??= backendIn(true)) : inFloat32;
-        },
+        configure: ({ precision }) =>
+          precision === 'tf32' && isAmpere(card) ? (inTf32 ??= backendIn(true)) : inFloat32,
       },
       onEagerPhase(obstacle) {
         throw new LockstepError(
@@ -170,12 +165,6 @@ function openCard(tf: Tf, heap: Heap, gpu: Gpu, card: Card, memory: GpuMemory) {
     close();
     return outputs;
   };
-  const members = {
-    accelerator,
-    copied,
-    memory,
-    tensorOver: tensors.tensorOver,
-    pinsOnlyWritable: !pinsReadOnlyMemory(),
-  };
-  return { card, engine, members, verdict: testCard(run) };
+  const members = { accelerator, copied, memory, pinsOnlyWritable: !pinsReadOnlyMemory() };
+  return { card, engine, tensorOver: tensors.tensorOver, members, verdict: testCard(run) };
 }

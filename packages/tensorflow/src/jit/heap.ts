@@ -76,7 +76,7 @@ export function openHeap(tf: Tf, calls: SystemCalls) {
         ? bindArray(borrowed)
         : { address: () => addressOf(info), size: elementCount(info.shape), tensor: info };
     },
-    /** As `Backend.tensorOver`. A small array is copied, and so is one whose vectors would lie across cache lines. */
+    /** As `Jit.tensorOver`. A small array is copied, and so is one whose vectors would lie across cache lines. */
     tensorOver: (values: Float32Array, shape: readonly number[]): Tensor =>
       values.length >= 4096 && calls.addressOf(values) % lineBytes === 0
         ? borrow(values, shape)

@@ -146,10 +146,7 @@ function operation(
   }
 }
 
-/**
- * The operations between a packed matrix and its product, along each operation's first input.
- * ConcatV2 also pads rows (padded-products.ts).
- */
+/** The operations between a packed matrix and its product, along each operation's first input. */
 const widening = new Set(['Reshape', 'Cast', 'ConcatV2', 'BitwiseAnd', 'Mul', 'Sub']);
 
 /**

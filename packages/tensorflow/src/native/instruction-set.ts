@@ -4,7 +4,7 @@ import { existsSync, readFileSync } from 'node:fs';
 const processors = '/proc/cpuinfo';
 
 /** The features of an x64 processor, as far as Linux reports them. */
-export function readProcessorFlags(): string[] {
+function readProcessorFlags(): string[] {
   if (process.arch !== 'x64' || !existsSync(processors)) return [];
   return /^flags\s*:.*$/m.exec(readFileSync(processors, 'utf8'))?.[0].split(' ') ?? [];
 }

@@ -14,17 +14,14 @@ export type Compute<Context, In, Attributes> = (
   replaced: (inputs: In, attributes: Attributes) => TensorInfo,
 ) => Result | undefined;
 
-/**
- * Replaces a kernel of TF.js, and returns a function that undoes it. `contextOf` makes the first
- * argument of `compute`.
- */
+/** Replaces a kernel of TF.js. `contextOf` makes the first argument of `compute`. */
 export function replaceKernelOn<Context, In extends object, Attributes extends object>(
   tf: Tf,
   backendName: string,
   kernelName: string,
   contextOf: (backend: object) => Context,
   compute: Compute<Context, In, Attributes>,
-): () => void {
+): void {
   const config = findKernel(tf, kernelName, backendName);
   const kernelFunc: KernelFunc = (call) => {
     const replaced = (inputs: object, attributes?: object): Result => {
@@ -43,10 +40,6 @@ export function replaceKernelOn<Context, In extends object, Attributes extends o
   };
   if (config !== undefined) tf.unregisterKernel(kernelName, backendName);
   tf.registerKernel({ ...config, kernelName, backendName, kernelFunc });
-  return () => {
-    tf.unregisterKernel(kernelName, backendName);
-    if (config !== undefined) tf.registerKernel(config);
-  };
 }
 
 /**

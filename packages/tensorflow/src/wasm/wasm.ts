@@ -29,7 +29,7 @@ export async function loadWasm(): Promise<Backend> {
     device: 'wasm (SIMD)',
     tf,
     compile: (eager) => compileRecorded(tf, eager, recorder),
-    replay: (eager) => compileFunction(tf, eager, recorder),
+    graphs: { hasStages: false, replay: (eager) => compileFunction(tf, eager, recorder) },
   };
 }
 

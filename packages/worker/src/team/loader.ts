@@ -49,7 +49,7 @@ export function createLoader(
         card,
         instructionSet,
         remark,
-        hasThreads: backend.withThreads !== undefined,
+        hasThreads: backend.threads !== undefined,
         pinsOnlyWritable,
         skipped,
       };

@@ -8,10 +8,7 @@ import type * as Protobuf from 'protobufjs';
 const schema = `
   syntax = "proto3";
   message SavedModel { int64 saved_model_schema_version = 1; repeated MetaGraphDef meta_graphs = 2; }
-  message ConfigProto {
-    message Experimental { string executor_type = 3; }
-    int64 operation_timeout_in_ms = 11; repeated ThreadPoolOptionProto session_inter_op_thread_pool = 12; Experimental experimental = 16;
-  }
+  message ConfigProto { repeated ThreadPoolOptionProto session_inter_op_thread_pool = 12; }
   message ThreadPoolOptionProto { int32 num_threads = 1; string global_name = 2; }
   message RunMetadata { repeated GraphDef partition_graphs = 3; repeated FunctionGraphs function_graphs = 4; }
   message FunctionGraphs { GraphDef post_optimization_graph = 3; }
@@ -155,17 +152,6 @@ export function encodeSavedModel(nodes: readonly GraphNode[]): Uint8Array {
 export function encodeThreadPool(threads: number): Uint8Array {
   const pool = { num_threads: threads, global_name: `lockstep-${threads}` };
   return encode('ConfigProto', { session_inter_op_thread_pool: [pool] });
-}
-
-/**
- * Encodes the part of a ConfigProto that has a session run its nodes from a list, without a
- * scheduler. Only with a timeout does it do so on a thread of its pool, and not on the caller's.
- */
-export function encodeSerialExecutor(): Uint8Array {
-  return encode('ConfigProto', {
-    operation_timeout_in_ms: 365 * 86_400_000,
-    experimental: { executor_type: 'SINGLE_THREADED_EXECUTOR' },
-  });
 }
 
 const graphDefOf = (nodes: readonly GraphNode[]): object => ({

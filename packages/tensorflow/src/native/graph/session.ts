@@ -29,33 +29,20 @@ export interface GraphSession extends Session {
 
 /**
  * An encoded ConfigProto that leaves out the passes of Grappler which change nothing in a recorded
- * graph on a CPU, since it has no functions and no loops. They would delay each first step.
+ * graph on a CPU, since it has no functions and no loops. They would delay each first step, as would
+ * a second iteration of the others.
  * graph_options { rewrite_options { layout_optimizer: OFF memory_optimization: NO_MEM_OPT
  * loop_optimization: OFF function_optimization: OFF implementation_selector: OFF
- * disable_tfg_optimizer } }
+ * disable_tfg_optimizer meta_optimizer_iterations: ONE } }
  */
-const optimizedForCpu = Buffer.from('5210520e0802200148025002b00102800201', 'hex');
-
-/**
- * `optimizedForCpu` with one iteration of the passes instead of two. In a second, the remapper fuses
- * a leaky ReLU into a fused convolution even if that has other readers, fails, and prints an error.
- * graph_options { rewrite_options { meta_optimizer_iterations: ONE } }
- */
-const optimizedOnceForCpu = Buffer.concat([optimizedForCpu, Buffer.from('520452026001', 'hex')]);
-
-/** Whether Grappler optimizes a graph, or that it does so in one iteration. */
-export type Optimization = boolean | 'once';
+const optimizedForCpu = Buffer.from('5212521008022001480250026001b00102800201', 'hex');
 
 /**
  * Loads a graph to be run on the CPU. Throws LockstepError 'recipe-invalid' if TensorFlow rejects
  * the graph.
  */
-export function openSession(
-  backend: NodeBackend,
-  graph: Graph,
-  optimization: Optimization = true,
-): GraphSession {
-  const loaded = loadGraph(backend, graph.nodes, optimization);
+export function openSession(backend: NodeBackend, graph: Graph, isOptimized = true): GraphSession {
+  const loaded = loadGraph(backend, graph.nodes, isOptimized);
   const used = usedInputs(graph);
   const names = used.map(({ name }) => name);
   const idsOf = (inputs: readonly Tensor[]): number[] =>
@@ -94,7 +81,7 @@ export interface LoadedGraph {
 function loadGraph(
   backend: NodeBackend,
   nodes: readonly GraphNode[],
-  optimization: Optimization,
+  isOptimized: boolean,
 ): LoadedGraph {
   const { binding } = backend;
   const bytes = encodeSavedModel(nodes);
@@ -102,11 +89,10 @@ function loadGraph(
   const directory = `ram://lockstep/${hash}`;
   if (!written.has(hash)) writeFile(backend, `${directory}/saved_model.pb`, bytes);
   written.add(hash);
-  const forCpu = optimization === 'once' ? optimizedOnceForCpu : optimizedForCpu;
-  const optimized = binding.isUsingGpuDevice() ? undefined : forCpu;
+  const optimized = binding.isUsingGpuDevice() ? undefined : optimizedForCpu;
   let model: number;
   try {
-    model = binding.loadSavedModel(directory, graphTag, optimization ? optimized : unoptimized);
+    model = binding.loadSavedModel(directory, graphTag, isOptimized ? optimized : unoptimized);
   } catch (cause) {
     throw rejectedGraph(cause);
   }

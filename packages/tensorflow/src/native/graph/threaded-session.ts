@@ -3,18 +3,17 @@
  * one thread. Any number of threads gives the same bits, since only a graph with ordered sums gets
  * them, and TensorFlow runs it as it is given (docs/decisions/equal-bits.md).
  */
-import { elementCount, type Tensor, type Tf } from '@lockstep/shared';
+import type { Tensor, Tf } from '@lockstep/shared';
 import { bindingOf } from '../binding/binding.ts';
 import type { OpenFunction } from './functions.ts';
 import { buildGraph } from './graph-builder.ts';
 import type { Recording } from '../../recording/recording.ts';
 import { findGradientParts } from '../stages/shard-graph.ts';
-import { encodeGraph, encodeSerialExecutor, encodeThreadPool } from './graph-def.ts';
+import { encodeGraph, encodeThreadPool } from './graph-def.ts';
 import { withOrderedSums } from './ordered-sums.ts';
 import {
   type GraphSession,
   openSession,
-  type Optimization,
   rejectedGraph,
   unoptimized,
   usedInputs,
@@ -25,25 +24,16 @@ import type { Graph } from './trace.ts';
 
 /**
  * Opens a graph without optimizing it. Throws LockstepError 'recipe-invalid' if TensorFlow rejects
- * it. `isSerial`: whether one thread runs its nodes from a list, without a scheduler.
+ * it.
  */
-export function openThreaded(
-  tf: Tf,
-  graph: Graph,
-  threads: number,
-  isSerial = false,
-): OpenFunction {
+export function openThreaded(tf: Tf, graph: Graph, threads: number): OpenFunction {
   const binding = bindingOf(tf)!;
   const backend = nodeBackendOf(tf);
   const used = usedInputs(graph);
   const names = [used.map(({ name }) => name).join(), graph.outputs.join()] as const;
   // Even one thread is a pool's. Its threads flush denormal numbers to zero, and the caller's does
   // not.
-  const config = Buffer.concat([
-    unoptimized,
-    encodeThreadPool(threads),
-    ...(isSerial ? [encodeSerialExecutor()] : []),
-  ]);
+  const config = Buffer.concat([unoptimized, encodeThreadPool(threads)]);
   let id: number;
   try {
     id = binding.loadGraphDef(encodeGraph(withOrderedSums(graph).nodes), config);
@@ -74,16 +64,14 @@ export function openThreadedPhase(
   recording: Recording<unknown>,
   graph: Graph,
   threads: number,
-  optimization: Optimization,
+  isOptimized: boolean,
 ): GraphSession {
-  const isSerial = threads === 1 && isFineGrained(recording);
-  const open = (each: Graph): OpenFunction => openThreaded(tf, each, threads, isSerial);
+  const open = (each: Graph): OpenFunction => openThreaded(tf, each, threads);
   /** Null once the gradient is known to have no sparse part. */
   let sparse: (SparseGraph & { readonly session: OpenFunction }) | null | undefined;
-  let final = optimization ? undefined : graph;
+  let final = isOptimized ? undefined : graph;
   let session: OpenFunction | undefined;
-  const optimized = (inputs: readonly Tensor[]): Graph =>
-    (final ??= optimize(tf, graph, optimization, inputs));
+  const optimized = (inputs: readonly Tensor[]): Graph => (final ??= optimize(tf, graph, inputs));
   return {
     optimized,
     run: (inputs) => (session ??= open(optimized(inputs))).run(inputs),
@@ -103,18 +91,6 @@ export function openThreadedPhase(
   };
 }
 
-/**
- * Whether a phase has so many and so small operations that scheduling them takes a good part of its
- * time, as in a recurrent layer. For large tensors, the scheduler's order may need less memory.
- */
-function isFineGrained({ steps }: Recording<unknown>): boolean {
-  const operations = steps.filter((step) => 'call' in step);
-  const elements = operations
-    .flatMap(({ inputs }) => inputs)
-    .reduce((sum, input) => sum + elementCount(input!.shape), 0);
-  return operations.length >= 1000 && elements <= operations.length * 2 ** 14;
-}
-
 /** Whether this build of TensorFlow adds as `openRowSums` does. */
 function flushesDenormals(tf: Tf, threads: number): boolean {
   const graph = buildGraph([[1]], ({ op }, [x]) => [op('AddV2', [x!, x!])]);
@@ -126,13 +102,8 @@ function flushesDenormals(tf: Tf, threads: number): boolean {
   }
 }
 
-function optimize(
-  tf: Tf,
-  graph: Graph,
-  optimization: Optimization,
-  inputs: readonly Tensor[],
-): Graph {
-  const session = openSession(nodeBackendOf(tf), graph, optimization);
+function optimize(tf: Tf, graph: Graph, inputs: readonly Tensor[]): Graph {
+  const session = openSession(nodeBackendOf(tf), graph);
   try {
     return session.optimized(inputs);
   } finally {

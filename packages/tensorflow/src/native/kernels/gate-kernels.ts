@@ -9,7 +9,7 @@ type Inputs = Readonly<Record<'x' | 'y' | 'dy', Tensor>>;
 
 export function addGateKernels(tf: Tf): void {
   const add = (kernelName: string, op: string, operands: (inputs: Inputs) => Tensor[]): void =>
-    void replaceKernel(tf, kernelName, (backend, inputs: Inputs) =>
+    replaceKernel(tf, kernelName, (backend, inputs: Inputs) =>
       tf.tidy(() => runOp(backend, op, operands(inputs), { T: float32 }) as Tensor),
     );
   add('SigmoidGrad', 'SigmoidGrad', ({ dy, y }) => [y, dy]);

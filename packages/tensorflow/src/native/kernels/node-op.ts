@@ -40,12 +40,10 @@ export function runOp(
     : node.executeMultipleOutputs(name, all, inputs, outputCount);
 }
 
-/**
- * Registers `compute` as the kernel `kernelName` of tfjs-node. Returns a function that undoes it.
- */
+/** Registers `compute` as the kernel `kernelName` of tfjs-node. */
 export function replaceKernel<
   In extends Readonly<Record<string, Tensor>>,
   Attributes extends object,
->(tf: Tf, kernelName: string, compute: Compute<NodeBackend, In, Attributes>): () => void {
-  return replaceKernelOn(tf, backendName, kernelName, (backend) => backend as NodeBackend, compute);
+>(tf: Tf, kernelName: string, compute: Compute<NodeBackend, In, Attributes>): void {
+  replaceKernelOn(tf, backendName, kernelName, (backend) => backend as NodeBackend, compute);
 }

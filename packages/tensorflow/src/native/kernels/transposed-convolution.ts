@@ -31,10 +31,10 @@ interface Blocks {
   readonly taps: readonly (readonly (number | undefined)[])[];
 }
 
-/** Replaces Conv2DBackpropInput where that is faster. Returns the function that undoes it. */
-export function transposeByForwardConvolution(tf: Tf): () => void {
+/** Replaces Conv2DBackpropInput where that is faster. */
+export function transposeByForwardConvolution(tf: Tf): void {
   type Inputs = { readonly dy: Image; readonly filter: Image };
-  return replaceKernel(
+  replaceKernel(
     tf,
     'Conv2DBackpropInput',
     (_, { dy, filter }: Inputs, attributes: Conv2DBackpropInputAttrs) => {

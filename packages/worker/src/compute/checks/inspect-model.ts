@@ -29,7 +29,7 @@ async function summarize(inspection: Inspection): Promise<ModelSummary> {
   useRepairs(backend.tf);
   const recipe = withAugmentation(await findRecipe(run.recipe, recipeFile));
   const use = { isPrivate: run.privacy !== undefined };
-  const networks = await buildNetworks(backend.tf, recipe, use, backend);
+  const networks = await buildNetworks(backend.tf, recipe, use, backend.jit);
   const layers = Object.fromEntries(
     Object.entries(networks).map(([name, network]) => [name, summarizeLayers(network)]),
   );

@@ -53,11 +53,12 @@ export async function judgeSplit(
  * reported value would be wrong.
  */
 export async function judgeRecipe(backend: Backend, given: Recipe, run: JudgedRun): Promise<Split> {
-  const { tf, lazyZeros = (shape) => tf.zeros([...shape]) } = backend;
+  const { tf, jit } = backend;
+  const lazyZeros = jit?.lazyZeros ?? ((shape: readonly number[]) => tf.zeros([...shape]));
   const recipe = withAugmentation(given);
   useRepairs(tf);
   const networks = {
-    ...(await buildNetworks(tf, recipe, { isPrivate: run.privacy !== undefined }, backend)),
+    ...(await buildNetworks(tf, recipe, { isPrivate: run.privacy !== undefined }, jit)),
     ...(await openBases(tf, run.bases, recipe.bases, { standIn: lazyZeros })),
   };
   const zeros = zerosFor(networks, lazyZeros);

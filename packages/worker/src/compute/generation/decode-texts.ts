@@ -27,12 +27,12 @@ export function createDecode(context: ComputeContext): Compute['generate'] {
           applyAll(networks, given.weights, inferencePass),
           given.inputs,
         );
-      const compiled = (backend.accelerator?.compile ?? backend.replay)?.(eager);
+      const compiled = (backend.accelerator?.compile ?? backend.graphs?.replay)?.(eager);
       const token = compiled?.run ?? eager;
       // Prompts are read once. Only a long piece is worth recording, where that makes it faster.
       const prompt: Step = (given) => {
         const isLong = given.inputs['tokens']!.shape[1] === promptTokensAtOnce;
-        return (isLong && backend.compilingChangesBits === true ? token : eager)(given);
+        return (isLong && backend.jit !== undefined ? token : eager)(given);
       };
       const generate = (used: WeightsByNetwork, count: number): Promise<Float32Array> =>
         decodeAll(backend.tf, recipe, textJobOf({ ...job, count }, run.seed, true), {

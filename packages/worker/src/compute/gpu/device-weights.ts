@@ -56,7 +56,7 @@ export function createDeviceWeights(
           if (state !== undefined) upload(state, targets.slice(parameters.length));
         }
         // The kernels of `jit` follow in the same stream, and the arrays stay until the next version.
-        if (backend.computesInPlace !== true) gpu.wait();
+        if (backend.jit === undefined) gpu.wait();
       } catch (error) {
         throw gpuFailure(error, backend) ?? error;
       }

@@ -24,7 +24,7 @@ const guided = defineRecipe({
 test('repeated generation is bit-identical to eager networks, even if it needs gradients', async () => {
   const backend = await loadWasm();
   const replaying = await ready({ recipe: guided, backend });
-  const eager = await ready({ recipe: guided, backend: { ...backend, replay: undefined } });
+  const eager = await ready({ recipe: guided, backend: { ...backend, graphs: undefined } });
   const ids = (): number => (backend.tf.backend() as unknown as BackendWasm).numDataIds();
   const counts = [];
   for (let sampleSeed = 0; sampleSeed < 5; sampleSeed += 1) {

@@ -19,7 +19,7 @@ export function createInference(backend: Backend, networks: Networks) {
   const hasBase = Object.values(networks).some(({ frozen }) => frozen !== undefined);
   // The operations of a frozen base are large. Recording them only pays if that makes them faster.
   const compiles = (isRepeated: boolean): boolean =>
-    hasBase ? backend.compilingChangesBits === true : isRepeated;
+    hasBase ? backend.jit !== undefined : isRepeated;
   const all = Object.entries(networks).map(
     ([name, network]) => [name, inferenceOf(backend, network)] as const,
   );
@@ -58,7 +58,8 @@ export function createInference(backend: Backend, networks: Networks) {
       isRepeated = false,
     ): Promise<Record<string, Float32Array>> {
       const compile =
-        accelerator?.compile ?? (compiles(isRepeated) ? backend.compileEvaluation : undefined);
+        accelerator?.compile ??
+        (compiles(isRepeated) ? backend.graphs?.compileEvaluation : undefined);
       const results = tf.tidy(() => {
         const inputs = inputsOf();
         const found =
@@ -80,11 +81,11 @@ export function createInference(backend: Backend, networks: Networks) {
   };
 }
 
-function inferenceOf({ tf, replay, compilingChangesBits }: Backend, network: Network) {
+function inferenceOf({ tf, graphs, jit }: Backend, network: Network) {
   // Recording a network that is called once would cost more than it saves.
-  let staysEager = compilingChangesBits !== true;
+  let staysEager = jit === undefined;
   let hasSeveralOutputs = false;
-  const replayed = replay?.(({ weights, inputs }) => {
+  const replayed = graphs?.replay?.(({ weights, inputs }) => {
     const outputs = network.withWeights(
       weights['network']!,
       inferencePass,

@@ -19,7 +19,7 @@ import {
   sumInto,
   writeDense,
 } from '@lockstep/shared';
-import type { Backend, GradientSegment, InPlaceSum } from '@lockstep/tensorflow';
+import type { GradientSegment, InPlaceSum, ReaderOf } from '@lockstep/tensorflow';
 import type { Offer } from '../inputs/tensors.ts';
 import { findUsedRows, sumRows, type Tree, type UsedRows } from './row-sum.ts';
 
@@ -47,7 +47,7 @@ export const isLazy = (sum: HostSum): sum is LazySum => 'segments' in sum;
 /** Takes over the tensors of a shard's gradient. */
 export function holdGradient(
   segments: readonly GradientSegment[],
-  readerOf: NonNullable<Backend['readerOf']>,
+  readerOf: ReaderOf,
   offered?: Offer,
 ): LazySum {
   return {

@@ -45,13 +45,13 @@ export function createOutputs(
   }
 
   const compiled =
-    backend.inferenceThreads === undefined
+    backend.jit === undefined || backend.threads === undefined
       ? undefined
       : compileInference(
           tf,
           (inputs) => call(applyAll(networks, current, inferencePass), inputs),
           () => Object.values(current).flat(),
-          { threads: backend.inferenceThreads, mayBranch: recipe.isPure !== true },
+          { threads: backend.threads, mayBranch: recipe.isPure !== true },
         );
 
   async function inFullBatch(count: number, rows: Rows): Promise<Float32Array[]> {

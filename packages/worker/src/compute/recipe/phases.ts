@@ -179,19 +179,17 @@ function createPhaseCache(
         callLoss(model, phase, applyAll(networks, weights, pass), inputs);
       });
     const noise = drawsNoise ? withoutComputing(backend, networks, first, noiseFor) : [];
-    const eager = eagerPhase(model, phase, count, batchSize, backend.readInto !== undefined);
+    const eager = eagerPhase(model, phase, count, batchSize, backend.readerOf !== undefined);
     const compiled = backend.compile(notingOneHots(model, eager, oneHotInputs.get(phase)!));
     const withZeroNoise = (): PhaseInputs['inputs'] => ({
       ...first.inputs,
       ...Object.fromEntries(
-        noise.map(({ shape }, index) => [noiseName(index), backend.lazyZeros!(shape)]),
+        noise.map(({ shape }, index) => [noiseName(index), backend.jit!.lazyZeros(shape)]),
       ),
     });
     return {
       noise,
-      inPlace: backend.computesInPlace
-        ? compiled.inPlace?.({ ...first, inputs: withZeroNoise() })
-        : undefined,
+      inPlace: backend.jit && compiled.inPlace?.({ ...first, inputs: withZeroNoise() }),
       run: (given: PhaseInputs) => naming(where, () => compiled(given)),
       runInSegments: (given: PhaseInputs) =>
         naming(where, () => compiled.sparse?.(given) ?? inSegments(compiled(given))),
@@ -266,7 +264,7 @@ function describeEagerRun(
   where: string,
   obstacle: string | undefined,
 ): string | undefined {
-  if (obstacle === undefined || backend.compilingChangesBits !== true) return undefined;
+  if (obstacle === undefined || backend.jit === undefined) return undefined;
   return `${where} runs uncompiled, which is several times as slow: ${obstacle.replace(/\.?$/, '.')}`;
 }
 
@@ -276,7 +274,7 @@ function describeSlowKernels(where: string, phase: PhaseFunction): string | unde
   return `${where} spends about ${10 * Math.round(10 * share!)} % of its time in ${names.join(', ')}, which the backend jit does not compile. Other operations may be faster, or the backend tensorflow (docs/reference/limits.md).`;
 }
 
-/** Only a backend with `readInto` has more than one segment. */
+/** Only a backend with `readerOf` has more than one segment. */
 function inSegments({ gradient, rest = [], ...means }: PhaseOutputs): SegmentedOutputs {
   return {
     segments: [gradient, ...rest].map((values) => ({ size: values.size, values })),

@@ -7,12 +7,12 @@ import type { Networks } from './recipe-functions.ts';
  * else, or if the function reads values, on the tensors themselves.
  */
 export function withoutComputing<Result>(
-  { dryRun }: Backend,
+  { jit }: Backend,
   networks: Networks,
   given: PhaseInputs,
   find: (inputs: PhaseInputs) => Result,
 ): Result {
-  if (dryRun === undefined) return find(given);
+  if (jit === undefined) return find(given);
   // Frozen weights keep their values: a layer may cache what it computes from them.
   const trained = Object.entries(networks).flatMap(([name, { frozen, manifest }]) =>
     frozen === undefined ? given.weights[name]!.slice(0, manifest.parameters.length) : [],
@@ -20,7 +20,7 @@ export function withoutComputing<Result>(
   const changing = [...trained, ...Object.values(given.inputs)];
   try {
     let result!: Result;
-    dryRun(changing, (placeholders) => {
+    jit.dryRun(changing, (placeholders) => {
       const replaced = new Map(changing.map((tensor, index) => [tensor, placeholders[index]!]));
       const replace = (tensor: Tensor): Tensor => replaced.get(tensor) ?? tensor;
       const weights = Object.entries(given.weights).map(

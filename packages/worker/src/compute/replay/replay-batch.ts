@@ -100,7 +100,7 @@ async function replayShard(
   for (const [name, network] of Object.entries(networks))
     for (const [index, tensor] of weights[name]!.entries())
       recording.addWeight(parametersOf(network)[index]?.name ?? name, tensor);
-  const isCompiled = backend.compilingChangesBits === true && training.isRecorded(phase);
+  const isCompiled = backend.jit !== undefined && training.isRecorded(phase);
   let results: Value[] = [];
   const compile =
     (eager: PhaseFunction): PhaseFunction =>
@@ -113,7 +113,7 @@ async function replayShard(
       results = [found.loss, found.gradient, ...(found.rest ?? [])].map(recording.valueOf);
       return found;
     };
-  const recorder = { ...backend, compile, computesInPlace: false };
+  const recorder = { ...backend, compile };
   const runner = createRecipeRunner(recorder, recipe, networks, run.batchSize, { run });
   try {
     const declared = random.take(round, shard, recipe.phases[phase]!.inputs);

@@ -207,7 +207,7 @@ function prepareShards(context: ComputeContext, round: Round, weights: readonly 
     );
     accelerator.upload([...weights, ...owned.tensors]);
     // The kernels of `jit` follow these in their stream.
-    if (context.backend.computesInPlace !== true) memory.wait();
+    if (context.backend.jit === undefined) memory.wait();
     return { prepared, owned, release };
   } catch (error) {
     release();

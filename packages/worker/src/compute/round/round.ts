@@ -119,7 +119,7 @@ export function createRounds(context: ComputeContext, roundedIn: readonly Rounde
   const random = createDeclaredInputs(recipe, run, device?.noise);
   const stages = createStageCache(context);
   const dataRows = createDataRows();
-  const zeroCopy = backend.computesInPlace ? createZeroCopy(context, stages) : undefined;
+  const zeroCopy = backend.jit && createZeroCopy(context, stages);
   const gpuAhead = device && createGpuLookahead(context, { stages, zeroCopy });
   const cpuAhead = zeroCopy && !device ? createLookahead(zeroCopy.prepare) : undefined;
   const ahead = gpuAhead ?? cpuAhead;
@@ -131,7 +131,7 @@ export function createRounds(context: ComputeContext, roundedIn: readonly Rounde
 
   async function sumOnHost(round: Round, memory?: SumMemory, begun?: ShardPass) {
     const host = openOnHost(context, { stages, dataRows, zeroCopy, begun }, round, memory);
-    const hasBuckets = backend.readInto !== undefined;
+    const hasBuckets = backend.readerOf !== undefined;
     try {
       const { sums, pending } = await sumShards(host, round, hasBuckets && round.inBuckets);
       return { sums: { flats: sums.map(host.pack), outcomes: host.outcomes }, pending, hasBuckets };

@@ -52,7 +52,7 @@ export function createStageCache({ backend, recipe, warn }: ComputeContext) {
   let compileMs = 0;
 
   const allows = ({ phase, isRegular }: Round, cut: Cut): boolean =>
-    backend.hasStages === true && isRegular && !refused[phase]!.has(cut);
+    backend.graphs?.hasStages === true && isRegular && !refused[phase]!.has(cut);
   const keyOf = (phase: number, count: number, { cut, late }: StageOptions): string =>
     `${phase} ${count} ${cut} ${late?.join()}`;
 

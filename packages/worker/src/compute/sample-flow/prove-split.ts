@@ -36,7 +36,7 @@ export interface Proof {
   readonly secondActivation?: string;
 }
 
-/** Without `dryRun` in the backend, the function is computed on zeros. Only the weights' shapes matter. */
+/** On another backend than `jit`, the function is computed on zeros. Only the weights' shapes matter. */
 export function proveSplit(
   backend: Backend,
   model: Model,
@@ -90,7 +90,7 @@ function countsToTrace(batchSize: number, shardCount: number, mayBeShort: boolea
 }
 
 function traceSubject(
-  { dryRun, lazyZeros }: Backend,
+  { jit }: Backend,
   model: Model,
   weights: WeightsByNetwork,
   subject: Subject,
@@ -109,7 +109,7 @@ function traceSubject(
     if (name === stepName) return tf.scalar(0);
     const shape = [options.count, ...(data.get(name)?.spec ?? recipe.inputs[name]!).shape];
     if (data.get(name)?.dtype === 'int32') return tf.zeros(shape, 'int32');
-    return lazyZeros?.(shape) ?? tf.zeros(shape);
+    return jit?.lazyZeros(shape) ?? tf.zeros(shape);
   }
 
   function call(recorder: Recorder, tensors: readonly Tensor[]): Record<string, Tensor> {
@@ -137,8 +137,8 @@ function traceSubject(
   tf.tidy(() => {
     const given = [...names.map(zerosFor), ...trained];
     try {
-      if (dryRun === undefined) record(given);
-      else dryRun(given, record);
+      if (jit === undefined) record(given);
+      else jit.dryRun(given, record);
     } catch (error) {
       // A layer may keep a tensor for the loss, as in a VAE. A dry run objects to that at its end.
       if (trace === undefined) throw error;
