@@ -22,8 +22,8 @@ interface Version {
 }
 
 export function createHeldWeights(networks: Networks, errors: ErrorContext) {
-  const { backend } = errors;
-  const readsArrays = backend.jit !== undefined && backend.accelerator === undefined;
+  const { jit, accelerator } = errors.backend;
+  const readsArrays = jit !== undefined && accelerator === undefined;
   const names = Object.keys(networks);
   const held = new Map<string, Version>();
   /**
@@ -41,10 +41,7 @@ export function createHeldWeights(networks: Networks, errors: ErrorContext) {
   function tensorsOf(network: string): Weights {
     const own = versionOf(network);
     const { split, splitState } = networks[network]!;
-    return (own.tensors ??= [
-      ...split(own.flat, backend.jit?.tensorOver),
-      ...splitState(own.moved),
-    ]);
+    return (own.tensors ??= [...split(own.flat, jit?.tensorOver), ...splitState(own.moved)]);
   }
   function arraysOf(network: string): readonly Float32Array[] {
     const own = versionOf(network);
