@@ -80,28 +80,6 @@ export function tensorHandle(tf: Tf, tensor: Tensor): Pointer {
 }
 
 /**
- * Copies the elements of float32 tensors on the CPU into an array, one after the other. Throws
- * unless they fill it.
- */
-export function readInto(tf: Tf, flat: Float32Array, tensors: readonly Tensor[]): void {
-  if (
-    tensors.some(({ dtype }) => dtype !== 'float32') ||
-    tensors.reduce((sum, { size }) => sum + size, 0) !== flat.length
-  )
-    throw new Error(
-      `Cannot read the tensors into a buffer of ${flat.length} float32 values: their sizes or types differ from the buffer's`,
-    );
-  const { c, status, checked, copy } = bindingOf(tf)!.runtime;
-  let start = 0;
-  for (const tensor of tensors.filter(({ size }) => size > 0)) {
-    const part = flat.subarray(start, (start += tensor.size));
-    const resolved = checked(c.TFE_TensorHandleResolve(tensorHandle(tf, tensor), status));
-    copy(part, c.TF_TensorData(resolved), part.byteLength);
-    c.TF_DeleteTensor(resolved);
-  }
-}
-
-/**
  * Returns a function that fills an array with the elements of a float32 tensor on the CPU, from
  * `start` on, for as long as the tensor lives.
  */
@@ -137,7 +115,7 @@ export function outsidePool(tf: Tf, sizes: readonly number[]): (tensor: Tensor) 
   return (tensor) => {
     const values = memory.subarray(start, start + tensor.size);
     start += padded(tensor.size);
-    readInto(tf, values, [tensor]);
+    readerOf(tf, tensor)(values, 0);
     return tf.tensor(values, tensor.shape);
   };
 }
