@@ -145,9 +145,11 @@ function byBlocks(tf: Tf, dy: Image, filter: Image, rows: Axis, columns: Axis): 
     const block = Math.floor(y / down.size) * blocksInRow + Math.floor(x / across.size);
     return (block * down.size + (y % down.size)) * across.size + (x % across.size);
   };
-  const places = range(rows.resultLength).flatMap((y) =>
-    range(columns.resultLength).map((x) => placeOf(y + down.offset, x + across.offset)),
-  );
+  // An eager run makes these in every call.
+  const places = new Int32Array(rows.resultLength * columns.resultLength);
+  for (let y = 0, at = 0; y < rows.resultLength; y += 1)
+    for (let x = 0; x < columns.resultLength; x += 1)
+      places[at++] = placeOf(y + down.offset, x + across.offset);
   const channels = filter.shape[2];
   const pixels = tf.gather(
     tf.reshape(blocks, [count, -1, channels]),
