@@ -25,6 +25,7 @@ import {
 } from '../../bench/tutorial-models.ts';
 import { tinyConfig, writeTinyLlama } from '../../packages/models/src/families/llama/testing.ts';
 import { writeTinyResNet } from '../../packages/models/src/families/resnet/testing.ts';
+import { lossName } from '../../packages/worker/src/compute/inputs/tensors.ts';
 import { proveSplit } from '../../packages/worker/src/compute/sample-flow/prove-split.ts';
 import { openBases } from '../../packages/worker/src/networks/base.ts';
 import { buildNetworks, manifestsOf } from '../../packages/worker/src/networks/networks.ts';
@@ -269,7 +270,7 @@ describe('the proof of a mean', () => {
         phases: [{ name: 'fit', updates: 'net', inputs: ['x'], loss }],
       } as unknown as Recipe);
       for (const batchSize of [4, 16])
-        assert.match(prove(batchSize, 4).obstacles['loss'] ?? 'proved', /sample|batch size/);
+        assert.match(prove(batchSize, 4).obstacles[lossName] ?? 'proved', /sample|batch size/);
     });
 
   it('holds for the losses that compile takes by name', async () => {

@@ -12,6 +12,7 @@ import {
   type Tf,
 } from '@lockstep/shared';
 import { type Backend, useRepairs } from '@lockstep/tensorflow';
+import { lossName } from '../../packages/worker/src/compute/inputs/tensors.ts';
 import {
   clippingPhase,
   findObstacle,
@@ -122,7 +123,7 @@ export async function openRecipe(recipe: Recipe, { isPrivate = false, isSum = fa
     ]),
   );
   const model = { tf, recipe, networks };
-  const sums = [{ phase: recipe.phases[0]!.name, result: 'loss' }];
+  const sums = [{ phase: recipe.phases[0]!.name, result: lossName }];
   const runOf = (batchSize: number, shardCount: number) => ({
     batchSize,
     shardCount,

@@ -181,7 +181,7 @@ async function compareShards(programs: number, isSum: boolean): Promise<void> {
   for (let program = 0; program < programs; program += 1) {
     seed = fuzzSeed * programs + program;
     const [batchSize, shardCount] = splits[program % splits.length]!;
-    if (prove(batchSize, shardCount).obstacles['loss'] !== undefined) continue;
+    if (Object.values(prove(batchSize, shardCount).obstacles).some(Boolean)) continue;
     const rows = rowsOf(batchSize);
     // TF.js lacks the gradients of some operations.
     const whole = await compute(eager, rows, 1).catch(() => undefined);
@@ -212,7 +212,7 @@ test('a random sum of two metrics that is proved has the same value in shards', 
   for (let program = 0; program < programs; program += 1) {
     seed = fuzzSeed * programs + program;
     const [batchSize, shardCount] = program % 2 === 0 ? [10, 4] : [4, 4];
-    if (prove(batchSize, shardCount, true).obstacles['loss'] !== undefined) continue;
+    if (Object.values(prove(batchSize, shardCount, true).obstacles).some(Boolean)) continue;
     const whole = await compute(eager, rowsOf(batchSize), 1).catch(() => undefined);
     if (whole === undefined || !Number.isFinite(whole.loss)) continue;
     const { evaluation } = await compute(eager, rowsOf(batchSize), shardCount, true);

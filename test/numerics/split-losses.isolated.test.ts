@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import type { Tensor } from '@lockstep/shared';
+import { lossName } from '../../packages/worker/src/compute/inputs/tensors.ts';
 import {
   areClose,
   backend,
@@ -16,6 +17,12 @@ import {
 
 const withGradient = (x: Tensor, gradFunc: (dy: Tensor) => Tensor): Tensor =>
   tf.customGrad((input) => ({ value: (input as Tensor).mul(1), gradFunc }))(x);
+/** A mean, whose gradient is a broadcast of these weights. */
+const weightedGradient = (x: Tensor, weights: number[][], n: number): Tensor =>
+  tf.customGrad((input) => ({
+    value: (input as Tensor).mean(),
+    gradFunc: (dy: Tensor) => tf.onesLike(x).mul(weights).mul(dy.div(n)),
+  }))(x);
 const masked = ({ errors, mask }: Context): Tensor => errors().mul(mask).sum();
 const range = (n: number, spacing = 1): Tensor => tf.range(0, spacing * n, spacing, 'int32');
 
@@ -49,6 +56,8 @@ const means: Record<string, Loss> = {
       .mean(),
   'tf.batchNorm without an offset or a scale': ({ errors }) =>
     tf.batchNorm(tf.batchNorm(errors(), [1], [2], undefined, [3]), [1, 2, 3], [1, 2, 3]).mean(),
+  'a gradient that weights the columns': ({ errors, n }) =>
+    weightedGradient(errors(), [[1, 2, 5]], n),
   'one value for each sample': ({ errors }) => errors().sum(1),
   'a sum divided by n': ({ errors, n }) => errors().sum().div(n),
   'weighted means of columns': ({ errors }) => errors().mean(0).mul([1, 2, 3]).sum(),
@@ -256,6 +265,10 @@ const others: Record<string, readonly [Loss, RegExp]> = {
     ({ errors }) => withGradient(errors(), (dy) => dy.sub(dy.mean(0))).mean(),
     /custom gradient/,
   ],
+  'a gradient that weights the thirds of the batch': [
+    ({ errors, n }) => weightedGradient(errors().reshape([3, -1]), [[1], [2], [5]], n),
+    /custom gradient/,
+  ],
   'a clipped gradient under a count': [
     ({ errors, mask }) =>
       withGradient(errors(), (dy) => dy.clipByValue(-0.1, 0.1))
@@ -288,7 +301,7 @@ describe('proveSplit', () => {
   for (const [name, [loss, reason]] of Object.entries(others))
     it(`does not prove ${name}`, async () => {
       const { prove } = await openRecipe(recipeOf(loss));
-      assert.match(prove(32, 4).obstacles['loss'] ?? 'proved', reason);
+      assert.match(prove(32, 4).obstacles[lossName] ?? 'proved', reason);
     });
 
   it('lets a private run clip tf.batchNorm without an offset or a scale in one pass', async () => {

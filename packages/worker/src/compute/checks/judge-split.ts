@@ -17,6 +17,7 @@ import { openBases } from '../../networks/base.ts';
 import { buildNetworks } from '../../networks/networks.ts';
 import { subjectOf } from '../../networks/subjects.ts';
 import { findRecipe } from '../find-recipe.ts';
+import { lossName } from '../inputs/tensors.ts';
 import { type Proof, proveSplit, type Subject } from '../sample-flow/prove-split.ts';
 import type { Model, Networks, WeightsByNetwork } from '../recipe/recipe-functions.ts';
 import { createRecipeRunner, type RecipeRunner } from '../recipe/recipe-runner.ts';
@@ -133,13 +134,13 @@ async function judgeSums(
   // Beside a regularizer, the obstacle of a sum is their addition.
   const sums = [...proofs].flatMap(([index, { causes }]) =>
     Object.keys(causes)
-      .filter((name) => (name === 'loss' ? isOfTotals(causes[name]) : causes[name] === 'sum'))
+      .filter((name) => (name === lossName ? isOfTotals(causes[name]) : causes[name] === 'sum'))
       .map((result) => ({ phase: recipe.phases[index]!.name, result })),
   );
-  if (run.shardCount === 1 || !sums.some(({ result }) => result === 'loss')) return undefined;
+  if (run.shardCount === 1 || !sums.some(({ result }) => result === lossName)) return undefined;
   const judged = judgedAs({ ...run, sums });
   const again = provePhases(judged);
-  if ([...again.values()].some(({ obstacles }) => obstacles['loss'])) return undefined;
+  if ([...again.values()].some(({ obstacles }) => obstacles[lossName])) return undefined;
   // An evaluation that is no mean needs whole batches. Those of a script get them.
   const evaluations = recipe.isFromScript ? [] : (recipe.evaluations ?? []);
   const isMean = (_: unknown, evaluation: number): boolean =>
@@ -157,20 +158,20 @@ async function judgePhases(judged: Judged, proofs: Proofs): Promise<Split> {
     const { obstacles, causes } = proof;
     const subject = subjectOf(recipe, `phase '${phase.name}'`);
     // `model.fit` broadcasts in the same way.
-    if (causes['loss'] === 'broadcast' && !recipe.isFromScript)
-      refuseBroadcast(subject, obstacles['loss']!);
+    if (causes[lossName] === 'broadcast' && !recipe.isFromScript)
+      refuseBroadcast(subject, obstacles[lossName]!);
     if (proof.secondActivation !== undefined && run.isNew === true)
       throw new LockstepError(
         'recipe-invalid',
         `${subject}: the loss takes logits, but gets the result of a ${proof.secondActivation}. With that activation twice, the model would learn slowly. Remove it from the last layer, and apply it where you predict.`,
       );
-    const metrics = Object.keys(obstacles).filter((name) => name !== 'loss');
+    const metrics = Object.keys(obstacles).filter((name) => name !== lossName);
     // A script's callbacks act on its metrics, which must be those of `model.fit`.
-    const unproved = ['loss', ...(recipe.isFromScript ? metrics : [])].find(
+    const unproved = [lossName, ...(recipe.isFromScript ? metrics : [])].find(
       (name) => obstacles[name] !== undefined,
     );
     if (unproved === undefined || split.isDisproved) continue;
-    const what = unproved === 'loss' ? 'the loss' : `the metric '${unproved}'`;
+    const what = unproved === lossName ? 'the loss' : `the metric '${unproved}'`;
     const obstacle = `${subject}: ${what} is not known to be a mean over samples, since ${obstacles[unproved]!.slice(0, maximumSentence / 4)}.`;
     // A script has no earlier run.
     const isDisproved =
@@ -228,7 +229,7 @@ async function findNoMeans(
     findFunctionsOfMeans(recipe, inputs, halfSamples, meansOf(runner, weights)),
   );
   const disproved = found.filter(
-    (name) => unproved.includes(name) || causes['loss'] === 'untraceable',
+    (name) => unproved.includes(name) || causes[lossName] === 'untraceable',
   );
   return [...new Set([...shown, ...disproved])];
 }
@@ -238,7 +239,7 @@ async function checkEvaluations(judged: Judged, split: Split): Promise<void> {
   const { recipe, prove } = judged;
   if (recipe.isFromScript || recipe.evaluations === undefined) return;
   const perShard = recipe.phases.flatMap(({ isPerShard }, phase) =>
-    isPerShard === true ? [prove({ phase }).causes['loss']] : [],
+    isPerShard === true ? [prove({ phase }).causes[lossName]] : [],
   );
   // Beside a loss that compares samples, metrics may do that too, which no mean could express.
   const mayCompare =
@@ -258,7 +259,7 @@ async function checkEvaluations(judged: Judged, split: Split): Promise<void> {
           runner.evaluation(index, weights),
         );
     if (metric === undefined) continue;
-    const reason = (obstacles[metric] ?? obstacles['loss']!).slice(0, maximumSentence / 4);
+    const reason = (obstacles[metric] ?? obstacles[lossName]!).slice(0, maximumSentence / 4);
     throw new LockstepError(
       'recipe-invalid',
       `${subject}: metric '${metric}' is not a mean over samples, since ${reason}. So its average over batches would be wrong. Return means, and take their root, logarithm or ratio in summarize, as in summarize: ({ mse }) => ({ rmse: Math.sqrt(mse) }). For a mean over only some samples, give their number as weight. A metric may compare samples only beside a loss that does, such as a contrastive one: docs/reference/recipes.md.`,

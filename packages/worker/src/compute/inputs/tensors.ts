@@ -19,7 +19,7 @@ export interface Stats extends Pick<
 export const weightName = 'weight of the means';
 /** Key of the `predictions` among metrics. They come last, since they alone are no scalar. */
 export const predictionsName = 'the predictions';
-/** Stands for a phase's loss in `divisorNames`, since a metric may be called 'loss'. */
+/** Stands for a phase's loss among its results, since a metric may be called 'loss'. */
 export const lossName = 'the loss';
 
 /**

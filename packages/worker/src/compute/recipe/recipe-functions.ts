@@ -18,7 +18,7 @@ import type { Network, Weights } from '../../networks/networks.ts';
 import type { ForwardPass } from '../../networks/pass.ts';
 import { subjectOf } from '../../networks/subjects.ts';
 import type { StateWatch } from './state-watch.ts';
-import { withWeight } from '../inputs/tensors.ts';
+import { lossName, withWeight } from '../inputs/tensors.ts';
 import { recipeNames } from '@lockstep/models/core';
 import { watchLookups } from './watch-lookups.ts';
 
@@ -148,7 +148,7 @@ function withSums(
   const metrics = Object.entries(written.metrics ?? {}).map(
     ([name, value]) => [name, asMean(name, value)] as const,
   );
-  return { ...written, loss: asMean('loss', written.loss), metrics: Object.fromEntries(metrics) };
+  return { ...written, loss: asMean(lossName, written.loss), metrics: Object.fromEntries(metrics) };
 }
 
 /**

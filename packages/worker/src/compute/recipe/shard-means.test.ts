@@ -21,6 +21,7 @@ import { judgeRecipe } from '../checks/judge-split.ts';
 import { createCompute } from '../compute.ts';
 import type { LocalCompute } from '../compute-interface.ts';
 import type { GradientAnswer } from '../gradient-job.ts';
+import { lossName } from '../inputs/tensors.ts';
 import { cpu } from '../testing.ts';
 
 interface Context {
@@ -284,6 +285,13 @@ describe('check that losses are batch means', () => {
       assert.deepEqual(await judge(logging(metric), 1), {});
     });
 
+  test("a metric that is called 'loss' is proved as any other", async () => {
+    const { unreported } = await judge(
+      recipeWith(({ losses }) => ({ loss: losses.mean(), metrics: { loss: losses.sum() } })),
+    );
+    assert.equal(unreported?.[0]?.metric, 'loss');
+  });
+
   test('a logged mean that is not proved costs no shards', async () => {
     assert.ok(await isSplit(logging(({ tf, mask }) => tf.mean(tf.reverse(mask)))));
   });
@@ -304,9 +312,9 @@ describe('check that losses are batch means', () => {
   test('splits a sum, with the metrics that are sums, unless an evaluation is one too', async () => {
     const { phases } = recipeWith(({ losses, mask }) => ({
       loss: losses.sum().div(16),
-      metrics: { total: mask.sum(), level: mask.mean() },
+      metrics: { total: mask.sum(), loss: mask.mean() },
     }));
-    const sums = ['total', 'loss'].map((result) => ({ phase: 'classify', result }));
+    const sums = ['total', lossName].map((result) => ({ phase: 'classify', result }));
     assert.deepEqual(await judge({ ...evaluating((tf, x) => tf.mean(x)), phases }), { sums });
     const { obstacle } = await judge({ ...evaluating((tf, x) => tf.sum(x)), phases });
     assert.match(obstacle!, /is a sum.*shape\[0\].* at its RealDiv/);

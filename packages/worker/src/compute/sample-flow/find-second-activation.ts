@@ -1,4 +1,5 @@
 /** Finds a loss that takes probabilities for logits, and so learns slowly. */
+import { lossName } from '../inputs/tensors.ts';
 import type { Step, Trace } from './trace.ts';
 
 /** The kernels with which a loss turns logits into probabilities, after those of the activation. */
@@ -20,7 +21,7 @@ export function findSecondActivation({ steps, makers, results }: Trace): number 
       .find(Boolean);
   }
   // A metric teaches nothing. Iterating a set also visits the steps that are added on the way.
-  const ofLoss = new Set([makers[results['loss']?.slot ?? -1]]);
+  const ofLoss = new Set([makers[results[lossName]?.slot ?? -1]]);
   for (const step of ofLoss)
     for (const { slot } of Object.values(step?.inputs ?? {})) ofLoss.add(makers[slot ?? -1]);
   const [first] = [...ofLoss].flatMap((step) =>

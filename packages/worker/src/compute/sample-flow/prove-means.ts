@@ -2,11 +2,11 @@
  * Proves that the results of a function are means over independent samples, from its traces at the
  * size of the batch and at those of its shards. `flow.ts` has the invariants.
  */
-import { divisorNames, isHidden, summandNames, weightName } from '../inputs/tensors.ts';
+import { divisorNames, isHidden, lossName, summandNames, weightName } from '../inputs/tensors.ts';
 import { asCount } from './divisors.ts';
 import { type Divisor, Obstacle } from './flow.ts';
 import { type Flows, followFlows, gradientFlow } from './follow-flows.ts';
-import type { Operand } from './operands.ts';
+import { type Operand, withRun } from './operands.ts';
 import { isZero } from './scale-rules.ts';
 import type { Trace, Use } from './trace.ts';
 
@@ -39,15 +39,15 @@ const countName = (result: string): string => divisorNames(result).count;
 /**
  * Says for each result why it is not known to be a mean; undefined if it is one. The statistics of batch
  * normalization are taken as given. `traces`: at least two, the largest first. The result `weightName`
- * is the weight of the others, and `loss` is the one whose gradient is taken.
+ * is the weight of the others, and `lossName` is the one whose gradient is taken.
  */
 export function proveMeans(
   traces: readonly [Trace, ...Trace[]],
 ): Record<string, Obstacle | undefined> {
   const [whole] = traces;
-  const names = Object.keys(whole.results).filter((name) => !isHidden(name));
+  const names = Object.keys(whole.results).filter((name) => name === lossName || !isHidden(name));
   const hasWeight = weightName in whole.results;
-  const isWeighted = hasWeight || countName('loss') in whole.results;
+  const isWeighted = hasWeight || countName(lossName) in whole.results;
   const flows = followFlows(traces, isWeighted ? unknownFactor : 0);
   if (flows instanceof Obstacle) return Object.fromEntries(names.map((name) => [name, flows]));
   const resultOf = (name: string): Operand | Obstacle =>
@@ -87,7 +87,7 @@ export function proveMeans(
     // A run reports the sum of the summands' averages.
     const problem = summands.map((each) => checkWhole(each)).find(Boolean);
     if (problem !== undefined) return problem;
-    if (name !== 'loss' || !whole.isDifferentiated) return undefined;
+    if (name !== lossName || !whole.isDifferentiated) return undefined;
     // A shard has one gradient, which one count weights. Only a summand without a gradient, as the 1
     // in 1 - sum / max(count, 1), loses nothing to a floor.
     const isQuotientOrFixed = (each: string): boolean =>
@@ -96,7 +96,7 @@ export function proveMeans(
   }
 
   const obstacles = Object.fromEntries(names.map((name) => [name, check(name)]));
-  if (whole.gradients.length > 0) obstacles['loss'] ??= checkGradients(flows);
+  if (whole.gradients.length > 0) obstacles[lossName] ??= checkGradients(flows);
   return obstacles;
 }
 
@@ -151,7 +151,7 @@ function checkCount(
 
 /** Checks that custom gradients give each sample its own gradient, and each weight a sum over samples. */
 function checkGradients(flows: Flows): Obstacle | undefined {
-  const { whole, operandAt } = flows;
+  const { whole, counts, operandAt } = flows;
   for (const index of whole.gradients.keys()) {
     const x = operandAt(({ gradients }) => gradients[index]!.x);
     const dx = operandAt(({ gradients }) => gradients[index]!.dx);
@@ -159,10 +159,11 @@ function checkGradients(flows: Flows): Obstacle | undefined {
       return new Obstacle(`in a custom gradient, ${dx.reason}`, 'other', dx.step);
     if (isZero(dx) || whole.makers[dx.slot!]?.name === 'ZerosLike') continue;
     const wanted = x instanceof Obstacle ? undefined : gradientFlow(flows, x);
+    const { stride, pattern } = withRun(counts[0], dx, x instanceof Obstacle ? undefined : x.run);
     const fits =
       dx.kind === wanted?.kind &&
       dx.degree === wanted.degree &&
-      (dx.stride ?? wanted.stride) === wanted.stride &&
+      (stride === wanted.stride || (stride === undefined && pattern === undefined)) &&
       !dx.hasMean &&
       !dx.divisor;
     if (!fits)

@@ -5,7 +5,7 @@
 import { dataInputs, shardSizes, stepName, type Tensor, updatedNetworks } from '@lockstep/shared';
 import type { Backend } from '@lockstep/tensorflow';
 import type { ForwardPass } from '../../networks/pass.ts';
-import { weightName } from '../inputs/tensors.ts';
+import { lossName, weightName } from '../inputs/tensors.ts';
 import {
   applyAll,
   callLoss,
@@ -25,9 +25,9 @@ export type Subject = { readonly phase: number } | { readonly evaluation: number
 
 export interface Proof {
   /**
-   * For `loss` and each metric, why it is not known to be a mean over independent samples, such as
+   * For `lossName` and each metric, why it is not known to be a mean over independent samples, such as
    * 'its Max combines samples in recipe.ts:48'; undefined if it is one. A function that cannot be
-   * traced has only `loss`.
+   * traced has only `lossName`.
    */
   readonly obstacles: Readonly<Record<string, string | undefined>>;
   /** The kind of each obstacle. */
@@ -60,7 +60,7 @@ export function proveSplit(
     traces = counts.map((count) => trace(count));
   } catch (error) {
     const reason = describeFailure(recipe, error);
-    return { obstacles: { loss: reason }, causes: { loss: 'untraceable' } };
+    return { obstacles: { [lossName]: reason }, causes: { [lossName]: 'untraceable' } };
   }
   const obstacles = proveMeans(traces as [Trace, ...Trace[]]);
   const step = isDifferentiated ? findSecondActivation(traces[0]!) : undefined;
@@ -69,7 +69,7 @@ export function proveSplit(
   return {
     // Locating takes another trace, and a script's metrics have no line.
     obstacles: forEach((each) =>
-      recipe.isFromScript && each !== obstacles['loss'] ? each.reason : place(each),
+      recipe.isFromScript && each !== obstacles[lossName] ? each.reason : place(each),
     ),
     causes: forEach(({ cause }) => cause),
     ...(step !== undefined && {
@@ -189,7 +189,7 @@ function callSubject(
       (name) => networks[name]!.penalty(weights[name]!) ?? [],
     );
     const total = run(() => penalties.reduce((sum, penalty) => tf.add(sum, penalty), loss));
-    const results = { ...metrics, loss: total };
+    const results = { ...metrics, [lossName]: total };
     return { ...results, ...finder.weigh(results, weight, [loss]) };
   } finally {
     finder.dispose();
