@@ -32,11 +32,15 @@ export async function* predictAsCsv(
       typeof prediction === 'number'
         ? [numberOf(prediction)]
         : [prediction, numberOf(probability!)];
+    let end = '';
+    for (const cell of cells) end += separator + cell;
     // Most rows are written as they were read, and so need not be split into cells.
-    let line =
-      (separator === table.separator && part.textAt?.(row)) || part.cellsAt(row).join(separator);
-    for (const cell of cells) line += separator + cell;
-    return isPlain(line) ? `${line}\n` : csvLine([...part.cellsAt(row), ...cells], separator);
+    const asRead = separator === table.separator ? part.textAt?.(row) : undefined;
+    if (asRead !== undefined && isPlain(asRead + end)) return `${asRead}${end}\n`;
+    // Many others only lose quotation marks, or the spaces around their cells.
+    const own = part.cellsAt(row);
+    const line = own.join(separator) + end;
+    return isPlain(line) ? `${line}\n` : csvLine([...own, ...cells], separator);
   }
   // Without a byte-order mark, Excel does not read the file as UTF-8.
   let text =
