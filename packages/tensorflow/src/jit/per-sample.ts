@@ -103,7 +103,11 @@ export function openSampleTracer(tf: Tf, threads: number) {
   };
 }
 
-const mostSamples = 1024;
+/**
+ * For a small network, handing over a batch takes much of its time. For a large one, the padding of
+ * larger batches would: 520 samples would take as long as 1,024.
+ */
+const mostSamplesFor = (weightCount: number): number => (weightCount <= 2 ** 16 ? 1024 : 256);
 /**
  * The elements of a plan's largest tensor. Few stay in the caches, but large weights are read once for
  * each batch. So it is about as large as the weights, within these bounds.
@@ -118,7 +122,7 @@ const powerOfTwoFrom = (count: number): number => 1 << (32 - Math.clz32(count - 
 function largestBatchOf({ nodes }: Graph, inputCount: number, weightCount: number): number {
   const elements = Math.min(mostElements, Math.max(leastElements, weightCount));
   const ofSample = new Set<object>();
-  let most = mostSamples;
+  let most = mostSamplesFor(weightCount);
   for (const node of nodes) {
     const isInput = node.kind === 'input' && node.index < inputCount;
     if (!isInput && !node.operands.some((operand) => ofSample.has(operand))) continue;

@@ -52,6 +52,15 @@ describe('compileInference', { skip: whyNoJit() ?? false }, () => {
     assert.deepEqual(run(x), [...tf.neg(x).dataSync()]);
   });
 
+  test('520 samples of a large network are not padded to 1,024', async (t) => {
+    const tf = await start(t);
+    const [x, kernel] = [draw(tf, [520, 300]), draw(tf, [300, 300], 2)];
+    const run = compile(t, tf, (inputs) => [tf.matMul(inputs['x']!, kernel)], [kernel]);
+    const made = t.mock.method(tf.engine(), 'makeTensorFromTensorInfo');
+    run(x);
+    assert.equal(Math.max(...made.mock.calls.map(({ result }) => result!.shape[0])), 520);
+  });
+
   test("a root of pooled features keeps Winograd's algorithm, and a root of pixels does not", async (t) => {
     const tf = await start(t);
     const filter = draw(tf, [3, 3, 64, 64], 2) as Tensor4D;
