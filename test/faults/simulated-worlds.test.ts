@@ -2,10 +2,10 @@
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import { simulate } from '../simulation/simulate.ts';
-import { scaleRuns } from '../support/form.ts';
+import { isLong } from '../support/form.ts';
 import { seed as firstSeed } from '../support/seed.ts';
 
-const worlds = scaleRuns(2000);
+const worlds = isLong ? 2000 : 150;
 const worldsOfTest = 50;
 
 describe('simulated worlds', () => {

@@ -11,7 +11,7 @@ import { playHistory } from './play.ts';
 const firstSeed = (1000 * Number(process.env['LOCKSTEP_FUZZ_SEED'] ?? 1)) % 2 ** 31;
 
 describe('histories of commands', { concurrency: false }, () => {
-  for (let index = 0; index < (isLong ? 300 : 12); index += 1)
+  for (let index = 0; index < (isLong ? 300 : 6); index += 1)
     test(`history ${index} loses nothing, and equals its repeat`, async (t) =>
       playHistory(
         t,

@@ -6,7 +6,7 @@ import { describe, test, type TestContext } from 'node:test';
 import { defaultRecipes } from '@lockstep/models';
 import { writeFiles } from '../../../packages/data/src/testing.ts';
 import { start, startRun, temporaryDirectory } from '../../support/harness.ts';
-import { isLong, longOnly } from '../../support/form.ts';
+import { longOnly } from '../../support/form.ts';
 import { png, writeRecipeFiles } from '../../support/recipe-files.ts';
 import { type Card, otherCards, rtx3050 } from './cards.ts';
 import { chooseEngines } from './real-cudnn.ts';
@@ -100,20 +100,17 @@ describe('GPU failures on the stand-in', { skip: withoutCuda }, () => {
     assert.ok(counts.pageableBytes > 2 * 2 ** 21);
   });
 
-  for (const [topology, skip] of [
-    ['star', false],
-    ['mesh', longOnly],
-  ] as const)
+  for (const topology of ['star', 'mesh'])
     test(
       `the default GAN and the real cuDNN's workspaces fit a 4 GB card (${topology})`,
-      { skip },
+      { skip: longOnly },
       async (t) => {
         const convolutionsFile = join(await temporaryDirectory(t), 'convolutions.jsonl');
         const machine = { ...laptop, workspaceMebibytes, convolutionsFile, pinsReadOnly: false };
         const { run, code, output, counts } = await train(
           t,
           machine,
-          `--steps ${isLong ? 4 : 2} --evaluate-every 2 --topology ${topology}`,
+          `--steps 4 --evaluate-every 2 --topology ${topology}`,
         );
         assert.deepEqual([code, counts.fallbackConvolutions], [0, 0], output);
         assert.doesNotMatch(output, /WARN/);

@@ -40,7 +40,8 @@ async function assertEqualSteps(
 }
 
 describe('the gradient on a GPU', () => {
-  for (const name of recipeNames.filter((each) => !gpt2s.includes(each)))
+  const representative = ['conv-gan', 'wgan-gp', 'gpt', 'numbers', 'resnet-classifier'];
+  for (const name of isLong ? recipeNames.filter((each) => !gpt2s.includes(each)) : representative)
     test(`of ${name} is the CPU's`, async (t) =>
       assertEqualSteps(t, await planBuiltIn(t, name, 1)));
 
