@@ -1,18 +1,14 @@
 /**
  * The arithmetic of a replica on an NVIDIA GPU, with the bits of shared/src/numbers/kernels. TensorFlow's own kernels lack them: they flush denormals
  * to zero, and approximate square roots. `npm run ptx` compiles this file into src/cuda/kernels.ptx.ts, with every
- * operation rounded by itself.
+ * operation rounded by itself. Sums and optimizers are not here: src/cuda/sweep-ptx.ts generates them from their formulas.
  */
 
 /** The one argument of every kernel, as `gpu.ts` writes it. Each kernel says what it takes from here. */
 struct Call {
-  float *flat[5];
+  float *flat[3];
   double factor;
-  unsigned count, kind;
-  union {
-    float number[12];
-    unsigned word[12];
-  };
+  unsigned count, kind, word[6];
 };
 
 #define KERNEL(name) extern "C" __global__ void name(const Call call)
@@ -21,12 +17,6 @@ struct Call {
 #define ITEM(i)                                              \
   const unsigned i = blockIdx.x * blockDim.x + threadIdx.x; \
   if (i >= call.count) return
-
-/** flat: the sum, and two terms. */
-KERNEL(add) {
-  ITEM(i);
-  call.flat[0][i] = call.flat[1][i] + call.flat[2][i];
-}
 
 /** Multiplies by `factor` in float64, and rounds once. */
 KERNEL(multiply) {
@@ -72,52 +62,6 @@ KERNEL(squares) {
 #pragma unroll 8
   for (unsigned i = 0; i < terms; i += 1) sum += double(source[8 * i]) * source[8 * i];
   ((double *)call.flat[0])[lane] = sum;
-}
-
-/** In the order of `updateKernels` in gpu.ts. */
-enum Rule { adam, rmsprop, rmspropWithMomentum, descend, descendWithMomentum, descendWithNesterov, adamax, adadelta };
-
-/**
- * flat: weights, gradient, two slots, and the average or null. number: the constants of the rule `kind`, as `UpdateSettings` has them;
- * at 10 the bound of the gradient's elements, at 11 the average's share. With `factor` 1, the change of the weights replaces the gradient.
- */
-KERNEL(update) {
-  ITEM(i);
-  const float *k = call.number;
-  float *first = call.flat[2] + i, *second = call.flat[3] + i;
-  const float before = call.flat[0][i], raw = call.flat[1][i], limit = k[10];
-  const float g = (raw > limit ? limit : raw < -limit ? -limit : raw) * k[0];
-  float weight;
-  if (call.kind == adam) {
-    const float m = *first = *first * k[1] + g * k[3], v = *second = *second * k[2] + g * g * k[4];
-    weight = m / k[5] / (sqrtf(v / k[6]) + k[7]) * k[8] + before * k[9];
-  } else if (call.kind == rmsprop) {
-    const float v = *first = *first * k[1] + g * g * k[2];
-    weight = before - g * k[4] / sqrtf(v + k[3]);
-  } else if (call.kind == rmspropWithMomentum) {
-    const float v = *first = *first * k[1] + g * g * k[2];
-    weight = before - (*second = *second * k[4] + g * k[5] / sqrtf(v + k[3]));
-  } else if (call.kind == adamax) {
-    const float m = *first = *first * k[1] + g * k[3], u = *second = fmaxf(*second * k[2], fabsf(g));
-    weight = k[5] * (m / (u + k[4])) + before;
-  } else if (call.kind == adadelta) {
-    const float d = sqrtf(*second + k[3]) / sqrtf(*first + k[3]) * g;
-    *first = *first * k[1] + g * g * k[2];
-    *second = *second * k[1] + d * d * k[2];
-    weight = d * k[4] + before;
-  } else if (call.kind == descendWithNesterov) {
-    weight = k[2] * (g + (*first = k[1] * *first + g) * k[1]) + before;
-  } else if (call.kind == descend) weight = k[1] * g + before;
-  else weight = k[2] * (*first = k[1] * *first + g) + before;
-  call.flat[0][i] = weight;
-  if (call.flat[4] != nullptr) call.flat[4][i] += k[11] * (weight - call.flat[4][i]);
-  if (call.factor == 1) call.flat[1][i] = weight - before;
-}
-
-/** flat: moving averages, batch statistics, and how far each moves. As `moveState`. */
-KERNEL(moveState) {
-  ITEM(i);
-  call.flat[0][i] -= (call.flat[0][i] - call.flat[1][i]) * call.flat[2][i];
 }
 
 /** A part of one of TensorFlow's tensors, and where it lies in a flat. */

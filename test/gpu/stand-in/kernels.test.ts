@@ -8,7 +8,9 @@ import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { describe, test } from 'node:test';
 import { promisify } from 'node:util';
+import { defineUpdate } from '@lockstep/shared';
 import { kernelsPtx } from '../../../packages/tensorflow/src/cuda/kernels.ptx.ts';
+import { writeSweepPtx } from '../../../packages/tensorflow/src/cuda/sweep-ptx.ts';
 import { storeDirectory } from '../../../packages/tensorflow/src/native/store/store-directory.ts';
 import { launch, root, temporaryDirectory } from '../../support/harness.ts';
 import { standIn, withoutCuda } from './stand-in.ts';
@@ -37,17 +39,22 @@ describe('CUDA kernels', () => {
     { skip: withoutCuda },
     async (t) => {
       const file = join(await temporaryDirectory(t), 'kernels.ptx');
-      await writeFile(file, kernelsPtx);
+      const constants = Array<number>(10).fill(0.5);
+      const adam = { kernel: 'adam', constants, limit: 1, averageShare: 0.1 } as const;
+      const { sweep } = defineUpdate(adam, 5, { omitsOnes: false });
       const ptxas = join(storeDirectory(), 'cuda/nvidia/cuda_nvcc/bin/ptxas');
-      for (const generation of [60, 70, 75, 80, 89, 90, 100, 120])
-        await succeeds(
-          ptxas,
-          `--gpu-name=sm_${generation}`,
-          '--warning-as-error',
-          file,
-          '-o',
-          `${file}.cubin`,
-        );
+      for (const ptx of [kernelsPtx, writeSweepPtx(sweep)]) {
+        await writeFile(file, ptx);
+        for (const generation of [60, 70, 75, 80, 89, 90, 100, 120])
+          await succeeds(
+            ptxas,
+            `--gpu-name=sm_${generation}`,
+            '--warning-as-error',
+            file,
+            '-o',
+            `${file}.cubin`,
+          );
+      }
     },
   );
 

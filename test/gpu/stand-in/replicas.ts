@@ -15,7 +15,6 @@ import {
 import { openAccelerator } from '../../../packages/tensorflow/src/cuda/accelerator.ts';
 import type { NativeAccelerator } from '../../../packages/tensorflow/src/native/graph/backend.ts';
 import type { GpuDependencies } from '../../../packages/tensorflow/src/cuda/accelerator.ts';
-import { kernelsPtx } from '../../../packages/tensorflow/src/cuda/kernels.ptx.ts';
 import { tfjsNodeBackend } from '../../../packages/tensorflow/src/native/graph/backend.ts';
 import {
   type Driver,
@@ -131,9 +130,9 @@ function runOutOfMemory(place: Place) {
             [loanCount, isInRound] = [loanCount + 1, false];
             gpu.unpinUnused();
           },
-          update(update) {
+          update(...update) {
             if (loanCount > 0) updateCount += 1;
-            gpu.update(update);
+            gpu.update(...update);
           },
         };
       },
@@ -155,12 +154,24 @@ const staged = [
   ['gan', { precision: 'bf16' }],
 ] as const;
 
-/** The PTX with the first `find` of a kernel replaced. */
-function changed(kernel: string, find: string, replace: string): string {
-  const at = kernelsPtx.indexOf(find, kernelsPtx.indexOf(`.entry ${kernel}(`));
-  assert.ok(at > 0, `${kernel} has ${find}`);
-  return kernelsPtx.slice(0, at) + replace + kernelsPtx.slice(at + find.length);
-}
+/** The driver, with the first `find` of each kernel of this name replaced. */
+const miscompiling = (kernel: string, find: string, replace: string): Driver =>
+  driverWith('cuModuleLoadData', (real) => (module, given) => {
+    const ptx = given as string;
+    const entry = ptx.indexOf(`.entry ${kernel}(`);
+    if (entry < 0) return real(module, ptx);
+    return real(module, ptx.slice(0, entry) + ptx.slice(entry).replace(find, replace));
+  });
+
+const everyOptimizer = [
+  { kind: 'adam', learningRate: 1e-3, clipValue: 1, average: { decay: 0.9 } },
+  { kind: 'rmsprop', learningRate: 1e-3, momentum: 0.9 },
+  { kind: 'sgd', learningRate: 0.1 },
+  { kind: 'sgd', learningRate: 0.1, momentum: 0.9 },
+  { kind: 'sgd', learningRate: 0.1, momentum: 0.9, nesterov: true },
+  { kind: 'adamax', learningRate: 1e-3 },
+  { kind: 'adadelta', learningRate: 1 },
+] as const;
 
 describe('GPU replicas', () => {
   for (const [wire, workerCounts] of Object.entries(workersByWire))
@@ -293,40 +304,48 @@ describe('GPU replicas', () => {
       compute.dispose();
     });
 
+  test("every optimizer has the coordinator's bits, also with denormals", async () => {
+    const gpu = (await gpuBackend()).accelerator!.openGpu!(assert.fail);
+    assert.equal(findDisagreement(gpu, everyOptimizer), undefined);
+  });
+
   test('the self-check detects any miscomputing kernel before training', async () => {
-    const disagreement = async (ptx: string) =>
-      findDisagreement((await gpuBackend({ ptx })).accelerator!.openGpu!(assert.fail));
-    assert.equal(await disagreement(kernelsPtx), undefined);
+    const disagreement = async (driver: Driver) =>
+      findDisagreement((await gpuBackend({ driver })).accelerator!.openGpu!(assert.fail));
+    assert.equal(await disagreement(nvidiaDriver), undefined);
     for (const [kernel, find, replace] of [
-      ['add', 'add.rn.f32', 'sub.rn.f32'],
+      ['sweep', 'add.rn.f32', 'sub.rn.f32'],
+      ['sweep', 'sub.rn.f32', 'sub.rn.ftz.f32'],
+      ['sweep', 'mul.rn.f32', 'mul.rn.ftz.f32'],
+      ['sweep', 'div.rn.f32', 'mul.rn.f32'],
+      ['sweep', 'sqrt.rn.f32', 'mov.f32'],
+      ['sweep', 'setp.lt.f32', 'setp.gt.f32'],
       ['multiply', 'mul.rn.f64', 'add.rn.f64'],
       ['roundToBfloat16', '32767', '32768'],
       ['roundToBytes', 'max.u32', 'min.u32'],
       ['squares', 'mul.rn.f64', 'mul.rn.f32'],
-      ['update', 'sqrt.rn.f32', 'mov.f32'],
-      ['moveState', 'mul.rn.f32', 'div.rn.f32'],
       ['scatter', 'ld.global.f32', 'ld.global.u16'],
       ['noise', 'mul.hi.u32', 'mul.lo.s32'],
       ['noise', 'sqrt.rn.f64', 'mov.f64'],
     ] as const)
       assert.match(
-        (await disagreement(changed(kernel, find, replace))) ?? 'nothing',
+        (await disagreement(miscompiling(kernel, find, replace))) ?? 'nothing',
         / instead of /,
-        kernel,
+        `${find} of ${kernel}`,
       );
   });
 
   test('a failed self-check waits for running kernels before freeing their memory', async () => {
     const { accelerator } = await gpuBackend({
-      ptx: changed('squares', 'mul.rn.f64', 'mul.rn.f32'),
+      driver: miscompiling('squares', 'mul.rn.f64', 'mul.rn.f32'),
     });
     const gpu = accelerator!.openGpu!(assert.fail);
     const calls: string[] = [];
     const disagreement = findDisagreement({
       ...gpu,
-      update(update) {
+      update(...update) {
         calls.push('update');
-        gpu.update(update);
+        gpu.update(...update);
       },
       wait() {
         calls.push('wait');
@@ -355,7 +374,7 @@ describe('GPU replicas', () => {
 
   test('a GPU that fails the self-check falls back to the star topology with a warning', async (t) => {
     const faulty = await train(t, ['--workers', '1'], {
-      ptx: changed('update', 'sqrt.rn.f32', 'mov.f32'),
+      driver: miscompiling('sweep', 'sqrt.rn.f32', 'mov.f32'),
     });
     assert.match(
       faulty.output(),

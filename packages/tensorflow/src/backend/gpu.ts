@@ -1,5 +1,5 @@
 /** The interface of a GPU on which Lockstep runs kernels of its own. `cuda/gpu.ts` implements it. */
-import type { Coordinates, Distribution, Rounded, Tensor, UpdateTask } from '@lockstep/shared';
+import type { Coordinates, Distribution, Rounded, Tensor, UpdateSettings } from '@lockstep/shared';
 
 export interface GpuMemory {
   readonly freeMebibytes: number;
@@ -22,18 +22,6 @@ export interface DeviceFlat {
 
 export function sliceOnDevice({ address }: DeviceFlat, start: number, end: number): DeviceFlat {
   return { address: address + 4 * start, length: end - start };
-}
-
-/**
- * An update of one network. `keepsChange`: whether the change of the weights is to replace the
- * gradient.
- */
-export interface DeviceUpdate extends Omit<UpdateTask, 'do' | 'flats'> {
-  readonly weights: DeviceFlat;
-  readonly gradient: DeviceFlat;
-  readonly slots: readonly DeviceFlat[];
-  readonly average: DeviceFlat | undefined;
-  readonly keepsChange: boolean;
 }
 
 export type AllocatedFlat = DeviceFlat & { readonly tensor: Tensor };
@@ -74,7 +62,8 @@ export interface Gpu {
   /** As `roundFlat`. */
   round: (into: DeviceFlat, flat: DeviceFlat, rounded: Rounded) => void;
   multiply: (flat: DeviceFlat, factor: number) => void;
-  update: (update: DeviceUpdate) => void;
+  /** As `prepareUpdate`. */
+  update: (settings: UpdateSettings, flats: readonly DeviceFlat[]) => void;
   moveState: (state: DeviceFlat, moments: DeviceFlat, shares: DeviceFlat) => void;
   /** Turns packed bytes into the numbers that a table of 256 has for them. */
   lookUp: (into: DeviceFlat, bytes: DeviceFlat, table: DeviceFlat) => void;

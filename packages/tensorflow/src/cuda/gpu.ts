@@ -1,13 +1,16 @@
 /**
- * Lockstep's handwritten kernels (cuda/kernels.cu) on the memory of a backend's tensors: what a round
+ * Sweeps and handwritten kernels (cuda/kernels.cu) on the memory of a backend's tensors: what a round
  * and a replica need beside their passes, to stay on the GPU.
  */
 import {
+  defineUpdate,
+  moveStateSweep,
   normBlockLength,
   scaledBlock,
   sumOfLanes,
+  sumSweep,
+  type Sweep,
   type Tensor,
-  type UpdateKernel,
 } from '@lockstep/shared';
 import {
   type AllocatedFlat,
@@ -18,26 +21,16 @@ import {
   sliceOnDevice,
   type Staging,
 } from '../backend/gpu.ts';
+import { kernelsPtx } from './kernels.ptx.ts';
 import { type Streams, threadsOfBlock } from './streams.ts';
+import { constantsAt, countAt, parameterBytes, writeSweepPtx } from './sweep-ptx.ts';
 
-/** The number of each optimizer's kernel in `enum Rule` of kernels.cu. */
-export const updateKernels: Readonly<Record<UpdateKernel, number>> = {
-  adam: 0,
-  rmsprop: 1,
-  rmspropWithMomentum: 2,
-  descend: 3,
-  descendWithMomentum: 4,
-  descendWithNesterov: 5,
-  adamax: 6,
-  adadelta: 7,
-};
 /** Most elements that a block of threads copies into a tensor. */
 const pieceLength = 8192;
 
 interface Arguments {
   readonly factor?: number;
   readonly kind?: number;
-  readonly numbers?: readonly number[];
   readonly words?: readonly number[];
 }
 
@@ -64,6 +57,7 @@ export function openGpu(
     wait: streams.wait,
     pinForUploads: streams.pinForUploads,
     unpinUnused: streams.unpinUnused,
+    ...createSweeps(streams),
     ...createArithmetic(launch),
     squaredNorms: createSquaredNorms(tools, staging()),
     scatterTo: (tensors) => prepareScatter(tools, tensors),
@@ -83,35 +77,58 @@ interface KernelTools {
  * `blocks` says otherwise.
  */
 function createLaunch(streams: Streams) {
-  // struct Call. V8 may move a shorter array.
-  const call = new Uint8Array(new ArrayBuffer(104));
-  const pointers = new BigUint64Array(call.buffer, 0, 5);
-  const factors = new Float64Array(call.buffer, 40, 1);
-  const words = new Uint32Array(call.buffer, 48);
-  const numbers = new Float32Array(call.buffer, 56);
+  const kernelNamed = streams.load(kernelsPtx);
+  // struct Call. V8 may move a shorter buffer.
+  const call = new Uint8Array(new ArrayBuffer(128), 0, 64);
+  const pointers = new BigUint64Array(call.buffer, 0, 3);
+  const factors = new Float64Array(call.buffer, 24, 1);
+  const words = new Uint32Array(call.buffer, 32);
   return (
     name: string,
-    flats: readonly (DeviceFlat | undefined)[],
+    flats: readonly DeviceFlat[],
     count: number,
     given: Arguments = {},
     blocks?: number,
   ): void => {
     if (count === 0) return;
     call.fill(0);
-    flats.forEach((flat, index) => (pointers[index] = BigInt(flat?.address ?? 0)));
+    flats.forEach((flat, index) => (pointers[index] = BigInt(flat.address)));
     factors[0] = given.factor ?? 0;
     words.set([count, given.kind ?? 0, ...(given.words ?? [])]);
-    numbers.set(given.numbers ?? []);
-    streams.launch(name, blocks ?? Math.ceil(count / threadsOfBlock), call);
+    streams.launch(kernelNamed(name), blocks ?? Math.ceil(count / threadsOfBlock), call);
+  };
+}
+
+/** Creates the operations that are sweeps. The driver compiles each at its first use. */
+function createSweeps(streams: Streams): Pick<Gpu, 'add' | 'update' | 'moveState'> {
+  const modules = new Map<Sweep, ReturnType<Streams['load']>>();
+  const call = new Uint8Array(new ArrayBuffer(parameterBytes));
+  const pointers = new BigUint64Array(call.buffer);
+  const counts = new Uint32Array(call.buffer, countAt, 1);
+  const constants = new Float32Array(call.buffer, constantsAt);
+  function run(sweep: Sweep, flats: readonly DeviceFlat[], numbers: ArrayLike<number> = []): void {
+    const count = (counts[0] = flats[0]!.length);
+    if (count === 0) return;
+    if (!modules.has(sweep)) modules.set(sweep, streams.load(writeSweepPtx(sweep)));
+    flats.forEach((flat, index) => (pointers[index] = BigInt(flat.address)));
+    constants.set(numbers);
+    streams.launch(modules.get(sweep)!('sweep'), Math.ceil(count / threadsOfBlock), call);
+  }
+  return {
+    add: (...flats) => run(sumSweep(2), flats),
+    moveState: (...flats) => run(moveStateSweep(), flats),
+    update(settings, flats) {
+      const { sweep, numbers } = defineUpdate(settings, flats.length, { omitsOnes: false });
+      run(sweep, flats, numbers);
+    },
   };
 }
 
 /** Creates the operations on flats that are one launch each, and keep nothing between calls. */
 function createArithmetic(
   launch: KernelTools['launch'],
-): Pick<Gpu, 'add' | 'round' | 'multiply' | 'update' | 'moveState' | 'lookUp' | 'drawRows'> {
+): Pick<Gpu, 'round' | 'multiply' | 'lookUp' | 'drawRows'> {
   return {
-    add: (sum, left, right) => launch('add', [sum, left, right], sum.length),
     round(into, flat, { format, count }) {
       if (format === 'bf16') launch('roundToBfloat16', [into, flat], count);
       else
@@ -121,30 +138,6 @@ function createArithmetic(
         });
     },
     multiply: (flat, factor) => launch('multiply', [flat], flat.length, { factor }),
-    update({
-      weights,
-      gradient,
-      slots,
-      average,
-      kernel,
-      constants,
-      limit = Infinity,
-      averageShare = 0,
-      keepsChange,
-    }) {
-      const all = Object.assign(Array<number>(12).fill(0), constants, {
-        10: limit,
-        11: averageShare,
-      });
-      const given = {
-        kind: updateKernels[kernel],
-        numbers: all,
-        factor: Number(keepsChange),
-      };
-      launch('update', [weights, gradient, slots[0], slots[1], average], weights.length, given);
-    },
-    moveState: (state, moments, shares) =>
-      launch('moveState', [state, moments, shares], state.length),
     lookUp: (into, bytes, table) => launch('lookUp', [into, bytes, table], into.length),
     drawRows(rows, distribution, length, { key, counter }) {
       const given = {

@@ -18,7 +18,7 @@ export function openJitRuntime(tf: Tf, heap: Heap, memory: GpuMemory, device: st
   const driver = nvidiaDriver;
   const copied = { toDevice: 0, fromDevice: 0 };
   let warn = (_sentence: string): void => {};
-  const plain = openStreams({ driver }, copied, (sentence) => warn(sentence));
+  const plain = openStreams(driver, copied, (sentence) => warn(sentence));
   const reports = new Set<Reports>();
   const staging = pinnedStaging();
   const streams: Streams = {

@@ -6,7 +6,6 @@
 import { isSharedMemory, loadKoffi } from '@lockstep/shared';
 import type { CopiedBytes } from '../backend/gpu.ts';
 import { checked, type Driver, driverError, maker, pinsReadOnlyMemory } from './cuda-driver.ts';
-import { kernelsPtx } from './kernels.ptx.ts';
 
 /**
  * Flags of cuStreamCreate, cuEventCreate and cuMemHostRegister; and cuEventQuery's answer for an
@@ -22,23 +21,17 @@ export const threadsOfBlock = 256;
 export type Streams = ReturnType<typeof openStreams>;
 
 /**
- * Loads the handwritten kernels into the primary context of the one GPU that this process sees. Its
- * methods, and it, throw the driver's errors.
+ * Opens the streams in the primary context of the one GPU that this process sees. Its methods, and it,
+ * throw the driver's errors.
  */
-export function openStreams(
-  { driver, ptx = kernelsPtx }: { readonly driver: Driver; readonly ptx?: string },
-  copied: CopiedBytes,
-  warn: (sentence: string) => void,
-) {
+export function openStreams(driver: Driver, copied: CopiedBytes, warn: (sentence: string) => void) {
   const { address } = loadKoffi()!;
   const { setContext, retainContext, loadModule, newStream, functionOf, newEvent, ...calls } =
     callsOf(driver);
   const { launch, toDevice, toHost, record, waitFor, synchronize, query } = calls;
   setContext(retainContext(0));
-  const module = loadModule(ptx);
   const work = newStream(nonBlocking);
   const downloads = newStream(nonBlocking);
-  const kernels = new Map<string, unknown>();
   const { pin, pinForUploads, unpinUnused } = createPins(driver, wait, warn);
   const afterKernels = newEvent(withoutTiming);
   const parameters = new BigUint64Array(new ArrayBuffer(8));
@@ -54,11 +47,15 @@ export function openStreams(
     hasLaunched = false;
   }
   return {
+    /** Loads a module for as long as the process lasts. Returns the function that finds its kernels. */
+    load(ptx: string): (name: string) => unknown {
+      const [module, kernels] = [loadModule(ptx), new Map<string, unknown>()];
+      return (name) => kernels.get(name) ?? kernels.set(name, functionOf(module, name)).get(name);
+    },
     /** The driver copies `argument` before this returns. */
-    launch(name: string, blocks: number, argument: Uint8Array): void {
-      if (!kernels.has(name)) kernels.set(name, functionOf(module, name));
+    launch(kernel: unknown, blocks: number, argument: Uint8Array): void {
       parameters[0] = address(argument);
-      launch(kernels.get(name), blocks, 1, 1, threadsOfBlock, 1, 1, 0, work, parameters, null);
+      launch(kernel, blocks, 1, 1, threadsOfBlock, 1, 1, 0, work, parameters, null);
       hasLaunched = true;
     },
     /** Has `add` put other work behind the kernels and uploads so far. It gets their stream. */

@@ -32,7 +32,8 @@ export function sumPart(
 const mostAddends = maximumArrays - 1;
 const noConstants = new Float32Array(0);
 
-const sumSweep = (addends: number): Sweep =>
+/** Its arrays: the sum, and the addends. */
+export const sumSweep = (addends: number): Sweep =>
   defineSweep(`sum of ${addends}`, { arrays: 1 + addends }, ([, ...sources]) => [
     sources.reduce((sum, each) => add(sum, each)),
   ]);

@@ -1,6 +1,6 @@
 /**
- * A sweep is one pass over arrays of one length, given as a formula for one element of each. Both
- * machine code (`machine-code.ts`) and WebAssembly (`sweep-wasm.ts`) are generated from it. Each
+ * A sweep is one pass over arrays of one length, given as a formula for one element of each. Machine
+ * code (`machine-code.ts`), WebAssembly (`sweep-wasm.ts`) and a GPU's kernel are generated from it. Each
  * operation is one of IEEE 754, rounded to float32, and denormals are kept.
  *
  * The moments of a weight whose gradient stays zero, as in an idle row of an embedding, decay to

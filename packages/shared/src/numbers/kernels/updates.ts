@@ -1,10 +1,19 @@
 /**
  * What an update does to each weight: clipping, the optimizer and the moving average, in one sweep.
- * The order of the operations defines the bits, and `packages/tensorflow/cuda/kernels.cu` repeats it
- * for GPUs. `optimizer/update-rules.ts` gives the constants.
+ * The order of the operations defines the bits. `optimizer/update-rules.ts` gives the constants.
  */
 import { runSweep } from './run-sweep.ts';
-import { add, defineSweep, divide, ifLess, multiply, sqrt, subtract, type Value } from './sweep.ts';
+import {
+  add,
+  defineSweep,
+  divide,
+  ifLess,
+  multiply,
+  sqrt,
+  subtract,
+  type Sweep,
+  type Value,
+} from './sweep.ts';
 
 /** A list from which a formula takes as many values as it needs. */
 type Values = readonly [Value, Value, Value, Value, Value, Value, Value, Value, Value, ...Value[]];
@@ -75,6 +84,8 @@ export interface UpdateSettings {
   readonly limit: number | undefined;
   /** How far the moving average of the weights moves towards them, as a share of the difference. */
   readonly averageShare?: number;
+  /** Whether the change of the weights replaces the gradient. */
+  readonly keepsChange?: boolean;
 }
 
 /** Below these, a gradient's square, or a moment's product with a learning rate, may be a denormal. */
@@ -85,25 +96,38 @@ const [tinyGradient, tinyState] = [2 ** -55, 2 ** -100];
  * gradient, the optimizer's state, and the average if there is one.
  */
 export function prepareUpdate(
-  { kernel, constants, limit, averageShare }: UpdateSettings,
+  settings: UpdateSettings,
   flats: readonly [Float32Array, Float32Array, ...Float32Array[]],
 ): (start: number, end: number) => void {
-  const [{ length }, gradient, ...others] = flats;
+  const [{ length }, gradient] = flats;
   if (flats.some((flat) => flat.length !== length))
     throw new Error(
       `a gradient of ${gradient.length} elements cannot update ${length} weights: the lengths must be equal`,
     );
+  const { sweep, numbers } = defineUpdate(settings, flats.length, { omitsOnes: true });
+  return (start, end) => runSweep(sweep, flats, numbers, start, end);
+}
+
+/**
+ * Returns the sweep of an update, and its constants. `omitsOnes` saves the arithmetic with constants
+ * that are 1, at the price of another sweep whenever those change in the course of a run.
+ */
+export function defineUpdate(
+  { kernel, constants, limit, averageShare, keepsChange = false }: UpdateSettings,
+  arrays: number,
+  { omitsOnes }: { readonly omitsOnes: boolean },
+): { readonly sweep: Sweep; readonly numbers: Float32Array } {
   const [clips, averages] = [limit !== undefined, averageShare !== undefined];
   const numbers = Float32Array.of(0, limit ?? 0, -(limit ?? 0), averageShare ?? 0, ...constants);
-  const ones = Array.from(numbers, (number) => number === 1);
+  const ones = Array.from(numbers, (number) => omitsOnes && number === 1);
   // The first slot's guard comes last, as the cheapest case: Adam's m is tiny long before its v.
-  const slots = others.slice(Number(averages)).map((_, slot) => 2 + slot);
+  const slots = Array.from({ length: arrays - 2 - Number(averages) }, (_, slot) => 2 + slot);
   const guards = [
     { array: 1, below: tinyGradient },
     ...slots.toReversed().map((array) => ({ array, below: tinyState })),
   ];
-  const name = `${kernel} ${[clips, averages, ...ones].map(Number).join('')}`;
-  const sweep = defineSweep(name, { arrays: flats.length, ones, guards }, (elements, values) => {
+  const name = `${kernel} ${[clips, averages, keepsChange, ...ones].map(Number).join('')}`;
+  const sweep = defineSweep(name, { arrays, ones, guards }, (elements, values) => {
     const [w, g, ...state] = elements as unknown as Values;
     const [zero, highest, lowest, share, scale, ...own] = values as unknown as Values;
     const clipped = clips ? larger(ifLess(highest, g, highest, g), lowest) : g;
@@ -117,7 +141,13 @@ export function prepareUpdate(
     );
     const average = elements.at(-1)!;
     if (averages) moved.push(add(average, multiply(subtract(weight, average), share)));
-    return [weight, undefined, ...moved];
+    return [weight, keepsChange ? subtract(weight, w) : undefined, ...moved];
   });
-  return (start, end) => runSweep(sweep, flats, numbers, start, end);
+  return { sweep, numbers };
 }
+
+/** As `moveState`. Its arrays: moving averages, batch statistics, and how far each moves. */
+export const moveStateSweep = (): Sweep =>
+  defineSweep('move state', { arrays: 3 }, ([state, moment, share]) => [
+    subtract(state!, multiply(subtract(state!, moment!), share!)),
+  ]);

@@ -17,31 +17,16 @@ import {
   streams,
   sumInto,
   type Tensor,
-  type UpdateKernel,
 } from '@lockstep/shared';
 import type { DeviceFlat, Gpu } from '@lockstep/tensorflow';
 import { hardNumbers } from '../checks/check-sums.ts';
 import { allocateNetwork, changingFlats, updateOnDevice } from './device-model.ts';
 
-/**
- * For each kernel, at least one optimizer that runs it. Together they also cover both kinds of
- * clipping, and the moving average.
- */
-export const optimizersByKernel: Readonly<
-  Record<UpdateKernel, readonly [OptimizerSpec, ...OptimizerSpec[]]>
-> = {
-  adam: [
-    { kind: 'adamw', learningRate: 1e-3, average: { decay: 0.9 } },
-    { kind: 'adam', learningRate: 1e-3, clipNorm: 1 },
-  ],
-  rmsprop: [{ kind: 'rmsprop', learningRate: 1e-3, clipValue: 1 }],
-  rmspropWithMomentum: [{ kind: 'rmsprop', learningRate: 1e-3, momentum: 0.9 }],
-  descend: [{ kind: 'sgd', learningRate: 0.1 }],
-  descendWithMomentum: [{ kind: 'sgd', learningRate: 0.1, momentum: 0.9 }],
-  descendWithNesterov: [{ kind: 'sgd', learningRate: 0.1, momentum: 0.9, nesterov: true }],
-  adamax: [{ kind: 'adamax', learningRate: 1e-3 }],
-  adadelta: [{ kind: 'adadelta', learningRate: 1 }],
-};
+/** Together they use every operation of a sweep, both kinds of clipping, and the moving average. */
+const checkedOptimizers: readonly OptimizerSpec[] = [
+  { kind: 'adamw', learningRate: 1e-3, clipNorm: 1, average: { decay: 0.9 } },
+  { kind: 'rmsprop', learningRate: 1e-3, clipValue: 1 },
+];
 
 /** Longer than one block of a norm, and not a multiple of any kernel's block size. */
 const length = normBlockLength + 1003;
@@ -82,7 +67,7 @@ function numbersOf(variant: number, count = length): Float32Array {
  * Returns the first kernel whose result differs from the host's, in words; undefined if none does.
  * Throws the driver's errors.
  */
-export function findDisagreement(gpu: Gpu): string | undefined {
+export function findDisagreement(gpu: Gpu, optimizers = checkedOptimizers): string | undefined {
   const tensors: Tensor[] = [];
   const allocate = (count: number): DeviceFlat => {
     const flat = gpu.allocate(count);
@@ -102,7 +87,7 @@ export function findDisagreement(gpu: Gpu): string | undefined {
     return flat;
   };
   try {
-    for (const [what, found, expected] of trials(gpu, { allocate, read, upload })) {
+    for (const [what, found, expected] of trials(gpu, optimizers, { allocate, read, upload })) {
       const wrong = [...found].findIndex((number, index) => !Object.is(number, expected[index]));
       if (wrong >= 0) return `${what} gives ${found[wrong]} instead of ${expected[wrong]}`;
     }
@@ -126,7 +111,11 @@ type Trial = readonly [
   expected: Float32Array | readonly number[],
 ];
 
-function* trials(gpu: Gpu, { allocate, read, upload }: Memory): Generator<Trial> {
+function* trials(
+  gpu: Gpu,
+  optimizers: readonly OptimizerSpec[],
+  { allocate, read, upload }: Memory,
+): Generator<Trial> {
   const left = upload(numbersOf(0));
   const right = upload(numbersOf(1));
   const sum = allocate(length);
@@ -163,8 +152,7 @@ function* trials(gpu: Gpu, { allocate, read, upload }: Memory): Generator<Trial>
     );
     yield [`a draw of ${distribution} noise`, read(sum), read(upload(drawn))];
   }
-  for (const spec of Object.values(optimizersByKernel).flat())
-    yield* updates(gpu, spec, { allocate, read, upload });
+  for (const spec of optimizers) yield* updates(gpu, spec, { allocate, read, upload });
 }
 
 function* updates(

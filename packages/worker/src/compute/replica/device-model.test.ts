@@ -17,10 +17,8 @@ function createFakeGpu() {
     wait() {},
     multiply: (flat, factor) => view(flat).set(view(flat).map((value) => value * factor)),
     squaredNorms: (flats) => flats.map((flat) => squaredNorm(view(flat))),
-    update(task) {
-      const flats = [view(task.weights), view(task.gradient), ...task.slots.map(view)] as const;
-      prepareUpdate(task, flats)(0, task.weights.length);
-    },
+    update: (settings, flats) =>
+      prepareUpdate(settings, flats.map(view) as never)(0, flats[0]!.length),
     moveState: (state, moments, shares) =>
       view(state).set(
         view(state).map((value, at) => value + (view(moments)[at]! - value) * view(shares)[at]!),

@@ -79,18 +79,11 @@ export function updateOnDevice(
   const moments = networks.map(({ state }) => next(state?.values.length ?? 0));
   const squares = gpu.squaredNorms([...gradients, ...moments]);
   if (!squares.every(Number.isFinite)) return undefined;
-  for (const [index, { optimizer, weights, slots: all, state }] of networks.entries()) {
+  for (const [index, { optimizer, weights, slots, state }] of networks.entries()) {
     const scale = clipScale(Math.sqrt(squares[index]!), optimizer.spec.clipNorm);
     const { task, complete } = optimizer.begin(none, none, { scale, step });
-    const { average, ...slots } = all;
-    gpu.update({
-      ...task,
-      weights,
-      gradient: gradients[index]!,
-      slots: Object.values(slots),
-      average,
-      keepsChange: isMeasured,
-    });
+    const flats = [weights, gradients[index]!, ...Object.values(slots)];
+    gpu.update({ ...task, keepsChange: isMeasured }, flats);
     complete();
     if (state !== undefined) gpu.moveState(state.values, moments[index]!, state.shares);
   }
