@@ -139,7 +139,7 @@ export const plantedBugs: readonly PlantedBug[] = [
   {
     name: 'an audited answer counts although nobody has confirmed it',
     file: `${core}/verdicts.ts`,
-    find: 'if (!isConfirmed) return undefined;',
+    find: 'if (!isConfirmed) return false;',
     replace: '',
     world: 168,
   },

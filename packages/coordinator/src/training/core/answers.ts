@@ -9,11 +9,11 @@ import { dismiss, refuse } from './membership.ts';
 import { fenceOf } from './messages.ts';
 import { isOwed, learn, supersede } from './pace.ts';
 import { noteInTime } from './quarantine.ts';
-import type { DropReason } from './reports.ts';
+import { type DropReason, record } from './reports.ts';
 import type { State, Worker } from './state.ts';
 import { confirm } from './verdicts.ts';
 
-type PeerEvent = Extract<Event, { from: PeerId }>;
+export type PeerEvent = Extract<Event, { from: PeerId }>;
 type Result = Extract<Event, { type: 'result' }>;
 
 /**
@@ -84,17 +84,12 @@ export function takeResult(state: State, event: Result): void {
     );
   worker.needRequests = 0;
   noteInTime(worker);
-  const { peer } = worker;
   if (task.kind === 'return' && event.checksum !== worker.replica!.checksum)
     return rejectModel(state, worker);
   const audit = auditOf(task, shards);
-  if (audit !== undefined) {
-    const wrong = confirm(state, audit, worker, event.hash!);
-    if (wrong === undefined) {
-      if (!isOwed(state, shards, peer)) unassign(state, shards);
-      return measureAndRelease(state, worker, event);
-    }
-    for (const { peer, reason } of wrong) refuse(state, peer, 'numerics-mismatch', reason);
+  if (audit !== undefined && !confirm(state, audit, worker, event.hash!)) {
+    if (!isOwed(state, shards, worker.peer)) unassign(state, shards);
+    return measureAndRelease(state, worker, event);
   }
   for (const shard of shards) task.shards[shard] = 'done';
   if (task.kind === 'gradient') worker.shardsCommitted += shards.length;
@@ -127,8 +122,7 @@ function rejectModel(state: State, worker: Worker): void {
   worker.work = undefined;
   worker.replica = undefined;
   const reason = `Worker ${worker.name}: its replica changed after it had stopped training. Check the memory of its machine and GPU.`;
-  const entry = { event: 'replica-fault', reason, round: state.cursor.round } as const;
-  state.effects.push({ do: 'record', entry });
+  record(state, { event: 'replica-fault' }, reason);
 }
 
 /**

@@ -147,14 +147,6 @@ export function isEvaluationDue(
   return wasEnd || isDue(plan, cursor, everySteps);
 }
 
-/** The first batch of the evaluation with this index. */
-export function firstBatchOf(
-  plan: EvaluationPlan,
-  evaluation: number,
-): EvaluationBatch | undefined {
-  return batchAt(plan, evaluation, 0);
-}
-
 export function nextEvaluation(
   plan: EvaluationPlan,
   batch: EvaluationBatch,
@@ -175,7 +167,7 @@ export function isLastOfEvaluation(
  * The batch of an evaluation that begins at sample `start`: as large as those of training, or the
  * smaller rest of the split, or of its samples of known classes. With `wholeBatches`, it is so many of those.
  */
-function batchAt(
+export function batchAt(
   { run, evaluate }: EvaluationPlan,
   evaluation: number,
   start: number,

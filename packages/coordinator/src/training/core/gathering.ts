@@ -18,7 +18,7 @@ import { askToFollow, closeElection } from './membership.ts';
 import { notify } from './messages.ts';
 import { describeMismatch } from './mismatch.ts';
 import { joinTimeoutsForData } from './plan.ts';
-import { recordOf } from './reports.ts';
+import { record } from './reports.ts';
 import { expectedWorkers, readyWorkers, type State } from './state.ts';
 
 /**
@@ -48,7 +48,7 @@ export function startIfComplete(state: State, ready: number): void {
  * that can has followed that group. Until then, those that will be refused are warned.
  */
 function elect(state: State, isComplete: boolean): void {
-  const { plan, cursor } = state;
+  const { plan } = state;
   const [best = [], ...others] = rankGroups(state);
   if (best.length === 0) return;
   const { backend } = best[0]!;
@@ -65,23 +65,20 @@ function elect(state: State, isComplete: boolean): void {
     worker.isWarned = true;
     const warning = msg`As things stand, worker ${worker.name} will be refused when training starts. ${describeMismatch(worker, best[0]!)}`;
     notify(state, worker, printed(warning));
-    state.effects.push(recordOf('workers-differ', warning, cursor.round));
+    record(state, { event: 'workers-differ' }, warning);
   }
 }
 
 /** Pauses training, since fewer than `minWorkers` are ready. */
 export function waitForWorkers(state: State): void {
-  const { plan, cursor, effects, failure } = state;
+  const { plan, cursor, failure } = state;
   // The next worker would get the same samples. Local workers that are starting get their try.
   const isHopeless = state.modelFaultRound === cursor.round && failure?.code === 'recipe-invalid';
   if (isHopeless && state.workers.size === 0 && plan.hasLocalWorkers !== true)
     return failForWorkers(state, failure);
   state.stage = 'starved';
   state.joinDeadlineMs = state.nowMs + plan.joinTimeoutMs;
-  effects.push({
-    do: 'record',
-    entry: { event: 'waiting', reason: describe(state), round: cursor.round },
-  });
+  record(state, { event: 'waiting' }, describe(state));
 }
 
 /**
@@ -127,7 +124,7 @@ export function failForWorkers(state: State, otherwise: Failure): void {
 function startTraining(state: State, reason: UserMessage | string): void {
   state.stage = 'training';
   state.joinTimeoutsPassed = 0;
-  state.effects.push(recordOf('training', reason, state.cursor.round));
+  record(state, { event: 'training' }, reason);
 }
 
 function describeStart(state: State): UserMessage | string {

@@ -7,6 +7,7 @@ import { describeHandingOut } from './ahead.ts';
 import { isStepBoundary } from './cursor.ts';
 import type { Lending } from './plan.ts';
 import { canAllConnect, hasFailedProbe } from './probes.ts';
+import { record } from './reports.ts';
 import { type Choice, isIdle, readyWorkers, type State, type Worker } from './state.ts';
 
 /**
@@ -49,7 +50,7 @@ export function awaitsProbes(state: State): boolean {
  * Whether a loan may begin with the next round. Records the topology whenever the choice changes.
  */
 export function mayLend(state: State): boolean {
-  const { plan, cursor, nowMs, effects, starUntil } = state;
+  const { plan, cursor, nowMs, starUntil } = state;
   if (plan.lending === undefined || state.evaluation !== undefined) return false;
   if (state.gridDue || state.requestedGeneration !== undefined) return false;
   if (state.replaySteps.has(cursor.step)) return false;
@@ -63,13 +64,8 @@ export function mayLend(state: State): boolean {
   if (choice === undefined) return false;
   const { way, message } = choice;
   if (printed(message) !== state.choice?.reason) {
-    const { reason, ...parts } = toReason(message);
-    effects.push({
-      do: 'record',
-      entry: { event: 'topology', way, reason, round: cursor.round },
-      ...parts,
-    });
-    state.choice = { way, reason, ...parts };
+    record(state, { event: 'topology', way }, message);
+    state.choice = { way, ...toReason(message) };
   }
   return (
     way === 'replicas' &&

@@ -7,7 +7,7 @@ import { formatsOf, msg, type Stopped, type UserMessage } from '@lockstep/shared
 import { assign, beginReturn } from './assign.ts';
 import { isStepBoundary } from './cursor.ts';
 import { commitLent, commitReported, feed, isHandedOut, memberTimeoutMs } from './loan.ts';
-import { dismiss, refuse, removeWorker } from './membership.ts';
+import { dismiss, removeWorker } from './membership.ts';
 import { fenceOf } from './messages.ts';
 import { beginProbes, describeUnreachable, hasFailedProbe } from './probes.ts';
 import {
@@ -17,11 +17,17 @@ import {
   describeDifference,
   isConfirmed,
 } from './replicas.ts';
-import type { LoanOutcome } from './reports.ts';
-import { recordOf } from './reports.ts';
+import { record, type LoanOutcome } from './reports.ts';
 import { reachBoundary } from './rounds.ts';
 import { judgeLending } from './slow-links.ts';
-import { type Difference, type Loan, readyWorkers, type State, type Worker } from './state.ts';
+import {
+  type Difference,
+  type Loan,
+  mayBeSending,
+  readyWorkers,
+  type State,
+  type Worker,
+} from './state.ts';
 import { judgeReplica } from './verdicts.ts';
 
 /**
@@ -146,9 +152,7 @@ function describeAbsence(
 /** Writes off a loan whose replicas differ, and refuses the workers that are surely wrong. */
 function discard(state: State, loan: Loan, difference: Difference): void {
   writeOff(state, loan, 'differed', describeDifference(difference));
-  for (const worker of difference.wrong)
-    for (const { peer, reason } of judgeReplica(state, worker))
-      refuse(state, peer, 'numerics-mismatch', reason);
+  for (const worker of difference.wrong) judgeReplica(state, worker);
 }
 
 /**
@@ -169,9 +173,7 @@ function takeBack(state: State, loan: Loan): void {
       version - loan.start.versions[name]!,
     ]),
   );
-  const isBeingSent = [...state.workers.values()].some(
-    ({ work, replica }) => work !== undefined || replica?.isTraining === true,
-  );
+  const isBeingSent = mayBeSending(state);
   // Only a loan to all workers resets the backoff. A smaller one may have had just those workers
   // that can reach each other.
   if (loan.members.length >= Math.min(readyWorkers(state).length, state.plan.run.shardCount))
@@ -179,8 +181,7 @@ function takeBack(state: State, loan: Loan): void {
   reportTrouble(state, loan);
   if (loan.members.length > 1 && !isConfirmed(loan, worker)) {
     const reason = `Worker ${worker.name} has returned the model. No other replica was left at the same step to compare it with.`;
-    const entry = { event: 'loan-unchecked', reason, round: state.cursor.round } as const;
-    state.effects.push({ do: 'record', entry });
+    record(state, { event: 'loan-unchecked' }, reason);
   }
   state.effects.push({
     do: 'count-loan',
@@ -192,7 +193,7 @@ function takeBack(state: State, loan: Loan): void {
 function reportTrouble(state: State, { trouble, members }: Loan): void {
   // If a member has disconnected, that is already reported, and explains the failure.
   if (trouble !== undefined && members.every(({ peer }) => state.workers.has(peer)))
-    state.effects.push(recordOf('loan-recalled', trouble, state.cursor.round));
+    record(state, { event: 'loan-recalled' }, trouble);
 }
 
 /**
@@ -213,10 +214,7 @@ function writeOff(
   if (why !== undefined) {
     const who = state.stopping === undefined ? 'Training' : 'A resumed run';
     const reason = `${why} ${who} goes on after step ${cursor.step}, and computes ${lostSteps === 1 ? 'a step' : `${lostSteps} steps`} again.`;
-    state.effects.push({
-      do: 'record',
-      entry: { event: 'loan-lost', reason, steps: lostSteps, round: cursor.round },
-    });
+    record(state, { event: 'loan-lost', steps: lostSteps }, reason);
   } else if (state.fruitlessLoans === 0) reportTrouble(state, loan);
   if (state.stopping === undefined && state.starUntil.round <= cursor.round && !loan.hasSlowLink)
     pause(state, loan);
@@ -243,7 +241,7 @@ function pause(
   );
   state.starUntil = { round: cursor.round + 1, ms: nowMs + pauseMs };
   const reason = msg`${trouble} The coordinator averages the gradients for the next ${Math.round(pauseMs / 1000)} s.`;
-  state.effects.push(recordOf('mesh-paused', reason, cursor.round));
+  record(state, { event: 'mesh-paused' }, reason);
 }
 
 function hasFruitlessLoans({ fruitlessLoans, choice }: State): boolean {

@@ -23,8 +23,7 @@ import { describeMismatch, hardwareOf } from './mismatch.ts';
 import { isOwed } from './pace.ts';
 import { expectedKind, joinTimeoutsForData, needsMesh, type Plan } from './plan.ts';
 import { beginProbes } from './probes.ts';
-import type { LeaveReason, RefusalCode } from './reports.ts';
-import { recordOf } from './reports.ts';
+import { record, type LeaveReason, type RefusalCode } from './reports.ts';
 import {
   expectedWorkers,
   isIdle,
@@ -33,7 +32,6 @@ import {
   type State,
   type Worker,
 } from './state.ts';
-import { noteJoin } from './verdicts.ts';
 
 /**
  * How many workers may take part. Bounds the memory that unknown peers can make the coordinator
@@ -45,6 +43,11 @@ const maximumWorkers = 1024;
  * make the coordinator write.
  */
 const maximumRecordedRefusals = 1000;
+/**
+ * How many names of workers are remembered for audits. Bounds the memory that workers with ever new
+ * names can make the coordinator use.
+ */
+export const maximumNames = 4096;
 
 type Hello = Extract<Event, { type: 'hello' }>;
 type ReadyEvent = Extract<Event, { type: 'ready' }>;
@@ -264,16 +267,12 @@ function hasRunsModelAndData(state: State, worker: Worker, event: ReadyEvent): b
   }
   if (split?.unreported && !state.unreported && manifestKey === state.manifestKey) {
     state.unreported = split.unreported;
-    state.effects.push(
-      recordOf('recipe-remark', explainUnreported(split.unreported), state.cursor.round),
-    );
+    record(state, { event: 'recipe-remark' }, explainUnreported(split.unreported));
   }
   // Also in a run that resumes: this release may know of a fault that the earlier one had.
   if (remark !== undefined && !state.hasRemarked && manifestKey === state.manifestKey) {
     state.hasRemarked = true;
-    state.effects.push(
-      recordOf('recipe-remark', fromReason({ reason: remark, parts }), state.cursor.round),
-    );
+    record(state, { event: 'recipe-remark' }, fromReason({ reason: remark, parts }));
   }
   if (manifestKey !== state.manifestKey) {
     const reason =
@@ -291,7 +290,9 @@ function recordJoin(state: State, worker: Worker, { fingerprint, carrier }: Read
   const { round } = state.cursor;
   const place = { worker: name, host, pid };
   const hardware = { ...hardwareOf(worker), device: worker.device, ...(card && { card }) };
-  noteJoin(state, name);
+  // Nothing in the newest checkpoint from before a worker joined can be wrong because of it.
+  if (!state.joinedAfterStep.has(name) && state.joinedAfterStep.size < maximumNames)
+    state.joinedAfterStep.set(name, state.checkpointStep);
   state.effects.push(
     { do: 'settle', peer, carrier },
     {
@@ -300,11 +301,9 @@ function recordJoin(state: State, worker: Worker, { fingerprint, carrier }: Read
     },
   );
   if (gpuFault !== undefined)
-    state.effects.push(
-      recordOf('gpu-fault', `Worker ${name} computes on the CPU: ${gpuFault}`, round),
-    );
+    record(state, { event: 'gpu-fault' }, `Worker ${name} computes on the CPU: ${gpuFault}`);
   if (replicaFault !== undefined)
-    state.effects.push(recordOf('replica-fault', `Worker ${name}: ${replicaFault}`, round));
+    record(state, { event: 'replica-fault' }, `Worker ${name}: ${replicaFault}`);
 }
 
 /** Makes the arithmetic of these workers that of the run. */
@@ -367,7 +366,7 @@ function accept(state: State, worker: Worker): void {
   const spare = msg`Worker ${name} is a spare, and computes only when another fails or is late: a batch has ${shardCount} shard${shardCount === 1 ? '' : 's'} for ${ready.length} workers. A new run with ${option({ shards: ready.length })} would use all of them, and gives other weights.`;
   notify(state, worker, printed(spare));
   // The start of training names the spares that it has.
-  if (!isGathering) state.effects.push(recordOf('worker-spare', spare, state.cursor.round));
+  if (!isGathering) record(state, { event: 'worker-spare' }, spare);
 }
 
 /** Refuses a worker that differs from this run, and may well suit another. */
@@ -490,7 +489,6 @@ export function removeWorker(
   cause: LeaveReason,
   why: UserMessage | string,
 ): void {
-  const { reason, ...parts } = toReason(why);
   const { effects, cursor, workers, task } = state;
   const worker = workers.get(peer);
   state.deferred.delete(peer);
@@ -500,11 +498,7 @@ export function removeWorker(
   const { name, shardsCommitted } = worker;
   const { round } = cursor;
   if (worker.isReady || worker.variants.size > 0)
-    effects.push({
-      do: 'record',
-      entry: { event: 'worker-left', worker: name, cause, reason, round, shardsCommitted },
-      ...parts,
-    });
+    record(state, { event: 'worker-left', worker: name, cause, shardsCommitted }, why);
   const shards = shardsOwed(worker);
   if (shards.length === 0 || isOwed(state, shards)) return;
   unassign(state, shards);

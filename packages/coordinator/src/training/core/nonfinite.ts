@@ -3,6 +3,7 @@ import { valuesAfter } from '../../options/changes.ts';
 import { beginTask } from './assign.ts';
 import type { Event } from './events.ts';
 import { endAsDiverged } from './replay.ts';
+import { record } from './reports.ts';
 import { endRound } from './rounds.ts';
 import type { State } from './state.ts';
 
@@ -26,15 +27,7 @@ export function repeatOrSkip(
     state.repeatedRound = round;
     state.task = undefined;
     effects.push({ do: 'count-nonfinite', cursor });
-    effects.push({
-      do: 'record',
-      entry: {
-        event: 'round-repeated',
-        reason: `${reason} The batch is computed once more.`,
-        round,
-      },
-    });
-    return;
+    return record(state, { event: 'round-repeated' }, `${reason} The batch is computed once more.`);
   }
   if (!wouldSkip(state)) {
     if (state.plan.run.privacy !== undefined) return endAsDiverged(state, reason);
@@ -44,6 +37,6 @@ export function repeatOrSkip(
   state.skippedRounds += 1;
   effects.push({ do: 'skip', stats });
   const sentence = `${reason} The batch is skipped (--on-nonfinite skip).`;
-  effects.push({ do: 'record', entry: { event: 'round-skipped', reason: sentence, round } });
+  record(state, { event: 'round-skipped' }, sentence);
   endRound(state);
 }

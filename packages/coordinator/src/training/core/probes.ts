@@ -12,7 +12,7 @@ import {
 } from '@lockstep/shared';
 import { fenceOf } from './messages.ts';
 import { needsMesh } from './plan.ts';
-import { recordOf } from './reports.ts';
+import { record } from './reports.ts';
 import { readyWorkers, type State, type Worker } from './state.ts';
 
 /** How long the first round waits for a probe, so that a run need not begin as a star. */
@@ -79,9 +79,7 @@ export function takeProbed(state: State, worker: Worker, { reached, unreachable 
     );
   if (unproven(worker, readyWorkers(state)).length === 0) worker.hasFailedProbe = false;
   if (hadFailed && !hasFailedProbe(readyWorkers(state)))
-    state.effects.push(
-      recordOf('mesh-connected', 'The workers can now connect to one another.', state.cursor.round),
-    );
+    record(state, { event: 'mesh-connected' }, 'The workers can now connect to one another.');
 }
 
 export function describeUnreachable(name: string, whom: string): UserMessage {
@@ -93,5 +91,5 @@ function reportFailure(state: State, worker: Worker, why: UserMessage | string):
   const isKnown = hasFailedProbe(readyWorkers(state));
   worker.hasFailedProbe = true;
   const reason = msg`${why} Until then, the coordinator averages the gradients.`;
-  if (!isKnown) state.effects.push(recordOf('mesh-paused', reason, state.cursor.round));
+  if (!isKnown) record(state, { event: 'mesh-paused' }, reason);
 }

@@ -1,6 +1,7 @@
 /** Quarantine: a worker that is late again and again gets no work for a while. */
-import { msg, option, printed, toReason, type UserMessage } from '@lockstep/shared';
+import { msg, option, printed, type UserMessage } from '@lockstep/shared';
 import { notify } from './messages.ts';
+import { record } from './reports.ts';
 import type { State, Worker } from './state.ts';
 
 const latesBeforeQuarantine = 4;
@@ -66,12 +67,6 @@ function quarantine(
   reliability.quarantinedUntilMs = state.nowMs + 1000 * seconds;
   reliability.quarantines += 1;
   const message = msg`${why} It gets work again after ${seconds} s, or when no other worker is available.`;
-  const { reason, ...parts } = toReason(message);
-  const { round } = state.cursor;
-  state.effects.push({
-    do: 'record',
-    entry: { event: 'worker-quarantined', worker: name, reason, seconds, round },
-    ...parts,
-  });
+  record(state, { event: 'worker-quarantined', worker: name, seconds }, message);
   notify(state, worker, `This worker is in quarantine. ${printed(message)}`);
 }

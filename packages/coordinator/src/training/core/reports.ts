@@ -106,14 +106,6 @@ export type RecordEntry =
       readonly round: number;
     }
   | {
-      readonly event: 'worker-left';
-      readonly worker: string;
-      readonly cause: LeaveReason;
-      readonly reason: string;
-      readonly round: number;
-      readonly shardsCommitted: number;
-    }
-  | {
       readonly event: 'worker-failed' | 'worker-refused';
       readonly worker: string;
       readonly code: ErrorCode;
@@ -125,27 +117,27 @@ export type RecordEntry =
       readonly shards: readonly number[];
       readonly round: number;
     }
-  | ({
-      readonly event: 'worker-quarantined';
+  | { readonly event: 'rate-lowered'; readonly reason: string; readonly step: number }
+  | (Remark & { readonly reason: string; readonly round: number });
+
+/** The entries that have a reason and a round, without those two fields. */
+type Remark =
+  | { readonly event: RemarkEvent }
+  | {
+      readonly event: 'worker-left';
       readonly worker: string;
-      readonly seconds: number;
-    } & Remark)
-  | ({
+      readonly cause: LeaveReason;
+      readonly shardsCommitted: number;
+    }
+  | { readonly event: 'worker-quarantined'; readonly worker: string; readonly seconds: number }
+  | {
       readonly event: 'audit-differs';
       readonly workers: readonly string[];
       readonly shards: readonly number[];
-    } & Remark)
-  | ({
-      readonly event: 'worker-wrong';
-      readonly worker: string;
-      readonly quarantined: boolean;
-    } & Remark)
-  | ({ readonly event: RemarkEvent } & Remark)
-  | ({ readonly event: 'topology'; readonly way: 'star' | 'replicas' } & Remark)
-  | ({ readonly event: 'loan-lost'; readonly steps: number } & Remark)
-  | { readonly event: 'rate-lowered'; readonly reason: string; readonly step: number };
-
-type Remark = { readonly reason: string; readonly round: number };
+    }
+  | { readonly event: 'worker-wrong'; readonly worker: string; readonly quarantined: boolean }
+  | { readonly event: 'topology'; readonly way: 'star' | 'replicas' }
+  | { readonly event: 'loan-lost'; readonly steps: number };
 
 /** The events that have only a reason and a round. */
 type RemarkEvent =
@@ -163,8 +155,12 @@ type RemarkEvent =
   | 'worker-spare'
   | 'workers-differ';
 
-/** Returns the effect that records an event, with the options in its reason as data. */
-export function recordOf(event: RemarkEvent, why: UserMessage | string, round: number): Report {
+/** Records an event of the present round, with the options in its reason as data. */
+export function record(
+  { cursor, effects }: { readonly cursor: Cursor; readonly effects: Pick<Report[], 'push'> },
+  remark: Remark,
+  why: UserMessage | string,
+): void {
   const { reason, ...parts } = toReason(why);
-  return { do: 'record', entry: { event, reason, round }, ...parts };
+  effects.push({ do: 'record', entry: { ...remark, reason, round: cursor.round }, ...parts });
 }

@@ -3,7 +3,7 @@
  * until the next.
  */
 import type { RunSettings } from '@lockstep/shared';
-import { firstBatchOf } from './cursor.ts';
+import { batchAt } from './cursor.ts';
 import type { PoolRequest } from './events.ts';
 import { dismiss, removeWorker, turnToVariant } from './membership.ts';
 import { isReplayDue } from './replay.ts';
@@ -34,7 +34,7 @@ export function takeRequest(state: State, request: PoolRequest): void {
       },
     ];
     state.plan = { ...state.plan, evaluate: { everySteps: 0, evaluations } };
-    const first = firstBatchOf(state.plan, request.evaluation);
+    const first = batchAt(state.plan, request.evaluation, 0);
     state.evaluation = first && request.isOnce === true ? { ...first, isOnce: true } : first;
   }
   if (changed === 'nothing') return;

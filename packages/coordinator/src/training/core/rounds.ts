@@ -12,7 +12,7 @@ import {
 } from './cursor.ts';
 import { checkpoint, finish } from './end.ts';
 import type { Event } from './events.ts';
-import type { State } from './state.ts';
+import { mayBeSending, type State } from './state.ts';
 
 /** How long an update of the weights waits for a checkpoint to read the model: 3 GB at 10 MB/s. */
 const modelHoldMs = 300_000;
@@ -22,19 +22,11 @@ const modelHoldMs = 300_000;
  * first.
  */
 export function commitOrWait(state: State): void {
-  const { cursor, nowMs, workers } = state;
+  const { cursor, nowMs } = state;
   const task = state.task!;
   if (state.modelHeldUntilMs === undefined && !state.bestDue) {
-    const isBeingSent = [...workers.values()].some(
-      ({ work, replica }) => work !== undefined || replica?.isTraining === true,
-    );
     const heldMs = nowMs - (task.heldSinceMs ?? nowMs);
-    state.effects.push({
-      do: 'commit',
-      cursor,
-      isBeingSent,
-      heldMs,
-    });
+    state.effects.push({ do: 'commit', cursor, isBeingSent: mayBeSending(state), heldMs });
   } else task.heldSinceMs ??= nowMs;
 }
 

@@ -9,7 +9,7 @@
  */
 import type { Failure } from '@lockstep/shared';
 import { assign, beginTask } from './assign.ts';
-import { senderOf, takeResult, takeSegment } from './answers.ts';
+import { type PeerEvent, senderOf, takeResult, takeSegment } from './answers.ts';
 import { undecidedAudit } from './audit.ts';
 import { isLastOfEvaluation } from './cursor.ts';
 import {
@@ -52,7 +52,7 @@ import {
   completeBoundary,
   continueEvaluation,
 } from './rounds.ts';
-import { isIdle, readyWorkers, type State, type Worker } from './state.ts';
+import { isIdle, readyWorkers, type State } from './state.ts';
 import { describeDisagreement } from './verdicts.ts';
 
 export function step(state: State, event: Event, nowMs: number): Effect[] {
@@ -72,17 +72,6 @@ function handle(state: State, event: Event): void {
       if (defer(state, event)) return;
       state.spawnGaveUp = undefined;
       return hasOtherDevices(state, event) ? finishToReplan(state, event) : greet(state, event);
-    case 'ready':
-    case 'received':
-    case 'report':
-    case 'delay':
-    case 'stopped':
-    case 'probed':
-    case 'read':
-    case 'leave': {
-      const worker = senderOf(state, event);
-      return worker && hear(state, worker, event);
-    }
     case 'result':
       return takeResult(state, event);
     case 'model':
@@ -141,6 +130,8 @@ function handle(state: State, event: Event): void {
       return takeRequest(state, event);
     case 'tick':
       return expire(state);
+    default:
+      return hear(state, event);
   }
 }
 
@@ -148,14 +139,13 @@ function failureIn({ code, reason, parts }: Failure): Failure {
   return { code, reason, ...(parts && { parts }) };
 }
 
+/** Handles a worker's message that answers no WORK. */
 function hear(
   state: State,
-  worker: Worker,
-  event: Extract<
-    Event,
-    { type: 'ready' | 'received' | 'report' | 'delay' | 'stopped' | 'probed' | 'read' | 'leave' }
-  >,
+  event: Exclude<PeerEvent, { type: 'result' | 'model' | 'need' }>,
 ): void {
+  const worker = senderOf(state, event);
+  if (worker === undefined) return;
   switch (event.type) {
     case 'ready':
       if (finishIfMissplit(state, event.split)) return;

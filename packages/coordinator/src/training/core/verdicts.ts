@@ -2,40 +2,15 @@
  * The findings of audits: which answers were wrong, which workers are refused for it, and since
  * when the run is in doubt.
  */
-import type { PeerId } from '@lockstep/shared';
+import { maximumNames, refuse } from './membership.ts';
+import { record } from './reports.ts';
 import type { Audit, State, Worker } from './state.ts';
 
 /**
- * How many names of workers are remembered for audits. Bounds the memory that workers with ever new
- * names can make the coordinator use.
+ * Compares the hash of an audited result with earlier ones. Returns whether two workers agree, and
+ * then bans those that were wrong.
  */
-const maximumNames = 4096;
-
-/**
- * Remembers the newest checkpoint from before a worker of this name joined: nothing in it can be
- * wrong because of that worker.
- */
-export function noteJoin({ joinedAfterStep, checkpointStep }: State, name: string): void {
-  if (!joinedAfterStep.has(name) && joinedAfterStep.size < maximumNames)
-    joinedAfterStep.set(name, checkpointStep);
-}
-
-/** A worker that an audit has found wrong, and that is therefore refused. */
-export interface BannedWorker {
-  readonly peer: PeerId;
-  readonly reason: string;
-}
-
-/**
- * Compares the hash of an audited result with earlier ones. Returns undefined until two workers
- * agree, and then the workers to ban.
- */
-export function confirm(
-  state: State,
-  audit: Audit,
-  { name }: Worker,
-  hash: string,
-): BannedWorker[] | undefined {
+export function confirm(state: State, audit: Audit, { name }: Worker, hash: string): boolean {
   const { answers, shards } = audit;
   const before = [...answers.values()].flat();
   const isConfirmed = [...answers].some(
@@ -43,61 +18,48 @@ export function confirm(
   );
   answers.set(name, [...(answers.get(name) ?? []), hash]);
   if (new Set(before).size === 1 && !before.includes(hash)) noteDifference(state, audit);
-  if (!isConfirmed) return undefined;
+  if (!isConfirmed) return false;
   state.task!.audits.splice(state.task!.audits.indexOf(audit), 1);
   state.effects.push({ do: 'count-audited', shards: shards.length });
   const differing = [...answers].filter(([, hashes]) => hashes.some((each) => each !== hash));
-  return differing.flatMap(([other, hashes]) => judge(state, other, shards, hashes.includes(hash)));
+  for (const [other, hashes] of differing) judge(state, other, shards, hashes.includes(hash));
+  return true;
 }
 
-function noteDifference({ cursor: { round }, effects }: State, { answers, shards }: Audit): void {
+function noteDifference(state: State, { answers, shards }: Audit): void {
   const workers = [...answers.keys()];
   const whose =
     workers.length === 1
       ? `Two answers of worker ${workers[0]}`
       : `The answers of workers ${workers.join(' and ')}`;
-  const reason = `${whose} to shards ${shards.join(', ')} of round ${round} differ. The shards are computed again until two workers agree.`;
-  effects.push({ do: 'record', entry: { event: 'audit-differs', workers, shards, round, reason } });
+  const reason = `${whose} to shards ${shards.join(', ')} of round ${state.cursor.round} differ. The shards are computed again until two workers agree.`;
+  record(state, { event: 'audit-differs', workers, shards }, reason);
 }
 
 const leaves =
   'The worker is banned under this name. Check its machine (memory, overclocking, heat) before you start it with another --name.';
 
-function judge(
-  state: State,
-  name: string,
-  shards: readonly number[],
-  hasCorrected: boolean,
-): BannedWorker[] {
+function judge(state: State, name: string, shards: readonly number[], hasCorrected: boolean): void {
   const { round } = state.cursor;
   const what = `The worker's answer to shards ${shards.join(', ')} of round ${round} was wrong: two other answers agree against it.`;
   const stays =
     'The worker stays in the run, since its second answer was right and no other worker could decide.';
   const reason = `${what} ${hasCorrected ? stays : leaves} ${doubtAbout(state, name)}`;
-  state.effects.push({
-    do: 'record',
-    entry: { event: 'worker-wrong', worker: name, quarantined: !hasCorrected, reason, round },
-  });
-  if (hasCorrected) return [];
-  return ban(state, name, reason);
+  record(state, { event: 'worker-wrong', worker: name, quarantined: !hasCorrected }, reason);
+  if (!hasCorrected) ban(state, name, reason);
 }
 
-/** Records that a worker's replica was wrong. Returns those that are to be refused for it. */
-export function judgeReplica(state: State, { name }: Worker): BannedWorker[] {
+/** Records that a worker's replica was wrong, and bans the worker. */
+export function judgeReplica(state: State, { name }: Worker): void {
   const reason = `The worker's replica of the model differed from the other replicas. ${leaves}`;
-  const { round } = state.cursor;
-  state.effects.push({
-    do: 'record',
-    entry: { event: 'worker-wrong', worker: name, quarantined: true, reason, round },
-  });
-  return ban(state, name, reason);
+  record(state, { event: 'worker-wrong', worker: name, quarantined: true }, reason);
+  ban(state, name, reason);
 }
 
-function ban(state: State, name: string, reason: string): BannedWorker[] {
+function ban(state: State, name: string, reason: string): void {
   if (state.wrong.size < maximumNames) state.wrong.add(name);
-  return [...state.workers.values()]
-    .filter((worker) => worker.name === name)
-    .map(({ peer }) => ({ peer, reason }));
+  for (const worker of state.workers.values())
+    if (worker.name === name) refuse(state, worker.peer, 'numerics-mismatch', reason);
 }
 
 /**
