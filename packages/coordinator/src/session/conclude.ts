@@ -57,22 +57,14 @@ export async function conclude(
 ): Promise<Summary | undefined> {
   const { planned, callbacks, log } = ended;
   const { directory } = ended.run;
-  const { runtime } = session;
-  const { roster, checkpoints } = session.recording!;
-  const { step } = runtime.state.cursor;
-  const shardsCommitted = roster.shardsCommitted(runtime.state);
+  const { checkpoints, recordEnd } = session.recording!;
+  const { step } = session.runtime.state.cursor;
   const { error: checkpointError, path } = await saveLastCheckpoint(ended, checkpoints!);
   const reason =
     ending.code === 'diverged'
       ? `${ending.reason}${describeFlaw(planned.dataset.flaw())}${await skipAdvice(ended)}`
       : ending.reason;
-  session.record({
-    event: 'coordinator-ended',
-    outcome: ending.outcome,
-    reason,
-    step,
-    shardsCommitted,
-  });
+  recordEnd({ ...ending, reason });
   if (checkpointError === undefined) await persistently(directory.flush, log.warn);
   const resumeHint = step === 0 ? '' : ` Resume with: ${resumeCommand(path, ended.placement)}`;
   const resumable = (error: unknown): unknown =>

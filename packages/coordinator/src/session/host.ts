@@ -1,75 +1,31 @@
-/** What a session needs of its machine: ports, a clock, shared memory, threads and local workers. */
+/** What a session needs of its machine: ports, the keys to them, a clock and local workers. */
 import { mkdtemp } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import {
   backgroundClock,
-  type Carriers,
-  type Clock,
   countMemoryKills,
-  createCarriers,
-  createThreads,
   exists,
-  freeMemoryBytes,
   type ListenOptions,
   type Logger,
-  type OwnThreads,
   readToken,
   removeDirectory,
-  type ServerTransport,
-  system,
   systemClock,
-  threadsBeside,
 } from '@lockstep/shared';
 import { compileUpdates } from '@lockstep/tensorflow';
 import type { Options } from '../options/option-table.ts';
-import type { WorkerTimes } from '../reporting/worker-times.ts';
 import { acquireLock } from '../storage/disk/lock.ts';
-import type { RunDirectory } from '../storage/run/run-directory.ts';
 import type { Runtime } from '../training/runtime.ts';
 import type { Cleanups } from '../machine/cleanups.ts';
 import type { Placement } from '../planning/placement/place-workers.ts';
 import { openDefaultKeys } from '../machine/keys/default-keys.ts';
 import { createToken, keyFilesIn, openRunKeys, type RunKeys } from '../machine/keys/run-keys.ts';
 import { listenForWorkers } from './listen-for-workers.ts';
-import type { LocalWorkers } from '../machine/local-workers/processes.ts';
 import { spawnWorkers } from '../machine/local-workers/spawn-workers.ts';
 import { adviseOnBind, onlyGivenPorts, openFirstFree, type PortChoices } from './ports.ts';
 import type { Program } from './program.ts';
-import { type ReportedRun, type Reporting, startReporting } from './start-reporting.ts';
 
-/** Whatever a method opens, it has `cleanups` close. */
-export interface Host {
-  readonly clock: Clock;
-  readonly log: Logger;
-  /** Whether the runtime emits the times for the timeline of `--trace`. */
-  readonly isTraced?: boolean;
-  /** Opens the address at which workers connect. */
-  listen(
-    cleanups: Cleanups,
-    refused: NonNullable<ListenOptions['refused']>,
-  ): Promise<{ readonly transport: ServerTransport; readonly endpoint: string }>;
-  /** Starts the metrics, the live page and the progress line. */
-  report(
-    run: ReportedRun,
-    directory: RunDirectory,
-    workerTimes: () => WorkerTimes | undefined,
-    cleanups: Cleanups,
-  ): Promise<Reporting>;
-  /** Whether the kernel has killed a process of this container or job for memory, since the start. */
-  hasLackedMemory?(): boolean;
-  /** The free memory of this container or machine, where the kernel kills for a lack of it. */
-  readonly freeBytes?: (() => number) | undefined;
-  createCarriers(): Carriers;
-  createThreads?(): OwnThreads;
-  /** Starts the workers of `--spawn`. Without a run directory, their logs are temporary. */
-  spawn?(
-    endpoint: string,
-    runtime: Runtime,
-    runDirectory: string | undefined,
-    cleanups: Cleanups,
-  ): Promise<LocalWorkers | undefined>;
-}
+export type Host = ReturnType<typeof createHost>;
 
 /** Who may connect to the two ports. Undefined: everybody. */
 export interface Access {
@@ -102,22 +58,28 @@ async function openKeys(
   return insecure ? undefined : openDefaultKeys(spawn, log);
 }
 
+/** Whatever a method of the host opens, it has `cleanups` close. */
 export function createHost(
   { options, devices, recipeFile }: Placement,
-  { keys, metricsToken }: Access,
+  access: Access,
   program: Program,
   ports: PortChoices = onlyGivenPorts(options),
-): Host {
+) {
+  const { keys } = access;
   const { log, whenNeeded, onWorkersLost, listenForWorkers: listen = listenForWorkers } = program;
   const isInBackground = whenNeeded !== undefined;
   const clock = isInBackground ? backgroundClock : systemClock;
   compileUpdates(log.info);
   const earlierKills = countMemoryKills();
   return {
+    options,
+    access,
+    program,
+    ports,
     clock,
     log,
-    isTraced: options.trace,
-    async listen(cleanups, refused) {
+    /** Opens the address at which workers connect. */
+    async listen(cleanups: Cleanups, refused: NonNullable<ListenOptions['refused']>) {
       const open = async (bind: string) => {
         const lock = await acquireLock('endpoint', bind);
         const listening = { options: { ...options, bind }, keys, whenNeeded, log };
@@ -138,39 +100,22 @@ export function createHost(
         () => transport.close(0),
         () => keys?.close(),
       );
-      return { transport, endpoint: transport.endpoint };
+      return transport;
     },
-    report: (run, directory, workerTimes, cleanups) =>
-      startReporting(
-        { options, keys, metricsToken, program, ports },
-        run,
-        directory,
-        workerTimes,
-        cleanups,
-      ),
+    /** Whether the kernel has killed a process of this container or job for memory, since the start. */
     hasLackedMemory: () => countMemoryKills() > earlierKills,
-    freeBytes: system.isLinux ? freeMemoryBytes : undefined,
-    createCarriers: () => createCarriers(options.carrier),
-    // All cores: local workers wait while the weights are updated.
-    createThreads: () =>
-      createThreads({ count: () => options.threads ?? threadsBeside(0), warn: log.warn }),
-    async spawn(endpoint, runtime, runDirectory, cleanups) {
+    /** Starts the workers of `--spawn`. Without a run directory, their logs are temporary. */
+    async spawn(
+      endpoint: string,
+      runtime: Runtime,
+      runPath: string | undefined,
+      cleanups: Cleanups,
+    ) {
       const logDirectory =
-        runDirectory === undefined
-          ? await makeTemporaryDirectory(cleanups)
-          : join(runDirectory, 'workers');
+        runPath === undefined ? await makeTemporaryDirectory(cleanups) : join(runPath, 'workers');
+      const spawning = { options, recipeFile, devices, keys, logDirectory, clock, log };
       const workers = await spawnWorkers(
-        {
-          options,
-          recipeFile,
-          devices,
-          keys,
-          logDirectory,
-          clock,
-          isInBackground,
-          onWorkersLost,
-          log,
-        },
+        { ...spawning, isInBackground, onWorkersLost },
         endpoint,
         runtime,
       );

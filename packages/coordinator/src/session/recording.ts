@@ -4,24 +4,19 @@ import type { EventStream } from '../reporting/event-stream.ts';
 import { logEvents } from '../reporting/log-events.ts';
 import { createRecorder } from '../reporting/recorder.ts';
 import { reportProgress } from '../reporting/report-progress.ts';
-import { createRoster, type Roster } from '../reporting/roster.ts';
-import type { Throughput } from '../reporting/throughput.ts';
-import { createWorkerTimes, type WorkerTimes } from '../reporting/worker-times.ts';
+import { createRoster } from '../reporting/roster.ts';
 import type { CheckpointStore } from '../storage/checkpoint/store.ts';
 import { type CheckpointWriter, createCheckpointWriter } from '../storage/checkpoint/writer.ts';
 import type { RunDirectory } from '../storage/run/run-directory.ts';
 import { savedModel } from '../training/arithmetic/model.ts';
+import type { Ending } from '../training/runtime.ts';
 import type { Callback } from '../reporting/callback.ts';
 import type { Cleanups } from '../machine/cleanups.ts';
 import type { Host } from './host.ts';
 import type { JobFiles } from './job.ts';
-import type { ReportedRun, Reporting } from './start-reporting.ts';
+import { type ReportedRun, startReporting } from './start-reporting.ts';
 
-export interface Recording extends Omit<Reporting, 'livePage'>, Pick<JobFiles, 'directory'> {
-  readonly throughput: Throughput;
-  readonly roster: Roster;
-  readonly checkpoints: CheckpointWriter | undefined;
-}
+export type Recording = Awaited<ReturnType<typeof startRecording>>;
 
 /** Subscribes the built-in callbacks to `events`, and then starts the job's own `callbacks`. */
 export async function startRecording(
@@ -30,19 +25,12 @@ export async function startRecording(
   host: Host,
   { events, callbacks }: { readonly events: EventStream; readonly callbacks: readonly Callback[] },
   cleanups: Cleanups,
-): Promise<Recording> {
+) {
   const { recipe, plan, step, runtime } = run;
   const { directory, store, dataset } = files;
   const { clock, log } = host;
-  // The servers start first, and refer to the workers' times before those exist.
-  let times: WorkerTimes | undefined = undefined;
-  const { metrics, progress, livePage, addresses } = await host.report(
-    run,
-    directory,
-    () => times,
-    cleanups,
-  );
-  times = createWorkerTimes(metrics, log, clock.nowMs);
+  const { times, livePage, ...reporting } = await startReporting(host, run, directory, cleanups);
+  const { metrics, progress } = reporting;
   const roster = createRoster(files, metrics);
   const checkpoints = store && openCheckpoints(store, directory, events, callbacks, host, runtime);
   const recorder = createRecorder(
@@ -80,7 +68,12 @@ export async function startRecording(
       requestReplay: (steps) => runtime()?.emit({ type: 'replay-requested', step: steps }),
       cancelReplay: (steps) => runtime()?.emit({ type: 'replay-cancelled', step: steps }),
     });
-  return { metrics, progress, addresses, directory, throughput, roster, checkpoints };
+  const recordEnd = ({ outcome, reason }: Ending): void => {
+    const { state } = runtime()!;
+    const done = { step: state.cursor.step, shardsCommitted: roster.shardsCommitted(state) };
+    events.record({ event: 'coordinator-ended', outcome, reason, ...done });
+  };
+  return { ...reporting, directory, throughput, roster, checkpoints, recordEnd };
 }
 
 /** The text of a checkpoint's history.json. A checkpoint without it is better than none. */

@@ -2,8 +2,14 @@
  * One life of a coordinator's runtime. The job says what to compute, the host gives it sockets, a
  * clock and workers, and callbacks watch it. Trainings, pools and the simulator all start here.
  */
+import {
+  createCarriers,
+  createThreads,
+  freeMemoryBytes,
+  system,
+  threadsBeside,
+} from '@lockstep/shared';
 import { EventStream } from '../reporting/event-stream.ts';
-import type { RecordEvent } from '../reporting/run-events.ts';
 import { type Ending, Runtime } from '../training/runtime.ts';
 import { type Callback, judgeEvaluation } from '../reporting/callback.ts';
 import { Cleanups } from '../machine/cleanups.ts';
@@ -15,7 +21,6 @@ import { type Recording, startRecording } from './recording.ts';
 
 export interface Session {
   readonly runtime: Runtime;
-  readonly record: RecordEvent;
   /** Undefined for a job without files. */
   readonly recording: Recording | undefined;
   /** Resolves when the runtime and the local workers have ended, and the callbacks are closed. */
@@ -34,6 +39,7 @@ export async function openSession(
   callbacks: readonly Callback[],
 ): Promise<Session> {
   const { recipe } = job;
+  const { options, clock, log } = host;
   const cleanups = new Cleanups();
   const events = new EventStream();
   // Servers start first, and refer to these parts before they exist.
@@ -41,11 +47,13 @@ export async function openSession(
   let runtime: Runtime | undefined;
   let workers: LocalWorkers | undefined;
   try {
-    const { transport, endpoint } = await host.listen(cleanups, (reason) =>
+    const transport = await host.listen(cleanups, (reason) =>
       recording?.metrics.instruments.handshakeRefusals.inc({ reason }),
     );
-    const { plan, start, batches, heldOut, driver, files } = await job.open(endpoint, cleanups);
+    const { endpoint } = transport;
+    const { files, ...opened } = await job.open(endpoint, cleanups);
     if (files !== undefined) {
+      const { plan, start } = opened;
       const run = { recipe, plan, step: start.cursor.step, endpoint, runtime: () => runtime };
       recording = await startRecording(run, files, host, { events, callbacks }, cleanups);
     }
@@ -54,23 +62,18 @@ export async function openSession(
       await job.begin(recording.addresses);
       events.emit({ do: 'announce' });
     }
-    const carriers = host.createCarriers();
-    const { restored, createModel } = job.prepareModels(carriers, events.record);
+    const carriers = createCarriers(options.carrier);
     runtime = new Runtime({
+      ...opened,
+      ...job.prepareModels(carriers, events.record),
       recipe,
-      plan,
-      start,
-      restored,
-      createModel,
-      batches,
-      heldOut,
-      driver,
       transport,
       carriers,
-      clock: host.clock,
-      threads: host.createThreads?.(),
-      freeBytes: host.freeBytes,
-      isTraced: files && host.isTraced,
+      clock,
+      // All cores: local workers wait while the weights are updated.
+      threads: createThreads({ count: () => options.threads ?? threadsBeside(0), warn: log.warn }),
+      freeBytes: system.isLinux ? freeMemoryBytes : undefined,
+      isTraced: files && options.trace,
       emit: events.emit,
       amend: (line) => callbacks.reduce((own, each) => each.amendEvaluation?.(own) ?? own, line),
       judge: (line) => judgeEvaluation(callbacks, line),
@@ -81,7 +84,7 @@ export async function openSession(
     // A training is not stopped in this way: it would write a checkpoint, perhaps to a directory
     // that another coordinator has taken over.
     if (files?.store === undefined) cleanups.defer(() => stopRuntime(runtime!));
-    workers = await host.spawn?.(endpoint, runtime, files?.directory.path, cleanups);
+    workers = await host.spawn(endpoint, runtime, files?.directory.path, cleanups);
   } catch (error) {
     recording?.metrics.endsAs('failed');
     cleanups.defer(() => events.close());
@@ -98,14 +101,14 @@ export async function openSession(
     if (closing === undefined && outcome !== 'replanned') recording?.metrics.endsAs(outcome);
     return (closing ??= cleanups.close());
   };
-  return { runtime, record: events.record, recording, ended, close };
+  return { runtime, recording, ended, close };
 }
 
 /** Tells the core that memory is short, whoever has started the worker that was killed for it. */
 function noticeLackOfMemory(host: Host, runtime: () => Runtime | undefined): Callback {
   return {
     onEvent(event) {
-      if (event.do === 'record' && event.entry.event === 'worker-left' && host.hasLackedMemory?.())
+      if (event.do === 'record' && event.entry.event === 'worker-left' && host.hasLackedMemory())
         runtime()?.emit({ type: 'memory-lacked' });
     },
   };

@@ -64,6 +64,7 @@ export interface RuntimeOptions extends TrainerOptions {
   readonly emit: (event: TrainingEvent) => void;
   readonly giveUpCheckpoint?: (() => void) | undefined;
   readonly isLocal?: InboundContext['isLocal'];
+  /** The free memory of this container or machine, where the kernel kills for a lack of it. */
   readonly freeBytes?: (() => number) | undefined;
   readonly participants?: ((workers: State['workers']) => void) | undefined;
   /** Whether to emit the events for the timeline of `--trace`. */

@@ -18,11 +18,11 @@ export interface LivePageOptions {
   readonly directory: Pick<RunDirectory, 'path' | 'history'>;
   readonly recipe: Recipe;
   readonly status: () => Status;
-  readonly workerTimes: () => Pick<WorkerTimes, 'means'> | undefined;
+  readonly means: WorkerTimes['means'];
   readonly log: Logger;
 }
 
-export function createLivePage({ directory, recipe, status, workerTimes, log }: LivePageOptions) {
+export function createLivePage({ directory, recipe, status, means, log }: LivePageOptions) {
   const { speed } = directory.history;
   const stats = createLiveStats(throughputUnit(recipe), speed);
   const head = (): Partial<Head> => {
@@ -35,10 +35,7 @@ export function createLivePage({ directory, recipe, status, workerTimes, log }: 
       steps,
       state: state === 'done' ? 'finishing' : state,
       workersWanted: workers.wanted,
-      workers: workers.each.map((worker) => ({
-        ...workerRow(worker),
-        ...workerTimes()?.means(worker.name),
-      })),
+      workers: workers.each.map((worker) => ({ ...workerRow(worker), ...means(worker.name) })),
       ...stats.head(),
     };
   };

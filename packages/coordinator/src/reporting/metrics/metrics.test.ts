@@ -73,7 +73,7 @@ async function scrape({ registry }: Metrics): Promise<Map<string, string>> {
 
 /** Something of everything. */
 function use(metrics: Metrics): void {
-  metrics.planned({ term: 2, step: 500, steps: 1000, workersWanted: 4 });
+  metrics.planned({ term: 2, totalSteps: 1000, workersWanted: 4 }, 500);
   metrics.runsOn('wasm');
   const network = (name: string, gradientNorm = 3, updateNorm: number | undefined = 0.01) => ({
     name,

@@ -12,6 +12,7 @@ import {
 } from '@lockstep/shared';
 import type { RecordEntry } from '../../training/core/reports.ts';
 import { isMeshPaused } from '../../training/core/loan-end.ts';
+import type { Plan } from '../../training/core/plan.ts';
 import type { State } from '../../training/core/state.ts';
 import { countWorkers, workerStates } from '../../training/core/describe.ts';
 import { type WorkerLateness, stragglerCauses } from '../../training/core/stragglers.ts';
@@ -83,15 +84,11 @@ export function createMetrics({
     instruments,
     runsOn,
     endsAs,
-    planned(plan: {
-      readonly term: number;
-      readonly step: number;
-      readonly steps: number;
-      readonly workersWanted: number;
-    }): void {
+    /** `step`: the number of steps that are done already. */
+    planned(plan: Pick<Plan, 'term' | 'totalSteps' | 'workersWanted'>, step: number): void {
       instruments.coordinatorTerm.set(plan.term);
-      instruments.runStep.set(plan.step);
-      instruments.runPlannedSteps.set(plan.steps);
+      instruments.runStep.set(step);
+      instruments.runPlannedSteps.set(plan.totalSteps);
       instruments.workersWanted.set(plan.workersWanted);
       endsAs(undefined);
     },

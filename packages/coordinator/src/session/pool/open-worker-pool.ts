@@ -1,13 +1,12 @@
 /** Opens a `WorkerPool`: a session that lasts as long as a program needs its workers. */
-import { fromReason, LockstepError, type Logger, persistently } from '@lockstep/shared';
-import type { Ending } from '../../training/runtime.ts';
+import { fromReason, LockstepError, persistently } from '@lockstep/shared';
 import { WorkerPool } from '../../training/worker-pool.ts';
 import { listCallbacks } from '../callbacks/index.ts';
 import { withCleanups } from '../../machine/cleanups.ts';
 import { createHost, readAccess } from '../host.ts';
 import { placeWorkers } from '../../planning/placement/place-workers.ts';
 import type { Program } from '../program.ts';
-import { openSession, type Session } from '../session.ts';
+import { openSession } from '../session.ts';
 import { createPoolJob, type PoolSetup } from './pool-job.ts';
 
 /** The error of a pool whose workers had GPUs that nobody has named: one on CPUs may succeed. */
@@ -38,7 +37,12 @@ export function openWorkerPool(setup: PoolSetup, program: Program): WorkerPool {
       if (signal.aborted) stop();
       signal.addEventListener('abort', stop);
       const ending = await session.ended;
-      await recordEnd(session, ending, log);
+      if (session.recording !== undefined) {
+        session.recording.recordEnd(ending);
+        await persistently(session.recording.directory.flush, log.warn);
+        if (ending.outcome === 'stopped')
+          log.info(`Stopped after step ${session.runtime.state.cursor.step}: ${ending.reason}.`);
+      }
       if (ending.bug !== undefined) throw ending.bug;
       const Failure = placement.mayLeaveGpus === true ? GpusFailed : LockstepError;
       if (ending.outcome === 'failed')
@@ -46,18 +50,4 @@ export function openWorkerPool(setup: PoolSetup, program: Program): WorkerPool {
       await session.close(ending.outcome);
     }),
   );
-}
-
-async function recordEnd(
-  { runtime: { state }, recording, record }: Session,
-  { outcome, reason }: Ending,
-  log: Logger,
-): Promise<void> {
-  if (recording === undefined) return;
-  const { roster, directory } = recording;
-  const { step } = state.cursor;
-  const shardsCommitted = roster.shardsCommitted(state);
-  record({ event: 'coordinator-ended', outcome, reason, step, shardsCommitted });
-  await persistently(directory.flush, log.warn);
-  if (outcome === 'stopped') log.info(`Stopped after step ${step}: ${reason}.`);
 }
