@@ -15,18 +15,8 @@ import { isMeshPaused } from '../../training/core/loan-end.ts';
 import type { Plan } from '../../training/core/plan.ts';
 import type { State } from '../../training/core/state.ts';
 import { countWorkers, workerStates } from '../../training/core/describe.ts';
-import { type WorkerLateness, stragglerCauses } from '../../training/core/stragglers.ts';
 import { type RunEvent, handleEvents } from '../run-events.ts';
-import {
-  metricTable,
-  type Outcome,
-  outcomes,
-  phaseParts,
-  topologies,
-  type WorkerPart,
-  workerParts,
-} from './table.ts';
-import { createWorkerLabels, overflow } from './worker-labels.ts';
+import { metricTable, type Outcome, outcomes, phaseParts, topologies } from './table.ts';
 import { createWorkerSeries } from './worker-series.ts';
 
 type Instruments = InstrumentsOf<typeof metricTable>;
@@ -63,7 +53,7 @@ export function createMetrics({
   const instruments = createInstruments(metricTable, registry, recipe);
   instruments.buildInfo.set({ version, protocol: protocolVersion }, 1);
   if (processMetrics) addProcessMetrics(registry);
-  const { record, expire, ...workers } = workerMetrics(instruments, nowMs);
+  const { join, leave, expire, ...workers } = createWorkerSeries(instruments, nowMs);
   let state: State | undefined;
   onScrape(registry, () => {
     expire();
@@ -78,6 +68,14 @@ export function createMetrics({
     for (const outcome of outcomes)
       instruments.runOutcome.set({ outcome }, outcome === found ? 1 : 0);
   };
+  function record(entry: RecordEntry): void {
+    if (entry.event === 'worker-joined') join(entry);
+    else if (entry.event === 'worker-left') leave(entry);
+    else if (entry.event === 'worker-quarantined') instruments.workerQuarantines.inc();
+    else if (entry.event === 'audit-differs') instruments.auditDifferences.inc();
+    else if (entry.event === 'worker-wrong') instruments.workersWrong.inc();
+    else if (entry.event === 'loan-lost') instruments.stepsLost.inc(entry.steps);
+  }
   const training = trainingMetrics(instruments, recipe.phases);
   return {
     registry,
@@ -178,69 +176,5 @@ function firstNames(): (owner: string, name: string) => boolean {
     known.set(owner, names);
     if (names.size < 32) names.add(name);
     return names.has(name);
-  };
-}
-
-function workerMetrics(instruments: Instruments, nowMs: () => number) {
-  const { workerCompute, workerAnswer, workerTime, workerLate, workerStraggler } = instruments;
-  const labels = createWorkerLabels();
-  const series = createWorkerSeries(instruments);
-  const expire = (): void => labels.expire(nowMs()).forEach(series.end);
-  function join({
-    worker: name,
-    host,
-    backend,
-    device,
-    carrier,
-  }: Extract<RecordEntry, { event: 'worker-joined' }>): void {
-    expire();
-    instruments.workerJoins.inc();
-    series.begin({ worker: labels.join({ name, host }), name, host, backend, device, carrier });
-  }
-  return {
-    expire,
-    record(entry: RecordEntry): void {
-      if (entry.event === 'worker-joined') join(entry);
-      else if (entry.event === 'worker-quarantined') instruments.workerQuarantines.inc();
-      else if (entry.event === 'audit-differs') instruments.auditDifferences.inc();
-      else if (entry.event === 'worker-wrong') instruments.workersWrong.inc();
-      else if (entry.event === 'loan-lost') instruments.stepsLost.inc(entry.steps);
-      else if (entry.event === 'worker-left') {
-        instruments.workerLeaves.inc({ reason: entry.cause });
-        series.endStanding(labels.of(entry.worker));
-        labels.leave(entry.worker, nowMs());
-      }
-    },
-    workerLabel: labels.of,
-    /**
-     * Observes the seconds that a worker took to answer one WORK, and how many of them it computed.
-     */
-    workerAnswered(
-      name: string,
-      { answer, compute }: { readonly answer: number; readonly compute: number },
-    ): void {
-      const worker = labels.of(name);
-      workerCompute.observe({ worker }, compute);
-      workerAnswer.observe({ worker }, answer);
-    },
-    /**
-     * Adds the seconds that a worker computed, exchanged messages and waited in a round of
-     * training.
-     */
-    workerTook(name: string, seconds: Readonly<Record<WorkerPart, number>>): void {
-      const worker = labels.of(name);
-      for (const part of workerParts) workerTime.inc({ worker, part }, seconds[part]);
-    },
-    /** Adds the bytes that a worker sent to other replicas. */
-    workerSent: (name: string, bytes: number): void =>
-      instruments.meshSentBytes.inc({ worker: labels.of(name) }, bytes),
-    /** Sets by how many seconds a worker is late, and whether it is a straggler. */
-    workerStands(name: string, { lateSeconds, cause }: WorkerLateness): void {
-      const worker = labels.of(name);
-      if (worker === overflow) return;
-      workerLate.set({ worker }, lateSeconds);
-      for (const each of stragglerCauses)
-        workerStraggler.set({ worker, cause: each }, cause === each ? 1 : 0);
-    },
   };
 }
