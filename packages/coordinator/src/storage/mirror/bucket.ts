@@ -140,10 +140,15 @@ export async function openBucket(
     put: (name, source, start, end) =>
       reading(source, (read, size) => {
         const content = { read, start, end: Math.min(end, size), partBytes };
-        return asking('upload', name, () => upload(aws, client, at(name), content));
+        return asking('upload', name, () => upload(client, at(name), content));
       }),
     create: (name, bytes) =>
-      asking('upload', name, () => createObject(aws, client, at(name), bytes)),
+      asking('upload', name, () =>
+        client.putObject({ ...at(name), ...withChecksum(bytes), IfNoneMatch: '*' }).then(
+          () => true,
+          (error: Error) => (statusOf(error) === 412 ? false : Promise.reject(error)),
+        ),
+      ),
     holds: ({ bytes, tag }, path, start) =>
       reading(
         path,
@@ -152,11 +157,9 @@ export async function openBucket(
       ),
     get: (name) =>
       asking('download', name, async () =>
-        Readable.from(
-          download(name, (await client.send(new aws.GetObjectCommand(at(name)))).Body as Readable),
-        ),
+        Readable.from(download(name, (await client.getObject(at(name))).Body as Readable)),
       ),
-    remove: (name) => asking('delete', name, () => deleteObject(aws, client, at(name))),
+    remove: (name) => asking('delete', name, () => deleteObject(client, at(name))),
   };
 }
 
@@ -205,59 +208,30 @@ async function tagOf(content: Content): Promise<string> {
 }
 
 /** Uploads an object, in several parts where it is long: one request takes 5 GB at most. */
-async function upload(
-  aws: typeof Aws,
-  client: Aws.S3Client,
-  object: ObjectAddress,
-  content: Content,
-): Promise<void> {
+async function upload(client: Aws.S3, object: ObjectAddress, content: Content): Promise<void> {
   const { read, start, end, partBytes } = content;
   if (end - start <= partBytes)
-    return void (await client.send(
-      new aws.PutObjectCommand({ ...object, ...withChecksum(await read(start, end)) }),
-    ));
+    return void (await client.putObject({ ...object, ...withChecksum(await read(start, end)) }));
   const step = partLength(content);
-  const { UploadId } = await client.send(new aws.CreateMultipartUploadCommand(object));
+  const { UploadId } = await client.createMultipartUpload(object);
   try {
     const Parts: Aws.CompletedPart[] = [];
     for (let from = start; from < end; from += step) {
       const PartNumber = Parts.length + 1;
       const part = withChecksum(await read(from, Math.min(end, from + step)));
-      const { ETag } = await client.send(
-        new aws.UploadPartCommand({ ...object, UploadId, PartNumber, ...part }),
-      );
+      const { ETag } = await client.uploadPart({ ...object, UploadId, PartNumber, ...part });
       Parts.push({ PartNumber, ETag });
     }
-    await client.send(
-      new aws.CompleteMultipartUploadCommand({ ...object, UploadId, MultipartUpload: { Parts } }),
-    );
+    await client.completeMultipartUpload({ ...object, UploadId, MultipartUpload: { Parts } });
   } catch (error) {
     // Otherwise the parts would be stored, and paid for.
-    await client.send(new aws.AbortMultipartUploadCommand({ ...object, UploadId })).catch(() => {});
+    await client.abortMultipartUpload({ ...object, UploadId }).catch(() => {});
     throw error;
   }
 }
 
-function createObject(
-  aws: typeof Aws,
-  client: Aws.S3Client,
-  object: ObjectAddress,
-  bytes: Uint8Array,
-): Promise<boolean> {
-  return client
-    .send(new aws.PutObjectCommand({ ...object, ...withChecksum(bytes), IfNoneMatch: '*' }))
-    .then(
-      () => true,
-      (error: unknown) => (statusOf(error) === 412 ? false : Promise.reject(error as Error)),
-    );
-}
-
-async function deleteObject(
-  aws: typeof Aws,
-  client: Aws.S3Client,
-  object: ObjectAddress,
-): Promise<void> {
-  await client.send(new aws.DeleteObjectCommand(object)).catch((error: Error) => {
+async function deleteObject(client: Aws.S3, object: ObjectAddress): Promise<void> {
+  await client.deleteObject(object).catch((error: Error) => {
     // Google's store answers so for a missing object, where Amazon's reports success.
     if (error.name !== 'NoSuchKey') throw error;
   });
@@ -277,10 +251,10 @@ async function loadClient(url: string): Promise<typeof Aws> {
 const rereadsFiles = { ignoreCache: true };
 
 async function createClient(
-  { S3Client: Client }: typeof Aws,
+  { S3: Client }: typeof Aws,
   bucket: string,
   silenceMs: number,
-): Promise<Aws.S3Client> {
+): Promise<Aws.S3> {
   // The default of Amazon's command line. Other stores know no regions.
   const region =
     regionOfEnvironment() ?? (await new Client().config.region().catch(() => 'us-east-1'));
@@ -316,11 +290,7 @@ async function createClient(
 }
 
 /** Changes each request for the kind of store that it goes to, which only the client knows. */
-function adaptToStore(
-  { middlewareStack }: Aws.S3Client,
-  bucket: string,
-  style: AddressingStyle,
-): void {
+function adaptToStore({ middlewareStack }: Aws.S3, bucket: string, style: AddressingStyle): void {
   middlewareStack.add(
     (next, context) => (args) => {
       const request = args.request as {
@@ -350,7 +320,7 @@ function adaptToStore(
  * Repeats a refused request if the credentials have changed. Those in a file do not say when they
  * expire, so the client would keep them for ever.
  */
-function followRenewals({ config, middlewareStack }: Aws.S3Client): void {
+function followRenewals({ config, middlewareStack }: Aws.S3): void {
   middlewareStack.add(
     (next) => async (args) => {
       const used = await config.credentials();
