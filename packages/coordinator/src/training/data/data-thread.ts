@@ -76,21 +76,14 @@ opening.catch(() => {});
 
 async function carryOut(asked: ThreadRequest): Promise<string | undefined> {
   const { dataset, stream, readers } = await opening;
-  if (asked.do === 'read' && asked.chosen !== undefined) {
-    readers[asked.phase]!.read([asked.chosen.ids], memories[asked.slot]!, [asked.chosen.random]);
-    return undefined;
-  }
   if (asked.do === 'read') {
-    const { phase, position, slot, rows } = asked;
-    const ids =
-      rows === undefined
-        ? stream.idsAt(position, batchSize)
-        : Uint32Array.from({ length: rows }, (_, index) => position + index);
-    readers[phase]!.read(
-      [ids],
-      memories[slot]!,
-      rows === undefined ? [stream.randomAt(position, batchSize)] : undefined,
-    );
+    const { phase, position, slot, rows, chosen } = asked;
+    const { ids, random } =
+      chosen ??
+      (rows === undefined
+        ? { ids: stream.idsAt(position, batchSize), random: stream.randomAt(position, batchSize) }
+        : { ids: Uint32Array.from({ length: rows }, (_, index) => position + index) });
+    readers[phase]!.read([ids], memories[slot]!, random && [random]);
     return undefined;
   }
   const sha256 = cachedSha256(dataset, asked.recompute, (sentence) => post({ sentence }));

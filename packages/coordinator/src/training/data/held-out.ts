@@ -96,7 +96,15 @@ export async function openHeldOut(
   }
   const bytes = batchBytes(inputs, reading.batchSize);
   const scoring = qualityImages > 0 && { scoreQuality: await createScoreQuality() };
-  return { ...joined(sources), bytes, ...scoring, close };
+  return {
+    counts: sources.map(({ count }) => count),
+    knownCounts: sources.map(({ count, knownCount = count }) => knownCount),
+    until: (batch) => sources[batch.evaluation]!.until(batch),
+    at: (batch) => sources[batch.evaluation]!.at(batch),
+    bytes,
+    ...scoring,
+    close,
+  };
 }
 
 async function createScoreQuality(): Promise<NonNullable<HeldOut['scoreQuality']>> {
@@ -104,15 +112,6 @@ async function createScoreQuality(): Promise<NonNullable<HeldOut['scoreQuality']
   // The real images, and so their features, are the same in every evaluation.
   let scoresOf: ReturnType<typeof createQualityScores> | undefined;
   return (real, generated) => (scoresOf ??= createQualityScores(real))(generated);
-}
-
-function joined(sources: readonly Source[]): Omit<HeldOut, 'bytes' | 'close'> {
-  return {
-    counts: sources.map(({ count }) => count),
-    knownCounts: sources.map(({ count, knownCount = count }) => knownCount),
-    until: (batch) => sources[batch.evaluation]!.until(batch),
-    at: (batch) => sources[batch.evaluation]!.at(batch),
-  };
 }
 
 /**

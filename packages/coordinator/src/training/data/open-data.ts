@@ -14,14 +14,12 @@ import {
 } from '@lockstep/shared';
 import {
   batchBytes,
-  type ChatFacts,
   checkFields,
   checkValues,
   darkImages,
   type PlanRequest,
   type Dataset,
   type DatasetInfo,
-  type Decision,
   mediumFormatOf,
   sha256AsRead,
   sha256ToCompare,
@@ -47,8 +45,8 @@ export interface OpenData extends DatasetInfo {
   /** Hashes by which a private run detects that its `--init-from` was trained on the same files. */
   readonly fileMarks?: readonly string[];
   /** The decisions that were made when the data was opened. */
-  readonly decisions?: readonly Decision[] | undefined;
-  readonly chats?: ChatFacts | undefined;
+  readonly decisions?: Dataset['decisions'];
+  readonly chats?: Dataset['chats'];
   readonly hasTestSplit?: boolean | undefined;
   /** A warning that the data has non-finite values. Undefined until one has been read. */
   flaw(): string | undefined;
@@ -78,20 +76,26 @@ export type OpenDataOptions = Omit<ReadOptions, 'batchSize'> & {
 /** The flags that say how a table is read. */
 export type TableFlags = Pick<Options, 'target' | 'set' | 'columns' | 'sheet' | 'decimal'>;
 
+/** The flags that a request for data takes as they are. */
+const requestFlags = [
+  'pictureSize',
+  'fields',
+  'holdOut',
+  'tokenizer',
+  'folders',
+  'include',
+  'exclude',
+  'splits',
+  'labels',
+  'captions',
+  'encoding',
+  'groupBy',
+  'skipUnusable',
+] as const;
+type RequestFlags = Pick<Options, (typeof requestFlags)[number]>;
+
 /** The flags that say which data is read, and how. */
-export type DataFlags = TableFlags &
-  Pick<Options, 'data' | 'include' | 'exclude' | 'folders' | 'splits' | 'holdOut' | 'labels'> &
-  Pick<
-    Options,
-    | 'captions'
-    | 'encoding'
-    | 'skipUnusable'
-    | 'groupBy'
-    | 'fields'
-    | 'pictureSize'
-    | 'tokenizer'
-    | 'epsilon'
-  >;
+export type DataFlags = TableFlags & RequestFlags & Pick<Options, 'data' | 'epsilon'>;
 
 /**
  * Builds the request that opens the data of a run with these options. `stored`: what a run that
@@ -103,43 +107,14 @@ export function requestOf(
   recipe?: Recipe,
   stored?: StoredData,
 ): PlanRequest {
-  const {
-    data: path,
-    pictureSize,
-    fields,
-    holdOut,
-    folders,
-    tokenizer,
-    include,
-    exclude,
-    splits,
-    labels,
-    captions,
-  } = options;
-  const reading = recipe && { name: recipe.name, data: recipe.data, real: recipe.real };
-  const choices = {
-    isPrivate: options.epsilon === undefined ? undefined : true,
-    folders,
-    include,
-    exclude,
-    splits,
-    labels,
-    captions,
-    encoding: options.encoding,
-    groupBy: options.groupBy,
-    skipUnusable: options.skipUnusable,
-    stored,
-  };
   return {
-    path,
+    path: options.data,
     split,
-    pictureSize,
-    fields,
-    holdOut,
-    tokenizer,
-    ...choices,
+    ...(Object.fromEntries(requestFlags.map((name) => [name, options[name]])) as RequestFlags),
+    isPrivate: options.epsilon === undefined ? undefined : true,
+    stored,
     table: tableChoicesOf(options),
-    recipe: reading,
+    recipe: recipe && { name: recipe.name, data: recipe.data, real: recipe.real },
   };
 }
 
@@ -180,15 +155,22 @@ export async function openData({ batchSizeFor, ...opening }: OpenDataOptions): P
     checkFields(recipe, dataset);
     const inputs = recipe.phases.map((phase) => dataInputsOf(recipe, phase));
     const fileMarks = await fileMarksOf(dataset.paths);
+    const { flaw, onMessage } = listener(log);
     const isReadAhead =
       !dataset.isResident ||
       (batchBytes(inputs, reading.batchSize) >= leastReadAheadBytes &&
         (request.isPrivate === true || tableOf(inputs, dataset) === undefined));
+    const open = isReadAhead ? openInThread : openResident;
+    const { sha256, ...opened } = await open(dataset, inputs, reading, onMessage);
+    const { source, count, expectedCount, fields, decisions, chats, hasTestSplit } = dataset;
+    const facts = { source, count, expectedCount, fields, decisions, chats, hasTestSplit };
     return {
-      ...(isReadAhead
-        ? await openInThread(dataset, inputs, reading)
-        : openResident(dataset, inputs, reading)),
+      ...facts,
+      ...opened,
       fileMarks,
+      flaw,
+      filesSha256: sha256ToCompare(dataset, sha256),
+      sha256: sha256AsRead(sha256, dataset, inputs.flat()),
     };
   } finally {
     // The thread opens the files again.
@@ -229,21 +211,21 @@ export async function openFields(
   };
 }
 
-function openResident(
+/** `sha256`: that of the data's files. */
+type BatchSource = Pick<OpenData, 'sha256' | 'batches' | 'close'>;
+
+async function openResident(
   dataset: Dataset,
   inputs: readonly (readonly DataInput[])[],
   { recipe, seed, batchSize, log }: ReadOptions,
-): OpenData {
-  const { flaw, onMessage } = listener(log);
-  for (const remark of checkValues(recipe.name, inputs.flat(), dataset, (sentence) =>
-    onMessage(sentence, 'flaw'),
-  ))
-    log.warn(remark);
+  onMessage: DataMessageHandler,
+): Promise<BatchSource> {
+  const flawed = (sentence: string): void => onMessage(sentence, 'flaw');
+  for (const remark of checkValues(recipe.name, inputs.flat(), dataset, flawed)) log.warn(remark);
   const warning = darkImages(inputs.flat(), dataset);
   if (warning !== undefined) log.warn(warning);
   return {
-    ...infoOf(dataset, dataset.computeSha256(), inputs.flat()),
-    flaw,
+    sha256: dataset.computeSha256(),
     batches: (_, sampler) => createResidentBatches(inputs, dataset, { seed, batchSize }, sampler),
     close: async () => {},
   };
@@ -253,26 +235,16 @@ async function openInThread(
   dataset: Dataset,
   inputs: readonly (readonly DataInput[])[],
   reading: ReadOptions,
-): Promise<OpenData> {
-  const { flaw, onMessage } = listener(reading.log);
+  onMessage: DataMessageHandler,
+): Promise<BatchSource> {
   const slots = countSlots(batchBytes(inputs, reading.batchSize));
   const { thread, memories, sha256 } = await readInThread(reading, inputs, slots, onMessage);
-  const read = async (
-    phase: number,
-    position: number,
-    slot: number,
-    poisson?: PoissonBatch,
-  ): Promise<void> =>
-    void (await thread.ask({
-      do: 'read',
-      phase,
-      position,
-      slot,
-      chosen: poisson && { ids: poisson.ids, random: poisson.random },
-    }));
+  const read = async (phase: number, position: number, slot: number, poisson?: PoissonBatch) => {
+    const chosen = poisson && { ids: poisson.ids, random: poisson.random };
+    await thread.ask({ do: 'read', phase, position, slot, chosen });
+  };
   return {
-    ...infoOf(dataset, sha256, inputs.flat()),
-    flaw,
+    sha256,
     batches(plan, sampler) {
       const batches = createReadAhead(inputs, plan, memories, read, sampler);
       const { seed, batchSize } = reading;
@@ -297,11 +269,7 @@ export async function readInThread(
   inputs: readonly (readonly DataInput[])[],
   slots: number,
   onMessage: DataMessageHandler,
-): Promise<{
-  readonly thread: Thread;
-  readonly memories: readonly Uint8Array[];
-  readonly sha256: string;
-}> {
+) {
   const bytes = batchBytes(inputs, batchSize);
   const memories = Array.from(
     { length: slots },
@@ -320,41 +288,15 @@ export async function readInThread(
 }
 
 /** Logs the data's warnings and notices. There may be many flaws, so only the first is logged. */
-function listener(log: Logger): {
-  readonly flaw: () => string | undefined;
-  readonly onMessage: DataMessageHandler;
-} {
+function listener(log: Logger) {
   let flaw: string | undefined;
-  return {
-    flaw: () => flaw,
-    onMessage(sentence, kind) {
-      if (kind !== 'flaw') return log[kind === 'warning' ? 'warn' : 'info'](sentence);
-      if (flaw === undefined) log.warn(sentence);
-      flaw ??= sentence;
-    },
+  const onMessage: DataMessageHandler = (sentence, kind) => {
+    if (kind !== 'flaw') return log[kind === 'warning' ? 'warn' : 'info'](sentence);
+    if (flaw === undefined) log.warn(sentence);
+    flaw ??= sentence;
   };
+  return { flaw: () => flaw, onMessage };
 }
-
-function infoOf(
-  dataset: Dataset,
-  filesSha256: string,
-  inputs: readonly DataInput[],
-): DatasetInfo & Pick<OpenData, 'filesSha256' | 'decisions' | 'chats' | 'hasTestSplit'> {
-  const { source, count, expectedCount, fields, decisions, chats, hasTestSplit } = dataset;
-  return {
-    source,
-    count,
-    expectedCount,
-    fields,
-    decisions,
-    chats,
-    hasTestSplit,
-    filesSha256: sha256ToCompare(dataset, filesSha256),
-    sha256: sha256AsRead(filesSha256, dataset, inputs),
-  };
-}
-
-type Thread = ReturnType<typeof startThread>;
 
 /**
  * Called with each log message of the data thread. `kind` is undefined for notices about slow work.
