@@ -67,7 +67,7 @@ test('optimizers, clipping, averages and constraints are bit-identical for any t
           optimizers: { only: { ...optimizer, ...extras } },
         } as unknown as Recipe;
         const models = [undefined, cutting(() => isOurs.next().value)].map((threads) => {
-          const model = atOnce(createModel(recipe, manifests, 1, undefined));
+          const model = atOnce(createModel(recipe, manifests, 1));
           for (let step = 0; step < 3; step += 1) {
             const gradient = inputRows(
               { shape: [length], distribution: 'normal' },

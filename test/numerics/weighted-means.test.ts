@@ -98,7 +98,7 @@ async function commit(
   const manifests: Manifests = compute.manifests;
   const fill = (_: string, weights: Float32Array): void =>
     weights.set(busyWeights(manifests['net']!, 0));
-  const model = atOnce(createModel(recipe, manifests, seed, undefined, undefined, fill));
+  const model = atOnce(createModel(recipe, manifests, seed, { fill }));
   const length = answerLength([manifests['net']!]);
   const round = beginRound(
     {

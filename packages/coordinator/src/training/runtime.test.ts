@@ -135,7 +135,7 @@ async function played(
     },
     carriers: createCarriers('inline'),
     restored: undefined,
-    createModel: (found) => createModel(recipe, found, 1, undefined),
+    createModel: (found) => createModel(recipe, found, 1),
     emit,
     clock: systemClock,
     isTraced,

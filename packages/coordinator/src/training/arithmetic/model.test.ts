@@ -51,8 +51,8 @@ function recipeWith(optimizer: OptimizerSpec): Recipe {
   } as unknown as Recipe;
 }
 
-function networkWith(recipe: Recipe, saved?: Parameters<typeof createModel>[4]): Network {
-  return createModel(recipe, manifests, 1, undefined, saved).get('only')!;
+function networkWith(recipe: Recipe, saved?: readonly model.SavedNetwork[]): Network {
+  return createModel(recipe, manifests, 1, { saved }).get('only')!;
 }
 
 /** Completed steps: without a schedule, they do not matter. */
@@ -119,15 +119,9 @@ describe('model update', () => {
       [true, false],
       [true, true],
     ]) {
-      const network = createModel(
-        sgd,
-        manifests,
-        1,
-        undefined,
-        undefined,
-        undefined,
-        isShared ? share : undefined,
-      ).get('only')!;
+      const network = createModel(sgd, manifests, 1, { share: isShared ? share : undefined }).get(
+        'only',
+      )!;
       const before = network.weights;
       const first = weightsToSend(network);
       const bits = bitsOf(first);
@@ -149,10 +143,10 @@ describe('model update', () => {
 
   test('continues bit for bit from a saved model', () => {
     const recipe = recipeWith({ kind: 'adam', learningRate: 1e-3 });
-    const straight = createModel(recipe, manifests, 1, undefined);
+    const straight = createModel(recipe, manifests, 1);
     for (let round = 1; round <= 3; round += 1)
       applyGradients([straight.get('only')!], normals(round), { step });
-    const resumed = createModel(recipe, manifests, 1, undefined, saved(straight));
+    const resumed = createModel(recipe, manifests, 1, { saved: saved(straight) });
     for (const model of [straight, resumed])
       applyGradients([model.get('only')!], normals(4), { step });
     assert.deepEqual(saved(resumed), saved(straight));
@@ -169,7 +163,7 @@ describe('model update', () => {
       optimizers,
     } as unknown as Recipe;
     const create = (): Network[] => [
-      ...createModel(recipe, { first: short, only: manifests['only']! }, 1, undefined).values(),
+      ...createModel(recipe, { first: short, only: manifests['only']! }, 1).values(),
     ];
     const together = create();
     const alone = create();
@@ -204,7 +198,7 @@ describe('model update', () => {
         if (done === true) return { turns, value };
       }
     };
-    const created = turnsOf(model.createModel(sgd, wide, 1, undefined));
+    const created = turnsOf(model.createModel(sgd, wide, 1));
     // Of drawing the weights, and of copying them to where they are updated.
     assert.equal(created.turns, 4);
     const network = created.value.get('only')!;
@@ -251,7 +245,7 @@ describe('model update', () => {
         c: sgd.optimizers['only'],
       },
     } as unknown as Recipe;
-    const moved = createModel(recipe, both, 1, undefined);
+    const moved = createModel(recipe, both, 1);
     const networks = ['a', 'b', 'c'].map((name) => moved.get(name)!);
     const answer = Float32Array.from(
       [
@@ -277,7 +271,7 @@ describe('model update', () => {
       networks.map(({ state }) => state && [...state]),
       [[2, 3], undefined, [-1, -2]],
     );
-    const resumed = createModel(recipe, both, 1, undefined, saved(moved));
+    const resumed = createModel(recipe, both, 1, { saved: saved(moved) });
     assert.deepEqual(saved(resumed), saved(moved));
   });
 });

@@ -3,6 +3,7 @@
  * hold them. `applySummedGradient` changes them.
  */
 import {
+  type Carriers,
   createOptimizer,
   free,
   initialFlatInParts,
@@ -12,7 +13,6 @@ import {
   type Manifests,
   type OptimizerState,
   type Chunked,
-  ready,
   type Recipe,
   type SharedFlat,
   streams,
@@ -50,36 +50,32 @@ export interface SavedNetwork {
 
 export type Model = ReadonlyMap<string, Network>;
 
-/**
- * Overwrites the randomly drawn initial weights and state of a network, for a run that starts from
- * weights of another.
- */
-export type Fill = (
-  network: string,
-  weights: Float32Array,
-  state: Float32Array | undefined,
-) => void;
+interface ModelOptions {
+  /** Replaces the recipe's for every network. */
+  readonly learningRate?: number | undefined;
+  readonly saved?: readonly SavedNetwork[] | undefined;
+  /**
+   * Overwrites the randomly drawn initial weights and state of a network, for a run that starts
+   * from weights of another.
+   */
+  readonly fill?: Fill | undefined;
+  /**
+   * Allocates shared memory for the weights of a network, which workers of this host can read.
+   * Undefined if none can.
+   */
+  readonly share?: Carriers['share'] | undefined;
+  /** Whether new weights are zeros, since the caller has its own. */
+  readonly isOverwritten?: boolean;
+}
 
-/**
- * Allocates shared memory for the weights of a network, which workers of this host can read.
- * Undefined if none can.
- */
-export type Share = (network: string, length: number) => Chunked<SharedFlat | undefined>;
+export type Fill = (network: string, weights: Float32Array, state?: Float32Array) => void;
 
-/**
- * Creates the networks as they are at the start of a run, or as `saved`. `learningRate` replaces
- * the recipe's for every network. With `isOverwritten`, new weights are zeros, since the caller has
- * its own.
- */
+/** Creates the networks as they are at the start of a run, or as `saved`. */
 export function* createModel(
   recipe: Recipe,
   manifests: Manifests,
   seed: number,
-  learningRate: number | undefined,
-  saved?: readonly SavedNetwork[],
-  fill?: Fill,
-  share: Share = () => ready(undefined),
-  isOverwritten = false,
+  { learningRate, saved, fill, share, isOverwritten = false }: ModelOptions = {},
 ): Chunked<Model> {
   const model = new Map<string, Network>();
   for (const [index, name] of Object.keys(recipe.networks).entries()) {
@@ -92,7 +88,7 @@ export function* createModel(
         : yield* initialFlatInParts(manifest, seed, streams.initialWeights + index));
     const state = before?.state?.slice() ?? initialState(manifest, seed, index);
     if (before === undefined) fill?.(name, initial, state);
-    const shared = yield* share(name, manifest.length);
+    const shared = share && (yield* share(name, manifest.length));
     const weights = shared?.flat ?? new Float32Array(manifest.length);
     yield* inParts(initial.length, (start, end) =>
       weights.set(initial.subarray(start, end), start),

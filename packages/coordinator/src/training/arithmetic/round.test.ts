@@ -32,7 +32,7 @@ const recipe = {
  */
 function commit(samples: readonly number[]): { loss: number; gradient: number } {
   const manifests = { net: { parameters: [parameter], length: 1, topology: {} } };
-  const model = atOnce(createModel(recipe, manifests, 1, undefined, undefined));
+  const model = atOnce(createModel(recipe, manifests, 1));
   const size = samples.length === run.batchSize ? undefined : samples.length;
   const round = beginRound(
     {
