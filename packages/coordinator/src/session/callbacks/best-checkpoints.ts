@@ -1,4 +1,7 @@
-/** Keeps the best checkpoints of a run beyond those of `--keep`, and chooses those to export. */
+/**
+ * Keeps the best checkpoints of a run beyond those of `--keep`, chooses those to export, and stops
+ * early with `--patience`.
+ */
 import { join } from 'node:path';
 import { canScoreQuality, LockstepError, type Logger, qualityName } from '@lockstep/shared';
 import { listEvaluations } from '../../planning/evaluations.ts';
@@ -42,11 +45,21 @@ export function keepBestCheckpoints(
     recordedStep = found?.step;
   };
   return {
+    hasEnded(step) {
+      const { best } = judges;
+      if (best === undefined || step >= best.totalSteps || !best.endedWith(step)) return false;
+      log.info(
+        `--patience ${best.patience} has ended this run before step ${best.totalSteps}: a higher --patience continues the training.`,
+      );
+      return true;
+    },
     onStart: (started) => void ({ record } = started),
     onEvent: handleEvents({ announce: recordBest }),
-    onEvaluation() {
+    amendEvaluation: (line) => judges.best?.ofKeptModel(line) ?? line,
+    onEvaluation(line) {
+      const verdict = judges.best?.take(line) ?? {};
       recordBest();
-      return {};
+      return verdict;
     },
     keptSteps(names) {
       judges.watch.condense(names);

@@ -10,7 +10,6 @@ import type { Callback } from '../../reporting/callback.ts';
 import type { Watched } from './watched.ts';
 import { watchCollapse } from './collapse.ts';
 import { warnOfFullDisk } from './disk-space.ts';
-import { keepBest } from './keep-best.ts';
 import { warnOfNoLearning } from './learning.ts';
 import { reportMirror } from './mirror.ts';
 import { suggestNextCommands } from './next-commands.ts';
@@ -44,7 +43,6 @@ export async function listCallbacks(
     judges && (await watchCollapse(judges, training, log)),
     // It reads the watch after that has taken the step.
     judges && warnOfNoLearning(judges.watch, training, log),
-    judges?.best && keepBest(judges.best, log),
     judges && keepBestCheckpoints(judges, training, log),
   ].filter((each) => typeof each === 'object');
 }
