@@ -15,16 +15,10 @@ export interface PreviewWriterOptions {
   readonly log: Logger;
 }
 
-export interface PreviewWriter {
-  write(step: number, values: Float32Array): void;
-  /** Resolves when all previews so far are written and checked, or have failed. */
-  settled(): Promise<unknown>;
-}
-
 export function createPreviewWriter(
   { previewer, directory, log }: PreviewWriterOptions,
   emit: (event: RunEvent) => void,
-): PreviewWriter {
+) {
   async function write(
     { title, format, render }: Previewer,
     step: number,
@@ -46,10 +40,11 @@ export function createPreviewWriter(
   let written = Promise.resolve();
   let checked = Promise.resolve();
   return {
-    write(step, values) {
+    write(step: number, values: Float32Array): void {
       written = written.then(() => write(previewer!, step, values));
       checked = checked.then(() => previewer!.checkCopies?.(step, values));
     },
+    /** Resolves when all previews so far are written and checked, or have failed. */
     settled: () => Promise.all([written, checked]),
   };
 }

@@ -9,12 +9,11 @@ import type { NotFinite } from '../training/arithmetic/round.ts';
 import { countSamples } from '../training/core/cursor.ts';
 import { occasionalPhases, type Plan } from '../training/core/plan.ts';
 import { epsilonAfter } from '../training/privacy/spent.ts';
-import type { Callback } from './callback.ts';
 import { type RunEvent, handleEvents } from './run-events.ts';
 import { createLossLines } from './loss-lines.ts';
 import { createPreviewWriter, type PreviewWriterOptions } from './preview-writer.ts';
 import { createStepStats, type PartialRecord } from './step-stats.ts';
-import { createThroughput, type Throughput } from './throughput.ts';
+import { createThroughput } from './throughput.ts';
 
 export interface RecorderOptions extends PreviewWriterOptions {
   readonly plan: Plan;
@@ -32,14 +31,7 @@ export interface RecorderOptions extends PreviewWriterOptions {
   readonly clock: Clock;
 }
 
-export interface Recorder extends Callback {
-  readonly throughput: Throughput;
-}
-
-export function createRecorder(
-  options: RecorderOptions,
-  emit: (event: RunEvent) => void,
-): Recorder {
+export function createRecorder(options: RecorderOptions, emit: (event: RunEvent) => void) {
   const { plan, clock, directory } = options;
   const partial = options.resumed?.partial as PartialRecord | undefined;
   const stats = createStepStats(partial, clock.nowMs, occasionalPhases(plan.phases));

@@ -187,7 +187,7 @@ export async function finishRun(ended: EndedRun): Promise<Summary> {
   const networks = trainedNetworks(run.checkpoint!);
   const unmeasured = { seconds: null, imagesPerSecond: null, backend, workers: null };
   const { exports, summary: found } = await collectResults(ended, totalSteps, networks, unmeasured);
-  const before = ((await readSummary(directory.path)) ?? {}) as Partial<Summary>;
+  const before = (await readSummary(directory.path)) ?? {};
   const isSame = (['runId', 'steps', 'weightsSha256'] as const).every((name) =>
     isDeepStrictEqual(before[name], found[name]),
   );

@@ -20,7 +20,6 @@ import { listEvaluations } from '../planning/evaluations.ts';
 import type { OpenRun } from '../planning/start/open-run.ts';
 import { previewPath } from '../storage/run/file-table.ts';
 import { readSummary } from '../storage/run/run-directory.ts';
-import type { Summary } from '../storage/run/summary.ts';
 import type { Plan } from '../training/core/plan.ts';
 import { findStart } from './find-start.ts';
 import type { Job } from './job.ts';
@@ -112,7 +111,7 @@ export async function lacksLastPreview(
   log: Logger,
 ): Promise<boolean> {
   const { totalSteps } = planned.plan;
-  const summary = (await readSummary(path)) as Partial<Summary> | undefined;
+  const summary = await readSummary(path);
   if (!planned.options.spawn || summary?.steps === totalSteps) return false;
   const previewer = await createPreviewer(describeRun(planned, path), log);
   return (

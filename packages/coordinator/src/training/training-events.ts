@@ -61,20 +61,16 @@ export type TraceEvent =
       readonly isSampled: boolean;
     };
 
-/** Passes events on, or buffers them while workers wait for the coordinator. */
-export interface EventBuffer {
-  emit(event: TrainingEvent): void;
-  hold(): void;
-  /** Passes on the buffered events in order, and all further events at once. */
-  release(): void;
-}
+export type EventBuffer = ReturnType<typeof createEventBuffer>;
 
-export function createEventBuffer(emit: (event: TrainingEvent) => void): EventBuffer {
+/** Passes events on, or buffers them while workers wait for the coordinator. */
+export function createEventBuffer(emit: (event: TrainingEvent) => void) {
   let held: TrainingEvent[] | undefined;
   return {
-    emit: (event) => (held === undefined ? emit(event) : void held.push(event)),
+    emit: (event: TrainingEvent) => (held === undefined ? emit(event) : void held.push(event)),
     hold: () => void (held ??= []),
-    release() {
+    /** Passes on the buffered events in order, and all further events at once. */
+    release(): void {
       const events = held ?? [];
       held = undefined;
       for (const event of events) emit(event);

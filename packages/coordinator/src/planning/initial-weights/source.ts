@@ -14,7 +14,6 @@ import type { Options } from '../../options/option-table.ts';
 import type { Base } from '../../options/resolve-options.ts';
 import { parseCheckpointName, stepName } from '../../storage/checkpoint/name.ts';
 import { readSummary } from '../../storage/run/run-directory.ts';
-import type { Summary } from '../../storage/run/summary.ts';
 import { readRunMetadata } from '../run-metadata.ts';
 
 /** What lies at `nameOrPath`, which is a path or `hf:OWNER/NAME`. */
@@ -142,7 +141,7 @@ async function findExportedCheckpoint(path: string): Promise<string | undefined>
   const checkpoints = join(run, 'checkpoints');
   if (!['model', 'best-model'].includes(name) || !(await isDirectory(checkpoints)))
     return undefined;
-  const { steps, model, best } = ((await readSummary(run)) ?? {}) as Partial<Summary>;
+  const { steps, model, best } = (await readSummary(run)) ?? {};
   const step = name === 'model' ? (model?.step ?? steps) : best?.step;
   if (step === undefined) return undefined;
   const checkpoint = join(checkpoints, stepName(step));

@@ -22,7 +22,7 @@ import { identifyDirectory } from '../run/place.ts';
 import { writeJson } from '../run/run-directory.ts';
 import { detachConfig } from './carry-out.ts';
 import { parseRecord } from './record.ts';
-import { readBase } from './survey.ts';
+import { readRecord } from './survey.ts';
 
 export interface Rescued {
   /** Says where the checkpoint is. */
@@ -31,32 +31,27 @@ export interface Rescued {
   readonly path: string;
 }
 
-export interface Rescue {
-  /** The new path of the run directory, if it was renamed within its folder. */
-  findRenamed(): Promise<string | undefined>;
-  /** Writes a checkpoint to the first place that takes it. Undefined if none does, or if the run has it already. */
-  save(checkpoint: Checkpoint): Promise<Rescued | undefined>;
-}
+export type Rescue = Awaited<ReturnType<typeof createRescue>>;
 
 export async function createRescue(
   path: string,
   config: () => ConfigFile,
   mirror: Mirror | undefined,
-): Promise<Rescue> {
+) {
   const identity = await identifyDirectory(path);
+  /** The new path of the run directory, if it was renamed within its folder. */
   async function findRenamed(): Promise<string | undefined> {
     if (await exists(path)) return undefined;
     for (const name of await readdir(dirname(path)).catch(() => [])) {
       const other = join(dirname(path), name);
       if (!isDeepStrictEqual(await identifyDirectory(other), identity)) continue;
       // The number of a deleted directory is given to the next new one.
-      const record = await readBase(other)
-        .then(parseRecord)
-        .catch(() => undefined);
+      const record = await readRecord(other).catch(() => undefined);
       if (record?.runId === parseRecord({ path, file: config() }).runId) return other;
     }
     return undefined;
   }
+  /** Writes a checkpoint to the first place that takes it. Undefined if none does, or if the run has it already. */
   async function save(checkpoint: Checkpoint): Promise<Rescued | undefined> {
     const name = checkpointName({ ...checkpoint, step: checkpoint.cursor.step });
     if (await isUsable(join(path, 'checkpoints', name), false)) return undefined;

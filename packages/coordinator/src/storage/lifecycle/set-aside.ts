@@ -9,8 +9,7 @@ import { leaseName } from '../disk/lease.ts';
 import { checkpointOf, roleOf, setAsideFolder } from '../run/file-table.ts';
 import { listRunFiles, removeRunFiles } from './carry-out.ts';
 import { findLinkTarget } from './linked-folders.ts';
-import { parseRecord } from './record.ts';
-import { readBase } from './survey.ts';
+import { readRecord } from './survey.ts';
 
 /** The most valuable first: each run with its newest checkpoint, the last run first, and then their other checkpoints. */
 export async function listSetAside(directory: string): Promise<SetAsidePart[]> {
@@ -44,7 +43,7 @@ export async function listSetAside(directory: string): Promise<SetAsidePart[]> {
 
 /** The mirror that stayed behind when this run was set aside or rescued, if there was one. */
 export async function findFormerMirror(path: string): Promise<string | undefined> {
-  return parseRecord(await readBase(path)).formerMirror;
+  return (await readRecord(path)).formerMirror;
 }
 
 /**
@@ -53,9 +52,7 @@ export async function findFormerMirror(path: string): Promise<string | undefined
  */
 async function isExpendable(path: string): Promise<boolean> {
   if ((await findLinkTarget(path, 'checkpoints')) !== undefined) return false;
-  const record = await readBase(path)
-    .then(parseRecord)
-    .catch(() => undefined);
+  const record = await readRecord(path).catch(() => undefined);
   const isClaimed = (file: string): boolean =>
     file === leaseName || file.endsWith(`/${keepFileName}`);
   return record?.isSetAside === true && !(await listRunFiles(path)).some(isClaimed);

@@ -8,7 +8,6 @@ import { configName } from '../run/file-table.ts';
 import { readSavedHistory } from '../run/history-file.ts';
 import { readEvents } from '../run/line-files.ts';
 import { readRunConfig, readSummary } from '../run/run-directory.ts';
-import type { Summary } from '../run/summary.ts';
 import { surveyLinkedFolders } from './linked-folders.ts';
 import { parseRecord } from './record.ts';
 import type { DirectoryState } from './state.ts';
@@ -20,15 +19,15 @@ export async function readBase(directory: string): Promise<Base> {
   };
 }
 
+export const readRecord = (directory: string) => readBase(directory).then(parseRecord);
+
 /** A rollback that a kill has interrupted counts as complete. */
 export async function surveyDirectory(path: string): Promise<DirectoryState> {
   const base = await readBase(path);
   const { runId, changes, formerEnds, rollbacks, isRollingBack } = parseRecord(base);
   const unfinished = isRollingBack ? rollbacks.at(-1) : undefined;
   const names = await checkpointNames(join(path, 'checkpoints'));
-  const summary = unfinished
-    ? undefined
-    : ((await readSummary(path)) as Partial<Summary> | undefined);
+  const summary = unfinished ? undefined : await readSummary(path);
   return {
     path,
     runId,

@@ -9,6 +9,7 @@ import {
   exists,
   LockstepError,
   makeDirectory,
+  objectIn,
   onDisk,
   renamePatiently,
   succeeds,
@@ -185,9 +186,9 @@ export async function readRunConfig(path: string): Promise<unknown> {
   return migrateConfig(value);
 }
 
-/** Reads summary.json, unchecked; undefined if it is missing or not JSON. */
-export async function readSummary(path: string): Promise<unknown> {
-  return valueIn(await readFile(join(path, summaryName), 'utf8').catch(() => ''));
+/** Reads summary.json, unchecked; undefined if it is missing or no JSON object. */
+export async function readSummary(path: string): Promise<Partial<Summary> | undefined> {
+  return objectIn(await readFile(join(path, summaryName), 'utf8').catch(() => ''));
 }
 
 /** Whether a directory holds anything of a run. */
@@ -271,26 +272,22 @@ async function openRunDirectory(
       for (const file of files) await file.flush();
     },
     writeConfig: (config) => writeJson(join(path, configName), config),
-    ...shownFiles(path),
+    writePreview: (...preview) => writePreview(path, ...preview),
     writeSummary: (summary) => writeJson(join(path, summaryName), summary),
     close: () => closeAll(files),
   };
 }
 
-/** Makes the functions that write grids and texts. */
-function shownFiles(path: string): Pick<RunDirectory, 'writePreview'> {
-  const write = async (name: string, content: Uint8Array): Promise<string> => {
-    await writeFileAtomically(join(path, name), content);
-    return join(path, name);
-  };
-  return {
-    async writePreview(step, format, bytes, beside) {
-      // The folder for images is made with the run directory.
-      if (format === 'txt') await makeDirectory(join(path, previewFolders.txt));
-      if (beside !== undefined) await write(previewPath(step, format, beside.ending), beside.bytes);
-      return write(previewPath(step, format), bytes);
-    },
-  };
+async function writePreview(
+  path: string,
+  ...[step, format, bytes, beside]: Parameters<RunDirectory['writePreview']>
+): Promise<string> {
+  const pathOf = (ending?: string): string => join(path, previewPath(step, format, ending));
+  // The folder for images is made with the run directory.
+  if (format === 'txt') await makeDirectory(join(path, previewFolders.txt));
+  if (beside !== undefined) await writeFileAtomically(pathOf(beside.ending), beside.bytes);
+  await writeFileAtomically(pathOf(), bytes);
+  return pathOf();
 }
 
 /** Closes each file, even if another one cannot be closed. */
