@@ -7,39 +7,45 @@ export type Result = TensorInfo | TensorInfo[];
  * Computes a kernel's result, or returns undefined to leave it to `replaced`, the former kernel.
  * Inputs and result are the caller's.
  */
-export type Compute<Context, In, Attributes> = (
-  context: Context,
-  inputs: In,
-  attributes: Attributes,
-  replaced: (inputs: In, attributes: Attributes) => TensorInfo,
+type Compute<Host> = (
+  host: Host,
+  inputs: never,
+  attributes: never,
+  replaced: (inputs: object, attributes: object) => TensorInfo,
 ) => Result | undefined;
 
-/** Replaces a kernel of TF.js. `contextOf` makes the first argument of `compute`. */
-export function replaceKernelOn<Context, In extends object, Attributes extends object>(
+/** Kernels by their names in TF.js. */
+export type TableOfKernels<Host> = Readonly<Record<string, Compute<Host>>>;
+
+/**
+ * Replaces or adds kernels of a backend. Those of a later table are asked first. `hostOf` makes the
+ * first argument of each.
+ */
+export function replaceKernels<Host>(
   tf: Tf,
   backendName: string,
-  kernelName: string,
-  contextOf: (backend: object) => Context,
-  compute: Compute<Context, In, Attributes>,
+  hostOf: (backend: object) => Host,
+  tables: readonly TableOfKernels<Host>[],
 ): void {
-  const config = findKernel(tf, kernelName, backendName);
-  const kernelFunc: KernelFunc = (call) => {
-    const replaced = (inputs: object, attributes?: object): Result => {
-      if (config === undefined)
-        throw new Error(`TF.js has no kernel ${kernelName} for the backend ${backendName}`);
-      return config.kernelFunc({ ...call, inputs, attrs: attributes } as typeof call);
+  for (const [kernelName, compute] of tables.flatMap((table) => Object.entries(table))) {
+    const config = findKernel(tf, kernelName, backendName);
+    const kernelFunc: KernelFunc = (call) => {
+      const replaced = (inputs: object, attributes?: object): TensorInfo => {
+        if (config === undefined)
+          throw new Error(`TF.js has no kernel ${kernelName} for the backend ${backendName}`);
+        return config.kernelFunc({
+          ...call,
+          inputs,
+          attrs: attributes,
+        } as typeof call) as TensorInfo;
+      };
+      const { backend, inputs, attrs } = call;
+      const result = compute(hostOf(backend), inputs as never, (attrs ?? {}) as never, replaced);
+      return result ?? replaced(inputs, attrs);
     };
-    const inputs = call.inputs as unknown as In;
-    const result = compute(
-      contextOf(call.backend),
-      inputs,
-      (call.attrs ?? {}) as Attributes,
-      replaced as () => TensorInfo,
-    );
-    return result ?? replaced(call.inputs, call.attrs);
-  };
-  if (config !== undefined) tf.unregisterKernel(kernelName, backendName);
-  tf.registerKernel({ ...config, kernelName, backendName, kernelFunc });
+    if (config !== undefined) tf.unregisterKernel(kernelName, backendName);
+    tf.registerKernel({ ...config, kernelName, backendName, kernelFunc });
+  }
 }
 
 /**

@@ -4,7 +4,7 @@
  * gradient by 0, and the last bit of tanh's gradient.
  */
 import type { Tensor, Tf } from '@lockstep/shared';
-import { backendName, float32, replaceKernel, runOp } from './node-op.ts';
+import { backendName, float32, replaceNodeKernels, runOp } from './node-op.ts';
 import { replaceGradient } from '../../repairs/replace-kernel.ts';
 
 /**
@@ -25,17 +25,15 @@ export function tuneActivationGradients(tf: Tf): void {
     const run = (dy: Tensor, value: Tensor, attributes: Attributes): Tensor =>
       tf.engine().runKernel(op, { dy, value }, attributes);
     type Inputs = { readonly dy: Tensor; readonly value: Tensor };
-    replaceKernel(
-      tf,
-      op,
-      (backend, { dy, value }: Inputs, { alpha }: { readonly alpha?: number }) => {
+    replaceNodeKernels(tf, {
+      [op]({ node }, { dy, value }: Inputs, { alpha }: { readonly alpha?: number }) {
         const slope = alpha === undefined ? {} : { alpha: ['TF_ATTR_FLOAT', alpha] as const };
-        return runOp(backend, op, saved === 'x' ? [dy, value] : [value, dy], {
+        return runOp(node, op, saved === 'x' ? [dy, value] : [value, dy], {
           T: float32,
           ...slope,
         });
       },
-    );
+    });
     // Gradient penalties differentiate an activation twice.
     replaceGradient(tf, {
       kernelName: op,

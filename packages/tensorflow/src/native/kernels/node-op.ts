@@ -1,7 +1,7 @@
 /** Runs TensorFlow's own ops, of which the kernels for tfjs-node are made. */
-import type { Tensor, Tf } from '@lockstep/shared';
+import type { Tf } from '@lockstep/shared';
 import type { TensorInfo } from '@tensorflow/tfjs';
-import { type Compute, replaceKernelOn, type Result } from '../../repairs/replace-kernel.ts';
+import { replaceKernels, type Result, type TableOfKernels } from '../../repairs/replace-kernel.ts';
 import type { Addon, NodeBackend } from '../graph/tfjs-node.ts';
 
 /** TF.js's name for the backend of tfjs-node and tfjs-node-gpu. */
@@ -22,6 +22,13 @@ type Attributes = Readonly<
 export const float32 = ['TF_ATTR_TYPE', 'TF_FLOAT'] as const;
 export const int32 = ['TF_ATTR_TYPE', 'TF_INT32'] as const;
 
+interface KernelHost {
+  readonly tf: Tf;
+  readonly node: NodeBackend;
+}
+
+export type KernelTable = TableOfKernels<KernelHost>;
+
 export function runOp(
   node: NodeBackend,
   name: string,
@@ -40,10 +47,5 @@ export function runOp(
     : node.executeMultipleOutputs(name, all, inputs, outputCount);
 }
 
-/** Registers `compute` as the kernel `kernelName` of tfjs-node. */
-export function replaceKernel<
-  In extends Readonly<Record<string, Tensor>>,
-  Attributes extends object,
->(tf: Tf, kernelName: string, compute: Compute<NodeBackend, In, Attributes>): void {
-  replaceKernelOn(tf, backendName, kernelName, (backend) => backend as NodeBackend, compute);
-}
+export const replaceNodeKernels = (tf: Tf, ...tables: readonly KernelTable[]): void =>
+  replaceKernels(tf, backendName, (backend) => ({ tf, node: backend as NodeBackend }), tables);

@@ -6,9 +6,10 @@
 import type { Tensor, Tf } from '@lockstep/shared';
 import type { backend_util, Conv2DBackpropInputAttrs } from '@tensorflow/tfjs';
 import { geometryOf } from '../../repairs/geometry.ts';
-import { replaceKernel } from './node-op.ts';
+import type { KernelTable } from './node-op.ts';
 
 type Image = ReturnType<Tf['tensor4d']>;
+type Inputs = { readonly dy: Image; readonly filter: Image };
 
 /** The rows or the columns: pixel i of dy adds its tap u to pixel i * stride + u - padding. */
 interface Axis {
@@ -32,25 +33,20 @@ interface Blocks {
 }
 
 /** Replaces Conv2DBackpropInput where that is faster. */
-export function transposeByForwardConvolution(tf: Tf): void {
-  type Inputs = { readonly dy: Image; readonly filter: Image };
-  replaceKernel(
-    tf,
-    'Conv2DBackpropInput',
-    (_, { dy, filter }: Inputs, attributes: Conv2DBackpropInputAttrs) => {
-      const { pad, inputShape } = attributes;
-      const isPlain =
-        (attributes.dataFormat ?? 'NHWC') === 'NHWC' &&
-        typeof pad === 'string' &&
-        dy.dtype === 'float32';
-      if (!isPlain || dy.size === 0 || inputShape[3] !== filter.shape[2]) return undefined;
-      const geometry = geometryOf(tf, inputShape, filter.shape, attributes);
-      if (!tf.util.arraysEqual(dy.shape, geometry.outShape)) return undefined;
-      const compute = fasterForm(geometry);
-      return compute && tf.tidy(() => compute(tf, dy, filter, ...axesOf(geometry)));
-    },
-  );
-}
+export const transposedConvolutionKernels: KernelTable = {
+  Conv2DBackpropInput({ tf }, { dy, filter }: Inputs, attributes: Conv2DBackpropInputAttrs) {
+    const { pad, inputShape } = attributes;
+    const isPlain =
+      (attributes.dataFormat ?? 'NHWC') === 'NHWC' &&
+      typeof pad === 'string' &&
+      dy.dtype === 'float32';
+    if (!isPlain || dy.size === 0 || inputShape[3] !== filter.shape[2]) return undefined;
+    const geometry = geometryOf(tf, inputShape, filter.shape, attributes);
+    if (!tf.util.arraysEqual(dy.shape, geometry.outShape)) return undefined;
+    const compute = fasterForm(geometry);
+    return compute && tf.tidy(() => compute(tf, dy, filter, ...axesOf(geometry)));
+  },
+};
 
 /**
  * Chooses by limits that were measured with AVX-512 and with AVX2. oneDNN computes up to 16 channels

@@ -3,7 +3,6 @@
  * that of the input by a scalar loop at a tenth of the speed, and lets XNNPACK pack the filter anew
  * after each update of the weights. `direct/` computes all three.
  */
-import type { Tf } from '@lockstep/shared';
 import type {
   backend_util,
   Conv2DAttrs,
@@ -14,7 +13,7 @@ import type {
 import { type Geometry, geometryOf, type Shape4 } from '../../repairs/geometry.ts';
 import { type BoundedCache, createBoundedCache } from './direct/bounded-cache.ts';
 import { type Plan, planFilterGradient, planForward, planInputGradient } from './direct/plans.ts';
-import { type Inputs, type KernelHost, replaceKernel } from './kernel-host.ts';
+import type { Inputs, KernelHost, KernelTable } from './kernel-host.ts';
 import { copyStrided, stridesOf } from './strided.ts';
 
 /**
@@ -22,95 +21,65 @@ import { copyStrided, stridesOf } from './strided.ts';
  * another order.
  */
 const fewestChannels = 8;
-/** Most shapes for which a kernel keeps its plan. */
-const mostPlans = 256;
+/** Most plans that are kept: three for each of 256 shapes. */
+const mostPlans = 768;
 
-export function repairConvolutions(tf: Tf): void {
-  for (const kernelName of [
-    'Conv2D',
-    'FusedConv2D',
-    'DepthwiseConv2dNative',
-    'FusedDepthwiseConv2D',
-  ])
-    repairSamePadding(tf, kernelName);
+/** By backend, which has a new heap if it starts again. */
+const plans = new WeakMap<KernelHost, BoundedCache<Plan>>();
 
-  repairForward(tf);
-  repairInputGradient(tf);
-  addFilterGradient(tf);
-}
-
-/** Returns the cache of a kernel's plans for a backend, which has a new heap if it starts again. */
-function createPlanCaches(): (host: KernelHost) => BoundedCache<Plan> {
-  const caches = new WeakMap<KernelHost, BoundedCache<Plan>>();
-  return (host) => {
-    if (!caches.has(host)) caches.set(host, createBoundedCache(mostPlans));
-    return caches.get(host)!;
-  };
+function planFor(host: KernelHost, key: object, make: () => Plan): Plan {
+  if (!plans.has(host)) plans.set(host, createBoundedCache(mostPlans));
+  return plans.get(host)!(key, make);
 }
 
 const areFloats = (...tensors: TensorInfo[]): boolean =>
   tensors.every(({ dtype }) => dtype === 'float32');
 
-/** Replaces convolutions, with the bits of XNNPACK. */
-function repairForward(tf: Tf): void {
-  const plansOf = createPlanCaches();
-  replaceKernel(
-    tf,
-    'Conv2D',
-    (host, { x, filter }: Inputs<'x' | 'filter'>, attributes: Conv2DAttrs) => {
-      if (
-        !areFloats(x, filter) ||
-        !isChannelsLast(attributes) ||
-        filter.shape[3]! < fewestChannels ||
-        x.shape.includes(0)
-      )
-        return undefined;
-      const plan = plansOf(host)([x.shape, filter.shape, attributes], () =>
-        planForward(host, geometryOf(tf, x.shape, filter.shape, attributes)),
-      );
-      return plan(x, filter);
-    },
-  );
-}
+export const convolutionKernels: KernelTable = {
+  /** It has the bits of XNNPACK. */
+  Conv2D(host, { x, filter }: Inputs<'x' | 'filter'>, attributes: Conv2DAttrs) {
+    if (
+      !areFloats(x, filter) ||
+      !isChannelsLast(attributes) ||
+      filter.shape[3]! < fewestChannels ||
+      x.shape.includes(0)
+    )
+      return undefined;
+    const plan = planFor(host, ['forward', x.shape, filter.shape, attributes], () =>
+      planForward(host, geometryOf(host.tf, x.shape, filter.shape, attributes)),
+    );
+    return plan(x, filter);
+  },
 
-function repairInputGradient(tf: Tf): void {
-  const plansOf = createPlanCaches();
-  replaceKernel(
-    tf,
-    'Conv2DBackpropInput',
-    (host, { dy, filter }: Inputs<'dy' | 'filter'>, attributes: Conv2DBackpropInputAttrs) => {
-      if (!isChannelsLast(attributes) || !areFloats(dy, filter)) return undefined;
-      const plan = plansOf(host)([filter.shape, attributes], () =>
-        planInputGradient(host, geometryOf(tf, attributes.inputShape, filter.shape, attributes)),
-      );
-      return plan(dy, filter);
-    },
-  );
-}
+  Conv2DBackpropInput(
+    host,
+    { dy, filter }: Inputs<'dy' | 'filter'>,
+    attributes: Conv2DBackpropInputAttrs,
+  ) {
+    if (!isChannelsLast(attributes) || !areFloats(dy, filter)) return undefined;
+    const plan = planFor(host, ['input', filter.shape, attributes], () =>
+      planInputGradient(host, geometryOf(host.tf, attributes.inputShape, filter.shape, attributes)),
+    );
+    return plan(dy, filter);
+  },
 
-function addFilterGradient(tf: Tf): void {
-  const plansOf = createPlanCaches();
-  replaceKernel(
-    tf,
-    'Conv2DBackpropFilter',
-    (host, { x, dy }: Inputs<'x' | 'dy'>, attributes: Conv2DBackpropFilterAttrs) => {
-      const { filterShape, dataFormat } = attributes;
-      if (!isChannelsLast(attributes))
-        throw new Error(
-          `Conv2DBackpropFilter on wasm supports only channels last (NHWC), not ${dataFormat}`,
-        );
-      const isDirect = areFloats(x, dy) && filterShape[3] >= fewestChannels;
-      const plan = plansOf(host)([x.shape, dy.shape, attributes, isDirect], () => {
-        // Only dy shows how the size of the result was rounded: TF.js drops `dimRoundingMode`.
-        const outShape = [...dy.shape] as Shape4;
-        const sizes = { outShape, outHeight: outShape[1], outWidth: outShape[2] };
-        const geometry = { ...geometryOf(tf, x.shape, filterShape, attributes), ...sizes };
-        return (isDirect ? planFilterGradient : planFilterGradientByXnnpack)(host, geometry);
-      });
-      return plan(x, dy);
-    },
-  );
-}
+  Conv2DBackpropFilter(host, { x, dy }: Inputs<'x' | 'dy'>, attributes: Conv2DBackpropFilterAttrs) {
+    const { filterShape, dataFormat } = attributes;
+    if (!isChannelsLast(attributes))
+      throw new Error(
+        `Conv2DBackpropFilter on wasm supports only channels last (NHWC), not ${dataFormat}`,
+      );
+    const isDirect = areFloats(x, dy) && filterShape[3] >= fewestChannels;
+    const plan = planFor(host, ['filter', x.shape, dy.shape, attributes, isDirect], () => {
+      // Only dy shows how the size of the result was rounded: TF.js drops `dimRoundingMode`.
+      const outShape = [...dy.shape] as Shape4;
+      const sizes = { outShape, outHeight: outShape[1], outWidth: outShape[2] };
+      const geometry = { ...geometryOf(host.tf, x.shape, filterShape, attributes), ...sizes };
+      return (isDirect ? planFilterGradient : planFilterGradientByXnnpack)(host, geometry);
+    });
+    return plan(x, dy);
+  },
+};
 
 /**
  * The gradient dw of a filter with few output channels. With x: [batch, height, width, in] and dy:
@@ -145,22 +114,28 @@ function planFilterGradientByXnnpack(host: KernelHost, geometry: Geometry): Plan
  * Gives explicit padding to filters smaller than their stride: XNNPACK refuses 'same' where none is
  * needed, and TF.js gives zeros.
  */
-function repairSamePadding(tf: Tf, kernelName: string): void {
-  replaceKernel(
-    tf,
-    kernelName,
-    (_, inputs: Inputs<'x' | 'filter'>, attributes: Conv2DAttrs, replaced) => {
-      if (attributes.pad !== 'same') return undefined;
-      const geometry = geometryOf(tf, inputs.x.shape, inputs.filter.shape, attributes);
-      const { filterHeight, filterWidth, strideHeight, strideWidth, padInfo } = geometry;
-      if (filterHeight >= strideHeight && filterWidth >= strideWidth) return undefined;
-      return replaced(inputs, {
-        ...attributes,
-        pad: explicitPadding(padInfo.top, padInfo.bottom, padInfo.left, padInfo.right),
-      });
-    },
-  );
-}
+const padExplicitly: KernelTable[string] = (
+  host,
+  inputs: Inputs<'x' | 'filter'>,
+  attributes: Conv2DAttrs,
+  replaced,
+) => {
+  if (attributes.pad !== 'same') return undefined;
+  const geometry = geometryOf(host.tf, inputs.x.shape, inputs.filter.shape, attributes);
+  const { filterHeight, filterWidth, strideHeight, strideWidth, padInfo } = geometry;
+  if (filterHeight >= strideHeight && filterWidth >= strideWidth) return undefined;
+  return replaced(inputs, {
+    ...attributes,
+    pad: explicitPadding(padInfo.top, padInfo.bottom, padInfo.left, padInfo.right),
+  });
+};
+
+export const samePaddingKernels: KernelTable = {
+  Conv2D: padExplicitly,
+  FusedConv2D: padExplicitly,
+  DepthwiseConv2dNative: padExplicitly,
+  FusedDepthwiseConv2D: padExplicitly,
+};
 
 const explicitPadding = (
   top: number,

@@ -1,18 +1,17 @@
-/** Element-wise kernels on wasm: GELU, biases, leaky ReLU, signs, and arithmetic on bools. */
+/** Element-wise kernels on wasm: GELU, biases, leaky ReLU and signs. */
 import { elementCount, type Tensor, type Tf } from '@lockstep/shared';
 import type { LeakyReluAttrs } from '@tensorflow/tfjs';
-import { countingKernels, onNumbers } from '../../repairs/arithmetic-on-bools.ts';
-import { type Inputs, replaceKernel } from './kernel-host.ts';
+import type { Inputs, KernelTable } from './kernel-host.ts';
 import { replaceGradient } from '../../repairs/replace-kernel.ts';
 
-export function repairElementwise(tf: Tf): void {
+export const elementwiseKernels: KernelTable = {
   // TF.js has no such kernels; `inference/composed-layers.ts` of the models calls them.
-  replaceKernel(tf, 'Gelu', (host, { x }: Inputs<'x'>) => {
+  Gelu(host, { x }: Inputs<'x'>) {
     const result = host.allocate(x.shape);
     host.kernels.gelu(host.address(result), host.address(x), elementCount(x.shape));
     return result;
-  });
-  replaceKernel(tf, 'GeluGradient', (host, { x, dy }: Inputs<'x' | 'dy'>) => {
+  },
+  GeluGradient(host, { x, dy }: Inputs<'x' | 'dy'>) {
     const result = host.allocate(x.shape);
     host.kernels.geluGradient(
       host.address(result),
@@ -21,10 +20,10 @@ export function repairElementwise(tf: Tf): void {
       elementCount(x.shape),
     );
     return result;
-  });
+  },
 
   // XNNPACK makes a call for each row, which takes longer than adding a few channels.
-  replaceKernel(tf, 'Add', (host, { a, b }: Inputs<'a' | 'b'>) => {
+  Add(host, { a, b }: Inputs<'a' | 'b'>) {
     const columns = elementCount(b.shape);
     const isBias =
       b.shape.length <= a.shape.length && b.shape.at(-1) === columns && a.shape.at(-1) === columns;
@@ -40,20 +39,34 @@ export function repairElementwise(tf: Tf): void {
     const rows = elementCount(a.shape) / columns;
     host.kernels.addBias(host.address(result), host.address(a), host.address(b), rows, columns);
     return result;
-  });
+  },
 
   // Prelu with one slope for all channels is the same function, some 20 times faster. Only the sign
   // of zero may differ.
-  replaceKernel(tf, 'LeakyRelu', (host, { x }: Inputs<'x'>, { alpha }: LeakyReluAttrs) => {
+  LeakyRelu(host, { x }: Inputs<'x'>, { alpha }: LeakyReluAttrs) {
     if (x.dtype !== 'float32' || x.shape.includes(0)) return undefined;
     const slopes = host.allocate([x.shape.at(-1) ?? 1]);
     host.view(slopes).fill(alpha);
     const result = host.run('Prelu', { x, alpha: slopes });
     host.free(slopes);
     return result;
-  });
-  // TF.js's gradient chooses with Greater, which has no gradient itself; gradient penalties
-  // differentiate twice.
+  },
+
+  // TF.js's kernel gives 0 for all below 1.2e-7, as the elements of a gradient often are.
+  Sign(host, { x }: Inputs<'x'>) {
+    if (x.dtype !== 'float32') return undefined;
+    const signs = host.view(x).map((value) => Math.sign(value) || 0);
+    const result = host.allocate(x.shape);
+    host.view(result).set(signs);
+    return result;
+  },
+};
+
+/**
+ * TF.js's gradient chooses with Greater, which has no gradient itself; gradient penalties
+ * differentiate twice.
+ */
+export function repairLeakyReluGradient(tf: Tf): void {
   replaceGradient(tf, {
     kernelName: 'LeakyRelu',
     inputsToSave: ['x'],
@@ -61,22 +74,4 @@ export function repairElementwise(tf: Tf): void {
       x: () => tf.mul(dy as Tensor, tf.step(x!, (attributes as unknown as LeakyReluAttrs).alpha)),
     }),
   });
-
-  // TF.js's kernel gives 0 for all below 1.2e-7, as the elements of a gradient often are.
-  replaceKernel(tf, 'Sign', (host, { x }: Inputs<'x'>) => {
-    if (x.dtype !== 'float32') return undefined;
-    const signs = host.view(x).map((value) => Math.sign(value) || 0);
-    const result = host.allocate(x.shape);
-    host.view(result).set(signs);
-    return result;
-  });
-
-  for (const [kernelName, resultType] of countingKernels)
-    replaceKernel(tf, kernelName, (host, inputs: Inputs, attributes: object, replaced) =>
-      onNumbers(inputs, ['bool'], resultType, {
-        run: (numbers) => replaced(numbers, attributes),
-        cast: (x, dtype) => host.run('Cast', { x }, { dtype }),
-        free: host.free,
-      }),
-    );
 }

@@ -1,14 +1,17 @@
 import type { Tf } from '@lockstep/shared';
-import { addAttention } from './attention.ts';
-import { repairConvolutions } from './convolution.ts';
-import { repairCrops } from './crop-and-resize.ts';
-import { repairElementwise } from './elementwise.ts';
-import { checkIndices } from './index-checks.ts';
-import { repairMixedTypes } from './mixed-types.ts';
-import { repairProducts } from './product.ts';
-import { repairRows } from './rows.ts';
-import { repairStridedCopies } from './strided.ts';
-import { repairWindows } from './windows.ts';
+import type { BackendWasm } from '@tensorflow/tfjs-backend-wasm';
+import { replaceKernels } from '../../repairs/replace-kernel.ts';
+import { attentionKernels } from './attention.ts';
+import { convolutionKernels, samePaddingKernels } from './convolution.ts';
+import { cropKernels } from './crop-and-resize.ts';
+import { elementwiseKernels, repairLeakyReluGradient } from './elementwise.ts';
+import { indexChecks } from './index-checks.ts';
+import { hostOf } from './kernel-host.ts';
+import { boolKernels, mixedTypeKernels } from './mixed-types.ts';
+import { productKernels } from './product.ts';
+import { channelSumKernels, rowKernels } from './rows.ts';
+import { stridedKernels } from './strided.ts';
+import { windowKernels } from './windows.ts';
 
 const repaired = new WeakSet<Tf>();
 
@@ -19,17 +22,20 @@ const repaired = new WeakSet<Tf>();
 export function repairKernels(tf: Tf): void {
   if (repaired.has(tf)) return;
   repaired.add(tf);
-  for (const repair of [
-    repairProducts,
-    repairConvolutions,
-    repairWindows,
-    repairCrops,
-    checkIndices,
-    repairRows,
-    addAttention,
-    repairStridedCopies,
-    repairElementwise,
-    repairMixedTypes,
-  ])
-    repair(tf);
+  replaceKernels(tf, 'wasm', (backend) => hostOf(tf, backend as BackendWasm), [
+    productKernels,
+    samePaddingKernels,
+    convolutionKernels,
+    windowKernels,
+    cropKernels,
+    indexChecks,
+    rowKernels,
+    channelSumKernels,
+    attentionKernels,
+    stridedKernels,
+    elementwiseKernels,
+    boolKernels,
+    mixedTypeKernels,
+  ]);
+  repairLeakyReluGradient(tf);
 }

@@ -2,9 +2,7 @@ import { type Kernels, kernelsOver, type Tf } from '@lockstep/shared';
 import type { TensorInfo } from '@tensorflow/tfjs';
 import type { BackendWasm } from '@tensorflow/tfjs-backend-wasm';
 import { createProductPlanner, type PlanProduct } from './direct/strided-product.ts';
-import { type Compute, findKernel, replaceKernelOn } from '../../repairs/replace-kernel.ts';
-
-const backendName = 'wasm';
+import { findKernel, type TableOfKernels } from '../../repairs/replace-kernel.ts';
 
 export type Inputs<Name extends string = string> = Readonly<Record<Name, TensorInfo>>;
 
@@ -13,6 +11,8 @@ export type Inputs<Name extends string = string> = Readonly<Record<Name, TensorI
  * kernel: it returns or frees each of them.
  */
 export interface KernelHost {
+  /** For its helpers: a kernel calls none of its operations. */
+  readonly tf: Tf;
   /** Runs the TF.js kernel of this name, and returns its first result. */
   readonly run: (
     kernelName: string,
@@ -39,23 +39,11 @@ export interface KernelHost {
   readonly planProduct: PlanProduct;
 }
 
-export function replaceKernel<In extends object, Attributes extends object>(
-  tf: Tf,
-  kernelName: string,
-  compute: Compute<KernelHost, In, Attributes>,
-): void {
-  replaceKernelOn(
-    tf,
-    backendName,
-    kernelName,
-    (backend) => hostOf(tf, backend as BackendWasm),
-    compute,
-  );
-}
+export type KernelTable = TableOfKernels<KernelHost>;
 
 const hosts = new WeakMap<BackendWasm, KernelHost>();
 
-function hostOf(tf: Tf, backend: BackendWasm): KernelHost {
+export function hostOf(tf: Tf, backend: BackendWasm): KernelHost {
   const known = hosts.get(backend);
   if (known !== undefined) return known;
   // Emscripten's names for the instance's exports and for its allocator.
@@ -65,8 +53,9 @@ function hostOf(tf: Tf, backend: BackendWasm): KernelHost {
   };
   const kernels = kernelsOver(asm.memory);
   const host: KernelHost = {
+    tf,
     run(kernelName, inputs, attributes = {}) {
-      const config = findKernel(tf, kernelName, backendName);
+      const config = findKernel(tf, kernelName, 'wasm');
       if (config === undefined) throw new Error(`The wasm backend has no kernel ${kernelName}`);
       return [config.kernelFunc({ inputs, backend, attrs: attributes as never })].flat()[0]!;
     },

@@ -5,10 +5,10 @@
  * loop, some twenty times slower, computes transposed operands and batches, and adds the bias once
  * per block of 48 along the shared axis.
  */
-import { elementCount, type Tf } from '@lockstep/shared';
+import { elementCount } from '@lockstep/shared';
 import type { _FusedMatMulAttrs, BatchMatMulAttrs, TensorInfo } from '@tensorflow/tfjs';
 import { batchPlan } from './batch-plan.ts';
-import { type Inputs, type KernelHost, replaceKernel } from './kernel-host.ts';
+import type { Inputs, KernelHost, KernelTable } from './kernel-host.ts';
 
 interface Matrix {
   readonly address: number;
@@ -67,32 +67,29 @@ interface FusedInputs extends Inputs<'a' | 'b'> {
 }
 type FusedAttributes = Partial<_FusedMatMulAttrs>;
 
-export function repairProducts(tf: Tf): void {
-  replaceKernel(
-    tf,
-    'BatchMatMul',
-    (host, { a, b }: Inputs<'a' | 'b'>, { transposeA, transposeB }: BatchMatMulAttrs) => {
-      const plan = batchPlan(a.shape, b.shape, transposeA, transposeB);
-      if (plan === undefined || a.dtype !== 'float32' || b.dtype !== 'float32') return undefined;
-      const { matrixA, matrixB, pairs, outputShape } = plan;
-      const result = host.allocate(outputShape);
-      const target = host.address(result);
-      const left = host.address(a);
-      const right = host.address(b);
-      const bytes = (4 * elementCount(outputShape)) / pairs.length;
-      pairs.forEach(([indexA, indexB], index) => {
-        const factor = matrixAt(left, ...matrixA, transposeA, indexA);
-        multiply(
-          host,
-          target + index * bytes,
-          factor,
-          matrixAt(right, ...matrixB, transposeB, indexB),
-        );
-      });
-      return result;
-    },
-  );
-  replaceKernel(tf, '_FusedMatMul', (host, inputs: FusedInputs, attributes: FusedAttributes) => {
+export const productKernels: KernelTable = {
+  BatchMatMul(host, { a, b }: Inputs<'a' | 'b'>, { transposeA, transposeB }: BatchMatMulAttrs) {
+    const plan = batchPlan(a.shape, b.shape, transposeA, transposeB);
+    if (plan === undefined || a.dtype !== 'float32' || b.dtype !== 'float32') return undefined;
+    const { matrixA, matrixB, pairs, outputShape } = plan;
+    const result = host.allocate(outputShape);
+    const target = host.address(result);
+    const left = host.address(a);
+    const right = host.address(b);
+    const bytes = (4 * elementCount(outputShape)) / pairs.length;
+    pairs.forEach(([indexA, indexB], index) => {
+      const factor = matrixAt(left, ...matrixA, transposeA, indexA);
+      multiply(
+        host,
+        target + index * bytes,
+        factor,
+        matrixAt(right, ...matrixB, transposeB, indexB),
+      );
+    });
+    return result;
+  },
+
+  _FusedMatMul(host, inputs: FusedInputs, attributes: FusedAttributes) {
     const kernelName = activationKernels[attributes.activation ?? 'linear'];
     if (inputs.a.dtype !== 'float32' || inputs.b.dtype !== 'float32' || kernelName === undefined)
       return undefined;
@@ -105,8 +102,8 @@ export function repairProducts(tf: Tf): void {
     );
     host.free(sum);
     return result;
-  });
-}
+  },
+};
 
 /**
  * Multiplies two matrices. Each sum begins with the bias, as in TF.js. Undefined for transposed,

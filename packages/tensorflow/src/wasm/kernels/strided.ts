@@ -3,7 +3,7 @@
  * than TF.js's kernels, which compute the source of each number separately, or copy a whole tensor
  * for each of its parts. Other types than float32 are left to TF.js.
  */
-import { elementCount, type Tf } from '@lockstep/shared';
+import { elementCount } from '@lockstep/shared';
 import type {
   SliceAttrs,
   SplitVAttrs,
@@ -12,36 +12,32 @@ import type {
   TransposeAttrs,
   UnpackAttrs,
 } from '@tensorflow/tfjs';
-import { type Inputs, type KernelHost, replaceKernel } from './kernel-host.ts';
+import type { Inputs, KernelHost, KernelTable } from './kernel-host.ts';
 
 /** Most axes of a tensor for which TF.js has a fast kernel for transpositions. */
 const fastRank = 3;
 
-export function repairStridedCopies(tf: Tf): void {
-  replaceKernel(tf, 'Slice', (host, { x }: Inputs<'x'>, { begin, size }: SliceAttrs) => {
+export const stridedKernels: KernelTable = {
+  Slice(host, { x }: Inputs<'x'>, { begin, size }: SliceAttrs) {
     if (x.dtype !== 'float32') return undefined;
-    const [first, shape] = tf.slice_util.parseSliceParams(x, begin, size);
+    const [first, shape] = host.tf.slice_util.parseSliceParams(x, begin, size);
     return slice(host, x, first!, shape!);
-  });
-  replaceKernel(
-    tf,
-    'SplitV',
-    (host, { x }: Inputs<'x'>, { numOrSizeSplits, axis }: SplitVAttrs) => {
-      if (x.dtype !== 'float32') return undefined;
-      const [at] = tf.util.parseAxisParam(axis, x.shape);
-      return split(host, x, at!, tf.backend_util.prepareSplitSize(x, numOrSizeSplits, at));
-    },
-  );
-  replaceKernel(tf, 'Unpack', (host, { value }: Inputs<'value'>, { axis }: UnpackAttrs) => {
+  },
+  SplitV(host, { x }: Inputs<'x'>, { numOrSizeSplits, axis }: SplitVAttrs) {
+    if (x.dtype !== 'float32') return undefined;
+    const [at] = host.tf.util.parseAxisParam(axis, x.shape);
+    return split(host, x, at!, host.tf.backend_util.prepareSplitSize(x, numOrSizeSplits, at));
+  },
+  Unpack(host, { value }: Inputs<'value'>, { axis }: UnpackAttrs) {
     if (value.dtype !== 'float32') return undefined;
-    const [at] = tf.util.parseAxisParam(axis, value.shape);
+    const [at] = host.tf.util.parseAxisParam(axis, value.shape);
     const shape = value.shape.toSpliced(at!, 1);
     return split(host, value, at!, Array<number>(value.shape[at!]!).fill(1)).map((part) => ({
       ...part,
       shape,
     }));
-  });
-  replaceKernel(tf, 'Tile', (host, { x }: Inputs<'x'>, { reps }: TileAttrs) => {
+  },
+  Tile(host, { x }: Inputs<'x'>, { reps }: TileAttrs) {
     if (x.dtype !== 'float32' || reps.length !== x.shape.length) return undefined;
     const shape = x.shape.flatMap((size, axis) => [reps[axis]!, size]);
     const strides = stridesOf(x.shape).flatMap((stride) => [0, stride]);
@@ -49,8 +45,8 @@ export function repairStridedCopies(tf: Tf): void {
       ...copyStrided(host, x, shape, strides),
       shape: x.shape.map((size, axis) => size * reps[axis]!),
     };
-  });
-  replaceKernel(tf, 'Transpose', (host, { x }: Inputs<'x'>, { perm }: TransposeAttrs) => {
+  },
+  Transpose(host, { x }: Inputs<'x'>, { perm }: TransposeAttrs) {
     // Dense layers "transpose" their kernels so in each call on sequences.
     if (perm.every((axis, index) => axis === index)) return host.share(x, x.shape);
     if (x.shape.length <= fastRank || x.dtype !== 'float32') return undefined;
@@ -61,10 +57,10 @@ export function repairStridedCopies(tf: Tf): void {
       perm.map((axis) => x.shape[axis]!),
       perm.map((axis) => strides[axis]!),
     );
-  });
-  replaceKernel(tf, 'Equal', (host, { a, b }: Inputs<'a' | 'b'>, attributes: object, replaced) => {
-    const shape = tf.backend_util.assertAndGetBroadcastShape(a.shape, b.shape);
-    const isWhole = (side: TensorInfo): boolean => tf.util.arraysEqual(side.shape, shape);
+  },
+  Equal(host, { a, b }: Inputs<'a' | 'b'>, attributes: object, replaced) {
+    const shape = host.tf.backend_util.assertAndGetBroadcastShape(a.shape, b.shape);
+    const isWhole = (side: TensorInfo): boolean => host.tf.util.arraysEqual(side.shape, shape);
     if ((isWhole(a) && isWhole(b)) || a.dtype !== 'float32' || b.dtype !== 'float32')
       return undefined;
     const whole = [a, b].map((side) =>
@@ -73,11 +69,11 @@ export function repairStridedCopies(tf: Tf): void {
     const result = replaced({ a: whole[0]!, b: whole[1]! }, attributes);
     whole.forEach(host.free);
     return result;
-  });
+  },
   // TF.js copies here. Its engine clones each tensor that a gradient needs, and tensors never
   // change in place.
-  replaceKernel(tf, 'Identity', (host, { x }: Inputs<'x'>) => host.share(x, x.shape));
-}
+  Identity: (host, { x }: Inputs<'x'>) => host.share(x, x.shape),
+};
 
 function slice(
   host: KernelHost,
