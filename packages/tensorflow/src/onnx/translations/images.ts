@@ -3,6 +3,13 @@
  * between two transposes: ONNX Runtime removes those that cancel.
  */
 import { isDeepStrictEqual } from 'node:util';
+import {
+  type Alignment,
+  coordinatesOf,
+  geometryOf,
+  overhangOf,
+  slidesOf,
+} from '../../repairs/geometry.ts';
 import type { Value } from '../graph.ts';
 import { FreeSize, type Size, sizeAt, tracedSizes } from '../sizes.ts';
 import { asFloats, type Call, type Translations } from './call.ts';
@@ -17,7 +24,7 @@ type WindowCall = Call<{
   readonly dataFormat?: 'NHWC' | 'NCHW';
   readonly filterSize: Pair;
 }>;
-type Resizing = Call<{ readonly alignCorners: boolean; readonly halfPixelCenters: boolean }>;
+type Resizing = Call<Alignment>;
 
 function channelsFirst(
   call: Call,
@@ -58,33 +65,17 @@ function fixedWindowOf(
   from: readonly number[],
   to: readonly number[],
 ) {
-  const { strides, pad, dimRoundingMode, dataFormat = 'NHWC' } = attributes;
-  if (dataFormat !== 'NHWC') unsupported('channels first');
-  const [image, filter] = [
-    [1, from[1], from[2], 1],
-    [size[0], size[1], 1, 1],
-  ].map((shape) => shape.map(Number));
-  const info = tf.backend_util.computeConv2DInfo(
-    image as never,
-    filter as never,
-    strides,
-    attributes.dilations ?? 1,
-    pad,
-    dimRoundingMode,
-  );
-  const { top, left } = info.padInfo;
-  /** How far the last window reaches beyond the image. Negative if it leaves pixels out. */
-  const beyond = [
-    (to[1]! - 1) * info.strideHeight + info.effectiveFilterHeight - top - info.inHeight,
-    (to[2]! - 1) * info.strideWidth + info.effectiveFilterWidth - left - info.inWidth,
-  ];
+  if ((attributes.dataFormat ?? 'NHWC') !== 'NHWC') unsupported('channels first');
+  const filter = [Number(size[0]), Number(size[1]), 1, 1];
+  const slides = slidesOf(geometryOf(tf, from.with(3, 1), filter, attributes));
+  const beyond = slides.map((slide, side) => overhangOf({ ...slide, positions: to[1 + side]! }));
   return {
     window: {
-      kernel_shape: [info.filterHeight, info.filterWidth],
-      strides: [info.strideHeight, info.strideWidth],
-      pads: [top, left, ...beyond.map((pixels) => Math.max(0, pixels))],
+      kernel_shape: slides.map(({ taps }) => taps),
+      strides: slides.map(({ stride }) => stride),
+      pads: [...slides.map(({ before }) => before), ...beyond.map((pixels) => Math.max(0, pixels))],
     },
-    dilations: [info.dilationHeight, info.dilationWidth],
+    dilations: slides.map(({ dilation }) => dilation),
     leftOut: beyond.map((pixels) => Math.max(0, -pixels)),
   };
 }
@@ -128,32 +119,22 @@ const pool = (operator: string) => (call: WindowCall) => {
 /**
  * Picks rows and columns from lists: ONNX's Resize rounds their positions in other ways than TF.js.
  */
-function resizeToNearest({
-  graph,
-  x,
-  shape,
-  attributes: { alignCorners, halfPixelCenters },
-  unsupported,
-}: Resizing): Value {
+function resizeToNearest({ graph, x, shape, attributes, unsupported }: Resizing): Value {
   return [1, 2].reduce<Value>((images, axis) => {
     if (shape[axis] instanceof FreeSize) {
       const [factor, ...others] = tracedSizes.map(
         (sizes) => sizeAt(shape[axis]!, sizes) / sizeAt(x.shape[axis]!, sizes),
       );
-      if (alignCorners || !Number.isInteger(factor) || others.some((each) => each !== factor))
+      if (
+        attributes.alignCorners ||
+        !Number.isInteger(factor) ||
+        others.some((each) => each !== factor)
+      )
         unsupported('a free size that is no whole multiple of the old one');
       const positions = graph.op('Range', [0, graph.scalar(shape[axis], 'int64'), 1]);
       return graph.op('Gather', [images, graph.op('Div', [positions, factor])], { axis });
     }
-    const from = Number(x.shape[axis]);
-    const to = Number(shape[axis]);
-    const ratio = Math.fround(alignCorners && to > 1 ? (from - 1) / (to - 1) : from / to);
-    const positions = Array.from({ length: to }, (_, index) =>
-      Math.fround(ratio * (index + (halfPixelCenters ? 0.5 : 0))),
-    );
-    const nearest = positions.map((position) =>
-      Math.min(from - 1, alignCorners ? Math.round(position) : Math.floor(position)),
-    );
+    const nearest = coordinatesOf(Number(x.shape[axis]), Number(shape[axis]), true, attributes);
     return graph.op('Gather', [images, graph.integers(nearest)], { axis });
   }, x);
 }

@@ -3,14 +3,20 @@
  * that of the input by a scalar loop at a tenth of the speed, and lets XNNPACK pack the filter anew
  * after each update of the weights. `direct/` computes all three.
  */
+import type { Slide } from '@lockstep/compiler';
 import type {
-  backend_util,
   Conv2DAttrs,
   Conv2DBackpropFilterAttrs,
   Conv2DBackpropInputAttrs,
   TensorInfo,
 } from '@tensorflow/tfjs';
-import { type Geometry, geometryOf, type Shape4 } from '../../repairs/geometry.ts';
+import {
+  type Geometry,
+  geometryOf,
+  overhangOf,
+  type Shape4,
+  slidesOf,
+} from '../../repairs/geometry.ts';
 import { type BoundedCache, createBoundedCache } from './direct/bounded-cache.ts';
 import { type Plan, planFilterGradient, planForward, planInputGradient } from './direct/plans.ts';
 import type { Inputs, KernelHost, KernelTable } from './kernel-host.ts';
@@ -88,12 +94,10 @@ export const convolutionKernels: KernelTable = {
  * a convolution of x, with batch and channels swapped, by dy as its filter, dilated by the stride.
  */
 function planFilterGradientByXnnpack(host: KernelHost, geometry: Geometry): Plan {
-  const { filterHeight, filterWidth, strideHeight, strideWidth, inHeight, inWidth } = geometry;
-  const { outHeight: rows, outWidth: columns, padInfo, filterShape } = geometry;
-  const bottom = Math.max(0, filterHeight + (rows - 1) * strideHeight - inHeight - padInfo.top);
-  const right = Math.max(0, filterWidth + (columns - 1) * strideWidth - inWidth - padInfo.left);
-  const pad = explicitPadding(padInfo.top, bottom, padInfo.left, right);
-  const dilations = [strideHeight, strideWidth];
+  const { filterShape } = geometry;
+  const slides = slidesOf(geometry);
+  const pad = explicitPadding(slides);
+  const dilations = slides.map(({ stride }) => stride);
   return (x, dy) => {
     const swapped = host.run('Transpose', { x }, { perm: [3, 1, 2, 0] });
     const filter = host.run('Transpose', { x: dy }, { perm: [1, 2, 0, 3] });
@@ -121,13 +125,9 @@ const padExplicitly: KernelTable[string] = (
   replaced,
 ) => {
   if (attributes.pad !== 'same') return undefined;
-  const geometry = geometryOf(host.tf, inputs.x.shape, inputs.filter.shape, attributes);
-  const { filterHeight, filterWidth, strideHeight, strideWidth, padInfo } = geometry;
-  if (filterHeight >= strideHeight && filterWidth >= strideWidth) return undefined;
-  return replaced(inputs, {
-    ...attributes,
-    pad: explicitPadding(padInfo.top, padInfo.bottom, padInfo.left, padInfo.right),
-  });
+  const slides = slidesOf(geometryOf(host.tf, inputs.x.shape, inputs.filter.shape, attributes));
+  if (slides.every(({ taps, stride }) => taps >= stride)) return undefined;
+  return replaced(inputs, { ...attributes, pad: explicitPadding(slides) });
 };
 
 export const samePaddingKernels: KernelTable = {
@@ -137,15 +137,10 @@ export const samePaddingKernels: KernelTable = {
   FusedDepthwiseConv2D: padExplicitly,
 };
 
-const explicitPadding = (
-  top: number,
-  bottom: number,
-  left: number,
-  right: number,
-): backend_util.ExplicitPadding => [
+/** The padding that the windows reach, for each axis of the images. */
+const explicitPadding = (slides: readonly Slide[]): number[][] => [
   [0, 0],
-  [top, bottom],
-  [left, right],
+  ...slides.map((slide) => [slide.before, Math.max(0, overhangOf(slide))]),
   [0, 0],
 ];
 

@@ -5,14 +5,14 @@
  *
  * The bits of a run depend on the order of each sum, which is given with its function.
  */
-import type { backend_util, TensorInfo } from '@tensorflow/tfjs';
+import type { Slide } from '@lockstep/compiler';
+import type { TensorInfo } from '@tensorflow/tfjs';
+import { type Geometry, slidesOf } from '../../../repairs/geometry.ts';
 import type { KernelHost } from '../kernel-host.ts';
 import { copyStrided, stridesOf } from '../strided.ts';
-import { type Direction, type Span, spansOf } from './spans.ts';
+import { type Span, spansOf } from './spans.ts';
 import { type Axis, panelColumns } from './strided-product.ts';
 import { range } from './tile-kernel.ts';
-
-type Geometry = backend_util.Conv2DInfo;
 
 export type Plan = (first: TensorInfo, second: TensorInfo) => TensorInfo;
 export type Planner = (host: KernelHost, geometry: Geometry) => Plan;
@@ -54,8 +54,7 @@ export const planForward: Planner = (host, geometry) => {
     ),
   );
   const writesAll = [down, across].every(
-    (direction) =>
-      spansOf(direction).reduce((sum, span) => sum + span.outputs, 0) === direction.outputs,
+    (slide) => spansOf(slide).reduce((sum, span) => sum + span.outputs, 0) === slide.positions,
   );
   return (images, filter) => {
     const result = writesAll ? host.allocate(outShape) : zeros(host, outShape);
@@ -76,10 +75,10 @@ export const planForward: Planner = (host, geometry) => {
 export const planInputGradient: Planner = (host, geometry) => {
   const { batchSize, inChannels, outChannels, inShape } = geometry;
   const { down, across, x, y } = layoutOf(geometry);
-  const byTap = (direction: Direction): Span[] =>
-    range(direction.taps)
+  const byTap = (slide: Slide): Span[] =>
+    range(slide.taps)
       .toReversed()
-      .flatMap((tap) => spansOf(direction, tap));
+      .flatMap((tap) => spansOf(slide, tap));
   // Channels that fill no whole tiles share them with those of the neighbouring taps.
   const joinsTaps = across.dilation === 1 && inChannels % panelColumns !== 0;
   const parts = byTap(down).flatMap((rows) =>
@@ -137,7 +136,7 @@ export const planFilterGradient: Planner = (host, geometry) => {
   const { batchSize, inChannels, outChannels, filterShape } = geometry;
   const { down, across, x, y } = layoutOf(geometry);
   const [filterRow = 0, filterTap = 0] = stridesOf(filterShape);
-  const packedRows = across.outputs * batchSize;
+  const packedRows = across.positions * batchSize;
   const overBatch = batchSize === 1 ? [] : [{ count: batchSize, a: 1, b: 1 }];
   const parts = spansOf(down).map((rows) => ({
     rows,
@@ -173,7 +172,7 @@ export const planFilterGradient: Planner = (host, geometry) => {
         host.kernels.packPanels(
           b,
           source,
-          across.outputs,
+          across.positions,
           y.pixel,
           batchSize,
           y.image,
@@ -189,22 +188,7 @@ export const planFilterGradient: Planner = (host, geometry) => {
 
 /** The two directions of a convolution, and the strides of x and y. */
 function layoutOf(geometry: Geometry) {
-  const down: Direction = {
-    inputs: geometry.inHeight,
-    outputs: geometry.outHeight,
-    taps: geometry.filterHeight,
-    stride: geometry.strideHeight,
-    dilation: geometry.dilationHeight,
-    padding: geometry.padInfo.top,
-  };
-  const across: Direction = {
-    inputs: geometry.inWidth,
-    outputs: geometry.outWidth,
-    taps: geometry.filterWidth,
-    stride: geometry.strideWidth,
-    dilation: geometry.dilationWidth,
-    padding: geometry.padInfo.left,
-  };
+  const [down, across] = slidesOf(geometry) as [Slide, Slide];
   const named = ([image = 0, row = 0, pixel = 0]: readonly number[]) => ({ image, row, pixel });
   return {
     down,

@@ -2,17 +2,7 @@
  * Which taps (positions in a filter) of a convolution meet the image, and which its padding. Direct
  * convolutions leave out the products with the padding. Pure.
  */
-
-/** A convolution along the height or the width of its images. */
-export interface Direction {
-  readonly inputs: number;
-  readonly outputs: number;
-  readonly taps: number;
-  readonly stride: number;
-  readonly dilation: number;
-  /** Zeros before the first input. */
-  readonly padding: number;
-}
+import type { Slide } from '@lockstep/compiler';
 
 /** Adjacent outputs, for which the same taps meet the image. */
 export interface Span {
@@ -28,16 +18,13 @@ export interface Span {
  * Divides the outputs into spans, for all taps or for `onlyTap`. Outputs that meet only padding are in
  * none.
  */
-export function spansOf(direction: Direction, onlyTap?: number): Span[] {
-  const { inputs, outputs, stride, dilation, padding } = direction;
+export function spansOf(slide: Slide, onlyTap?: number): Span[] {
+  const { size, positions, stride, dilation, before } = slide;
   const spans: Span[] = [];
-  for (let output = 0; output < outputs; output += 1) {
-    const origin = output * stride - padding;
+  for (let output = 0; output < positions; output += 1) {
+    const origin = output * stride - before;
     const firstTap = Math.max(onlyTap ?? 0, Math.ceil(-origin / dilation));
-    const lastTap = Math.min(
-      onlyTap ?? direction.taps - 1,
-      Math.floor((inputs - 1 - origin) / dilation),
-    );
+    const lastTap = Math.min(onlyTap ?? slide.taps - 1, Math.floor((size - 1 - origin) / dilation));
     const taps = lastTap - firstTap + 1;
     const last = spans.at(-1);
     if (last?.firstTap === firstTap && last.taps === taps)
