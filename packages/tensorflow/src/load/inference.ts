@@ -3,6 +3,7 @@ import { type Tensor, type Tf, usableCores } from '@lockstep/shared';
 import { refuseIfCompilingIsRequired } from '../jit/debug.ts';
 import { type BatchFunction, openSampleTracer, type TracedSample } from '../jit/per-sample.ts';
 import { whyNoJit } from '../jit/runtime/processor.ts';
+import { createLruCache } from '../recording/lru-cache.ts';
 import { hasWasm, onWasm, startWasmBeside } from '../wasm/beside.ts';
 import { isMixingSamples } from './mixing-samples.ts';
 import { useRepairs } from './use-repairs.ts';
@@ -98,8 +99,10 @@ export function compileInference(
     mayBranch = mayMixSamples,
   }: InferenceOptions = {},
 ): Inference {
-  /** By the shapes of a sample, from the least recently used on. A text says why it has no trace. */
-  const traces = new Map<string, TracedSample | string>();
+  /** By the shapes of a sample. A text says why it has no trace. */
+  const traces = createLruCache<TracedSample | string>(mostShapes, (traced) => {
+    if (typeof traced === 'object') traced.close();
+  });
   let trace: ReturnType<typeof openSampleTracer> | undefined;
   /** The traces that have given the eager results of two samples. */
   const checked = new WeakSet<TracedSample>();
@@ -122,18 +125,6 @@ export function compileInference(
     }
   }
 
-  function forget(key: string): void {
-    const traced = traces.get(key);
-    if (typeof traced === 'object') traced.close();
-    traces.delete(key);
-  }
-
-  function remember(key: string, traced: TracedSample | string): void {
-    traces.delete(key);
-    traces.set(key, traced);
-    if (traces.size > mostShapes) forget(traces.keys().next().value!);
-  }
-
   return {
     run(inputs) {
       if (mixesSamples || !mayCompile(tf) || !hasWasm(tf) || !isBatch(Object.values(inputs)))
@@ -141,9 +132,8 @@ export function compileInference(
       const key = Object.entries(inputs)
         .map(([name, { dtype, shape }]) => `${name} ${dtype} ${shape.slice(1).join()}`)
         .join(';');
-      const traced = traces.get(key) ?? traceOrExplain(inputs);
+      const traced = traces.get(key, () => traceOrExplain(inputs));
       if (typeof traced === 'object') {
-        remember(key, traced);
         const [count] = Object.values(inputs)[0]!.shape;
         if (mayBranch && !onWasm(tf, () => traced.holdsFor(count, listWeights())))
           return eager(inputs);
@@ -154,17 +144,18 @@ export function compileInference(
         if (isMixing !== true) return found;
         mixesSamples = true;
         tf.dispose(found);
-        forget(key);
+        traces.drop(key);
         return eager(inputs);
       }
-      const results = eager(inputs);
       // A function that fails eagerly too is traced again: it may have lacked a network.
-      remember(key, traced);
+      traces.drop(key);
+      const results = eager(inputs);
+      traces.get(key, () => traced);
       refuseIfCompilingIsRequired(traced);
       return results;
     },
     dispose() {
-      for (const key of traces.keys()) forget(key);
+      traces.clear();
       trace = undefined;
     },
   };

@@ -10,6 +10,7 @@ import type {
   Conv2DBackpropInputAttrs,
   TensorInfo,
 } from '@tensorflow/tfjs';
+import { createLruCache, type LruCache } from '../../recording/lru-cache.ts';
 import {
   type Geometry,
   geometryOf,
@@ -17,7 +18,6 @@ import {
   type Shape4,
   slidesOf,
 } from '../../repairs/geometry.ts';
-import { type BoundedCache, createBoundedCache } from './direct/bounded-cache.ts';
 import { type Plan, planFilterGradient, planForward, planInputGradient } from './direct/plans.ts';
 import type { Inputs, KernelHost, KernelTable } from './kernel-host.ts';
 import { copyStrided, stridesOf } from './strided.ts';
@@ -31,11 +31,11 @@ const fewestChannels = 8;
 const mostPlans = 768;
 
 /** By backend, which has a new heap if it starts again. */
-const plans = new WeakMap<KernelHost, BoundedCache<Plan>>();
+const plans = new WeakMap<KernelHost, LruCache<Plan>>();
 
 function planFor(host: KernelHost, key: object, make: () => Plan): Plan {
-  if (!plans.has(host)) plans.set(host, createBoundedCache(mostPlans));
-  return plans.get(host)!(key, make);
+  if (!plans.has(host)) plans.set(host, createLruCache(mostPlans));
+  return plans.get(host)!.get(JSON.stringify(key), make);
 }
 
 const areFloats = (...tensors: TensorInfo[]): boolean =>

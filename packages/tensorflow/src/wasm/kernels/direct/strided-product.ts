@@ -4,7 +4,7 @@
  * `kernels.packPanels` has packed.
  */
 import { compileKernels, instantiateOver } from '@lockstep/shared';
-import { createBoundedCache } from './bounded-cache.ts';
+import { createLruCache } from '../../../recording/lru-cache.ts';
 import { type Accumulation, generateTileKernel, type TileKernel } from './tile-kernel.ts';
 
 /** A tile's sums and the factors of one step fit into a processor's 16 vector registers. */
@@ -53,9 +53,12 @@ interface Tiles {
  * rows in their order.
  */
 export function createProductPlanner(memory: object): PlanProduct {
-  const cached = createBoundedCache<Kernel>(mostKernels);
+  const kernels = createLruCache<Kernel>(mostKernels);
   const compile = (kernel: TileKernel): Kernel =>
-    (instantiateOver(compileKernels(generateTileKernel(kernel)), memory) as { run: Kernel }).run;
+    kernels.get(JSON.stringify(kernel), () => {
+      const module = compileKernels(generateTileKernel(kernel));
+      return (instantiateOver(module, memory) as { run: Kernel }).run;
+    });
   return (product) => {
     const { rowAxes, sharedAxes, columns } = product;
     if ([...rowAxes, ...sharedAxes].some(({ count }) => count === 0)) return () => {};
@@ -66,7 +69,7 @@ export function createProductPlanner(memory: object): PlanProduct {
           .toReversed()
           .map((panels) => planCall(product, tiled, rows, panels)),
       )
-      .map(({ kernel, ...call }) => ({ ...call, run: cached(kernel, () => compile(kernel)) }));
+      .map(({ kernel, ...call }) => ({ ...call, run: compile(kernel) }));
     return (a, b, c) => {
       for (const { run, start, counts } of calls)
         run(a + 4 * start.a, b + 4 * start.b, c + 4 * start.c, ...counts);
