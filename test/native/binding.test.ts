@@ -9,6 +9,7 @@ import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
 import type { Tensor } from '@lockstep/shared';
 import { bindingOf, tensorHandle } from '../../packages/tensorflow/src/native/binding/binding.ts';
+import { addFunction } from '../../packages/tensorflow/src/native/binding/graphs.ts';
 import { loadNative } from '../support/tensorflow.ts';
 
 async function load(t: TestContext) {
@@ -131,7 +132,7 @@ describe('native binding', () => {
       /^Error: Failed to load SavedModel: /,
     );
     assert.throws(
-      () => binding.addFunction('broken', Uint8Array.of(255), '', ''),
+      () => addFunction(binding.runtime, 'broken', Uint8Array.of(255), '', ''),
       /Invalid GraphDef/,
     );
     assert.equal(binding.getNumOfTensors(), before);

@@ -6,7 +6,8 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { Tensor } from '@lockstep/shared';
 import { nodeBackendOf } from '../../packages/tensorflow/src/native/graph/tfjs-node.ts';
-import { trace } from '../../packages/tensorflow/src/native/graph/trace.ts';
+import { graphOf, recordableOps } from '../../packages/tensorflow/src/native/graph/trace.ts';
+import { record } from '../../packages/tensorflow/src/recording/recording.ts';
 import { loadNative } from '../support/tensorflow.ts';
 
 test('a strided 1 x 1 convolution gets its filter gradient from a matrix product', async (t) => {
@@ -17,7 +18,9 @@ test('a strided 1 x 1 convolution gets its filter gradient from a matrix product
   for (const padding of ['same', 'valid'] as const) {
     const gradient = (): Tensor =>
       tf.grad((input) => tf.sum(tf.conv2d(x, input as typeof x, [2, 3], padding)))(filter);
-    const { nodes } = trace(nodeBackendOf(tf), [x, filter], () => [gradient()]);
+    const { nodes } = graphOf(
+      record(recordableOps(nodeBackendOf(tf)), [x, filter], () => [gradient()]),
+    );
     const operations = new Set(nodes.map(({ op }) => op));
     assert.deepEqual(
       [operations.has('Conv2DBackpropFilter'), operations.has('MatMul')],

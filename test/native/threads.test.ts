@@ -13,7 +13,8 @@ import { decodeRunGraph } from '../../packages/tensorflow/src/native/graph/graph
 import { openSession } from '../../packages/tensorflow/src/native/graph/session.ts';
 import { nodeBackendOf } from '../../packages/tensorflow/src/native/graph/tfjs-node.ts';
 import { openThreaded } from '../../packages/tensorflow/src/native/graph/threaded-session.ts';
-import { trace } from '../../packages/tensorflow/src/native/graph/trace.ts';
+import { graphOf, recordableOps } from '../../packages/tensorflow/src/native/graph/trace.ts';
+import { record } from '../../packages/tensorflow/src/recording/recording.ts';
 import { loadTensorflow } from '../../packages/tensorflow/src/native/tensorflow.ts';
 import { bindingOf } from '../../packages/tensorflow/src/native/binding/binding.ts';
 import { openStep, planBuiltIn } from '../support/built-in-step.ts';
@@ -57,7 +58,7 @@ describe('TensorFlow threads', () => {
         const inputs = Array.from({ length: count }, (_, index) => noise(tf, [999], index));
         // Only the last term is the graph's own, and may be overwritten.
         const sum = (): Tensor[] => [tf.addN(inputs.with(count - 1, tf.neg(inputs.at(-1)!)))];
-        const graph = trace(backend, inputs, sum);
+        const graph = graphOf(record(recordableOps(backend), inputs, sum));
         const sessions = [openSession(backend, graph, false), openThreaded(tf, graph, 8)];
         const [plain, ordered] = sessions.map((session) => session.run(inputs)[0]!.dataSync());
         for (const session of sessions) session.close();

@@ -116,7 +116,7 @@ describe('training rounds on a GPU', () => {
     const replica = await replicaOf(compute, recipe);
     const table = { count: 8, rows: new Map([['real', new Uint8Array(8 * 784)]]) } as never;
     const place = { step: 0, phase: 0, samplePosition: 0 };
-    const added = t.mock.method(bindingOf(tf)!, 'addFunction');
+    const added = t.mock.method(bindingOf(tf)!.runtime.c, 'TFE_ContextAddFunction');
     async function countNewGraphs(shards: number[]): Promise<number> {
       added.mock.resetCalls();
       const job = { ...place, shards, samples: new Uint8Array(0), table, next: place };

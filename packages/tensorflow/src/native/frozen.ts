@@ -6,8 +6,9 @@
 import { free, type Tensor, type Tf } from '@lockstep/shared';
 import { frozen } from '../recording/is-frozen.ts';
 import { bindingOf } from './binding/binding.ts';
+import type { OpAttribute } from './binding/operations.ts';
 import { allTypes, type GraphNode } from './graph/graph-def.ts';
-import { nodeBackendOf, type OpAttribute } from './graph/tfjs-node.ts';
+import { nodeBackendOf } from './graph/tfjs-node.ts';
 import { backendName } from './kernels/node-op.ts';
 
 const { float32, int32, uint8, int8 } = allTypes;

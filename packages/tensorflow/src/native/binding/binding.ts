@@ -4,15 +4,20 @@
  */
 import type { Tensor, Tf } from '@lockstep/shared';
 import { attributeTypes, dataTypes, type Pointer } from './c-api.ts';
-import { createFunctions, createSessions, type Functions, type Sessions } from './graphs.ts';
+import { createSessions, type Sessions } from './graphs.ts';
 import { execute, type OpAttribute } from './operations.ts';
 import { openRuntime, type Runtime } from './runtime.ts';
 import { createTensors, type Description, type Tensors } from './tensors.ts';
 
 type Constants = Readonly<Record<keyof typeof dataTypes | keyof typeof attributeTypes, number>>;
 
-/** `runtime`, `tensors` and `Functions` are ours. The other names are tfjs-node's. */
-export interface Binding extends Constants, Sessions, Functions {
+/** What the addon that tfjs-node's own install script builds has too. */
+export type Addon = Omit<
+  Binding,
+  'runtime' | 'tensors' | 'loadGraphDef' | 'inspectSavedModel' | 'prepareRun'
+>;
+
+export interface Binding extends Constants, Sessions {
   /** The library and the eager context, for who calls further functions of TensorFlow. */
   readonly runtime: Runtime;
   readonly tensors: Tensors;
@@ -38,7 +43,6 @@ export function openBinding(libraries: readonly string[]): Binding {
     ...dataTypes,
     ...attributeTypes,
     ...createSessions(runtime, tensors),
-    ...createFunctions(runtime),
     runtime,
     tensors,
     TF_Version: runtime.c.TF_Version(),

@@ -36,25 +36,6 @@ export interface Sessions {
   readonly getNumOfSavedModels: () => number;
 }
 
-export interface Functions {
-  /**
-   * Adds a GraphDef as the function `name`. Its placeholders `inputNames` become the arguments, and
-   * `outputNames` the results.
-   */
-  readonly addFunction: (
-    name: string,
-    graphDef: Uint8Array,
-    inputNames: string,
-    outputNames: string,
-  ) => void;
-  readonly removeFunction: (name: string) => void;
-  /**
-   * Returns an encoded RunMetadata, with the optimized graph of each function that `work` calls for
-   * the first time.
-   */
-  readonly inspectFunctions: (work: () => void) => Uint8Array;
-}
-
 /** An array of TF_Output: each is an operation, and the index of one of its outputs. */
 interface Ports {
   readonly array: BigUint64Array;
@@ -244,53 +225,64 @@ function createSession(runtime: Runtime, graphDef: Uint8Array, config: Uint8Arra
   }
 }
 
-export function createFunctions(runtime: Runtime): Functions {
+/**
+ * Adds a GraphDef as the function `name`. Its placeholders `inputNames` become the arguments, and
+ * `outputNames` the results.
+ */
+export function addFunction(
+  runtime: Runtime,
+  name: string,
+  graphDef: Uint8Array,
+  inputNames: string,
+  outputNames: string,
+): void {
   const { c, status, checked, context } = runtime;
-  return {
-    addFunction(name, graphDef, inputNames, outputNames) {
-      const graph = importGraph(runtime, graphDef);
-      const allNodes = -1;
-      let made: Pointer | null = null;
-      try {
-        const from = findPorts(runtime, graph, inputNames);
-        const to = findPorts(runtime, graph, outputNames);
-        made = c.TF_GraphToFunction(
-          graph,
-          name,
-          false,
-          allNodes,
-          null,
-          from.count,
-          from.array,
-          to.count,
-          to.array,
-          null,
-          null,
-          null,
-          status,
-        );
-        checked(made, '');
-        checked(c.TFE_ContextAddFunction(context, made, status), '');
-      } finally {
-        c.TF_DeleteFunction(made);
-        c.TF_DeleteGraph(graph);
-      }
-    },
+  const graph = importGraph(runtime, graphDef);
+  const allNodes = -1;
+  let made: Pointer | null = null;
+  try {
+    const ports = [inputNames, outputNames].flatMap((names) => {
+      const { count, array } = findPorts(runtime, graph, names);
+      return [count, array];
+    });
+    made = c.TF_GraphToFunction(
+      graph,
+      name,
+      false,
+      allNodes,
+      null,
+      ...ports,
+      null,
+      null,
+      null,
+      status,
+    );
+    checked(made, '');
+    checked(c.TFE_ContextAddFunction(context, made, status), '');
+  } finally {
+    c.TF_DeleteFunction(made);
+    c.TF_DeleteGraph(graph);
+  }
+}
 
-    removeFunction: (name) => checked(c.TFE_ContextRemoveFunction(context, name, status), ''),
+export const removeFunction = ({ c, status, checked, context }: Runtime, name: string): void =>
+  checked(c.TFE_ContextRemoveFunction(context, name, status), '');
 
-    inspectFunctions(work) {
-      c.TFE_ContextEnableGraphCollection(context);
-      try {
-        work();
-        return filledBuffer(runtime, (metadata) =>
-          checked(c.TFE_ContextExportRunMetadata(context, metadata, status)),
-        );
-      } finally {
-        c.TFE_ContextDisableGraphCollection(context);
-      }
-    },
-  };
+/**
+ * Returns an encoded RunMetadata, with the optimized graph of each function that `work` calls for
+ * the first time.
+ */
+export function inspectFunctions(runtime: Runtime, work: () => void): Uint8Array {
+  const { c, status, checked, context } = runtime;
+  c.TFE_ContextEnableGraphCollection(context);
+  try {
+    work();
+    return filledBuffer(runtime, (metadata) =>
+      checked(c.TFE_ContextExportRunMetadata(context, metadata, status)),
+    );
+  } finally {
+    c.TFE_ContextDisableGraphCollection(context);
+  }
 }
 
 /** The caller deletes the graph. */

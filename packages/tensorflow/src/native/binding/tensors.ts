@@ -8,6 +8,7 @@
  * Identity and Slice do. Whoever lets TensorFlow keep a tensor in another way, as in a resource
  * variable, must keep its array.
  */
+import { elementCount } from '@lockstep/shared';
 import { dataTypes, type Pointer } from './c-api.ts';
 import { execute } from './operations.ts';
 import type { Runtime } from './runtime.ts';
@@ -164,7 +165,7 @@ function fromStrings(
   values: readonly Uint8Array[],
 ): HeldTensor {
   const { c } = runtime;
-  if (values.length !== sizeOf(shape))
+  if (values.length !== elementCount(shape))
     throw new Error(
       `A tensor of shape [${shape.join()}] cannot be created from ${values.length} strings`,
     );
@@ -249,9 +250,6 @@ export function handleOf({ c, status, checked }: Runtime, tensor: Pointer): Poin
   return checked(handle);
 }
 
-const sizeOf = (shape: readonly number[]): number =>
-  shape.reduce((product, size) => product * size, 1);
-
 /**
  * The bytes of a tensor. Throws unless the array has just those: TensorFlow would read beyond its
  * end.
@@ -260,7 +258,7 @@ function checkedBytes(shape: readonly number[], type: number, values: ArrayBuffe
   const source = sources[type];
   const array = (values as Uint8Array)[Symbol.toStringTag];
   if (source?.array !== array) throw new Error(`Tensor type does not match ${array}`);
-  const bytes = sizeOf(shape) * source.elementBytes;
+  const bytes = elementCount(shape) * source.elementBytes;
   if (bytes === values.byteLength) return bytes;
   throw new Error(
     `Shape does not match typed-array: [${shape.join()}] needs ${bytes} bytes, but the array has ${values.byteLength}`,

@@ -4,6 +4,7 @@
  */
 import { packedSource } from '../frozen.ts';
 import { allTypes, type GraphNode, tensorValue } from './graph-def.ts';
+import { ancestors } from './graph-walks.ts';
 import type { Graph } from './trace.ts';
 
 const { float32, int32, bfloat16, float16 } = allTypes;
@@ -83,7 +84,9 @@ export function withMixedPrecision(graph: Graph, precision: MixedPrecision): Gra
       writer.computeIn(bfloat16, node, operands);
     else writer.keep(node);
   }
-  return { ...graph, nodes: neededNodes(writer.nodes, graph.outputs) };
+  const needed = ancestors(writer.nodes, graph.outputs);
+  const nodes = writer.nodes.filter(({ name, op }) => op === 'Placeholder' || needed.has(name));
+  return { ...graph, nodes };
 }
 
 type Writer = ReturnType<typeof createWriter>;
@@ -190,12 +193,4 @@ function scaledProduct({ add, cast, rounded }: Writer, { name, input, attr }: Gr
     T: { type: float16 },
   });
   add(name, 'RealDiv', [cast(derivedName(name, 'wide'), product, float16, float32), scale]);
-}
-
-/** The inputs, and the nodes on which the outputs depend. */
-function neededNodes(nodes: readonly GraphNode[], outputs: readonly string[]): GraphNode[] {
-  const needed = new Set(outputs);
-  for (const { name, input } of nodes.toReversed())
-    if (needed.has(name)) for (const source of input) needed.add(source.replace(/^\^|:\d+$/g, ''));
-  return nodes.filter(({ name, op }) => op === 'Placeholder' || needed.has(name));
 }

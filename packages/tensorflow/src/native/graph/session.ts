@@ -5,13 +5,14 @@
  */
 import { LockstepError, msg, option, sha256, type Tensor } from '@lockstep/shared';
 import type { Session } from '../../recording/session.ts';
-import { encodeSavedModel, type GraphNode, graphTag } from './graph-def.ts';
+import type { Binding } from '../binding/binding.ts';
+import { encodeSavedModel, graphTag } from './graph-def.ts';
 import { ofSession, optimizedGraph } from './optimized-graph.ts';
 import type { NodeBackend } from './tfjs-node.ts';
 import type { Graph } from './trace.ts';
 
 /**
- * Hashes of the graphs written so far: TensorFlow appends to a file that is written again, and
+ * The folders of the graphs written so far: TensorFlow appends to a file that is written again, and
  * keeps it until the process ends.
  */
 const written = new Set<string>();
@@ -23,7 +24,10 @@ const written = new Set<string>();
 export const unoptimized = Buffer.from('52121a0b18ffffffffffffffffff015203980101', 'hex');
 
 export interface GraphSession extends Session {
-  /** Runs the graph once on these inputs, and returns it as TensorFlow has optimized it. */
+  /**
+   * Runs the graph once on these inputs, and returns it as TensorFlow has optimized it. Only on
+   * Lockstep's own binding.
+   */
   optimized(inputs: readonly Tensor[]): Graph;
 }
 
@@ -42,16 +46,27 @@ const optimizedForCpu = Buffer.from('5212521008022001480250026001b00102800201', 
  * the graph.
  */
 export function openSession(backend: NodeBackend, graph: Graph, isOptimized = true): GraphSession {
-  const loaded = loadGraph(backend, graph.nodes, isOptimized);
+  const binding = backend.binding as Binding;
+  const bytes = encodeSavedModel(graph.nodes);
+  const directory = `ram://lockstep/${sha256(bytes)}`;
+  if (!written.has(directory)) writeFile(backend, `${directory}/saved_model.pb`, bytes);
+  written.add(directory);
+  const optimized = binding.isUsingGpuDevice() ? undefined : optimizedForCpu;
+  const config = isOptimized ? optimized : unoptimized;
+  const model = explainingRejection(() => binding.loadSavedModel(directory, graphTag, config));
   const used = usedInputs(graph);
-  const names = used.map(({ name }) => name);
+  const listed = (nodes: readonly string[]): string => nodes.map((name) => `${name}:0`).join();
+  const names = [listed(used.map(({ name }) => name)), listed(graph.outputs)] as const;
   const idsOf = (inputs: readonly Tensor[]): number[] =>
     backend.getInputTensorIds(used.map(({ index }) => inputs[index]!));
   return {
-    run: (inputs) => loaded.call(names, idsOf(inputs), graph.outputs),
+    run: (inputs) =>
+      binding
+        .runSavedModel(model, idsOf(inputs), ...names)
+        .map((each) => backend.createOutputTensor(each)),
     optimized: (inputs) =>
-      optimizedGraph(loaded.inspect(names, idsOf(inputs), graph.outputs), graph, ofSession),
-    close: loaded.close,
+      optimizedGraph(binding.inspectSavedModel(model, idsOf(inputs), ...names), graph, ofSession),
+    close: () => binding.deleteSavedModel(model),
   };
 }
 
@@ -63,58 +78,17 @@ export function usedInputs({ inputs }: Graph): { readonly name: string; readonly
   return inputs.flatMap((name, index) => (name === undefined ? [] : [{ name, index }]));
 }
 
-export interface LoadedGraph {
-  /**
-   * Returns the results of the nodes `outputs`. `ids` are the addon's numbers of the tensors for
-   * the nodes `inputs`.
-   */
-  call(inputs: readonly string[], ids: readonly number[], outputs: readonly string[]): Tensor[];
-  /** Runs it likewise, and returns an encoded RunMetadata. Only on Lockstep's own binding. */
-  inspect(...call: Parameters<LoadedGraph['call']>): Uint8Array;
-  close(): void;
-}
-
-/**
- * Gives TensorFlow a graph to compile. Throws LockstepError 'recipe-invalid' if TensorFlow rejects
- * it.
- */
-function loadGraph(
-  backend: NodeBackend,
-  nodes: readonly GraphNode[],
-  isOptimized: boolean,
-): LoadedGraph {
-  const { binding } = backend;
-  const bytes = encodeSavedModel(nodes);
-  const hash = sha256(bytes);
-  const directory = `ram://lockstep/${hash}`;
-  if (!written.has(hash)) writeFile(backend, `${directory}/saved_model.pb`, bytes);
-  written.add(hash);
-  const optimized = binding.isUsingGpuDevice() ? undefined : optimizedForCpu;
-  let model: number;
+/** Has `load` give TensorFlow a graph. Throws 'recipe-invalid' if TensorFlow does not take it. */
+export function explainingRejection<Result>(load: () => Result): Result {
   try {
-    model = binding.loadSavedModel(directory, graphTag, isOptimized ? optimized : unoptimized);
+    return load();
   } catch (cause) {
-    throw rejectedGraph(cause);
+    const reason = (cause instanceof Error ? cause.message : String(cause))
+      .replace(/^Failed to load SavedModel: /, '')
+      .split('\n')[0]!;
+    const sentence = msg`TensorFlow cannot compile this phase (${reason.slice(0, 200)}); run with ${option({ execution: 'eager' })}.`;
+    throw new LockstepError('recipe-invalid', sentence, { cause });
   }
-  const listed = (names: readonly string[]): string => names.map((name) => `${name}:0`).join(',');
-  return {
-    call: (inputs, ids, outputs) =>
-      binding
-        .runSavedModel(model, ids, listed(inputs), listed(outputs))
-        .map((description) => backend.createOutputTensor(description)),
-    inspect: (inputs, ids, outputs) =>
-      binding.inspectSavedModel!(model, ids, listed(inputs), listed(outputs)),
-    close: () => binding.deleteSavedModel(model),
-  };
-}
-
-/** The error for a graph that TensorFlow does not take. */
-export function rejectedGraph(cause: unknown): LockstepError {
-  const reason = (cause instanceof Error ? cause.message : String(cause))
-    .replace(/^Failed to load SavedModel: /, '')
-    .split('\n')[0]!;
-  const sentence = msg`TensorFlow cannot compile this phase (${reason.slice(0, 200)}); run with ${option({ execution: 'eager' })}.`;
-  return new LockstepError('recipe-invalid', sentence, { cause });
 }
 
 /** Writes a file through TensorFlow, whose op WriteFile also makes missing folders. */

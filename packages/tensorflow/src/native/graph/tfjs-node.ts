@@ -3,7 +3,9 @@
  * its addon can run SavedModels.
  */
 import type { Tensor, Tf } from '@lockstep/shared';
+import type { Addon } from '../binding/binding.ts';
 import type { OpAttribute } from '../binding/operations.ts';
+import type { Description } from '../binding/tensors.ts';
 import type { Values } from '../../recording/recording.ts';
 
 /**
@@ -15,47 +17,6 @@ export interface OpInput {
   readonly dtype: string;
   /** The low and the high 32 bits of an Int64Scalar, a 64-bit integer. */
   readonly valueArray?: Int32Array;
-}
-
-export type { OpAttribute };
-
-/**
- * Describes a tensor that tfjs-node's addon has computed. `createOutputTensor` makes a tensor of
- * TF.js from it.
- */
-export type OutputDescription = object;
-
-export interface Addon {
-  readonly TF_Version: string;
-  readonly TF_ATTR_STRING: number;
-  readonly TF_ATTR_INT: number;
-  readonly TF_ATTR_FLOAT: number;
-  readonly TF_ATTR_BOOL: number;
-  readonly TF_ATTR_TYPE: number;
-  readonly TF_ATTR_SHAPE: number;
-  readonly TF_FLOAT: number;
-  readonly TF_INT32: number;
-  readonly TF_STRING: number;
-  isUsingGpuDevice(): boolean;
-  createTensor(shape: readonly number[], type: number, values: unknown): number;
-  deleteTensor(id: number): void;
-  executeOp(
-    name: string,
-    attributes: readonly OpAttribute[],
-    inputIds: readonly number[],
-    outputCount: number,
-  ): OutputDescription[];
-  loadSavedModel(directory: string, tags: string, config?: Uint8Array): number;
-  deleteSavedModel(id: number): void;
-  /** Runs a graph that `loadSavedModel` has loaded. Names are comma-separated `node:output`. */
-  runSavedModel(
-    id: number,
-    inputIds: readonly number[],
-    inputNames: string,
-    outputNames: string,
-  ): OutputDescription[];
-  /** Not in the addon that tfjs-node's own install script builds. */
-  inspectSavedModel?(...run: Parameters<Addon['runSavedModel']>): Uint8Array;
 }
 
 /**
@@ -71,7 +32,7 @@ export interface NodeBackend {
   readonly binding: Addon;
   readonly tensorMap: { get(dataId: object): TensorData };
   getInputTensorIds(tensors: readonly OpInput[]): number[];
-  createOutputTensor(description: OutputDescription): Tensor;
+  createOutputTensor(description: Description): Tensor;
   executeSingleOutput(
     name: string,
     attributes: readonly OpAttribute[],

@@ -12,9 +12,9 @@ import { findGradientParts } from '../stages/shard-graph.ts';
 import { encodeGraph, encodeThreadPool } from './graph-def.ts';
 import { withOrderedSums } from './ordered-sums.ts';
 import {
+  explainingRejection,
   type GraphSession,
   openSession,
-  rejectedGraph,
   unoptimized,
   usedInputs,
 } from './session.ts';
@@ -34,12 +34,9 @@ export function openThreaded(tf: Tf, graph: Graph, threads: number): OpenFunctio
   // Even one thread is a pool's. Its threads flush denormal numbers to zero, and the caller's does
   // not.
   const config = Buffer.concat([unoptimized, encodeThreadPool(threads)]);
-  let id: number;
-  try {
-    id = binding.loadGraphDef(encodeGraph(withOrderedSums(graph).nodes), config);
-  } catch (cause) {
-    throw rejectedGraph(cause);
-  }
+  const id = explainingRejection(() =>
+    binding.loadGraphDef(encodeGraph(withOrderedSums(graph).nodes), config),
+  );
   return {
     prepare(given, more) {
       const handles = used.map(({ index }) => given[index]?.handle ?? more[index - given.length]!);

@@ -3,10 +3,11 @@ import { describe, test } from 'node:test';
 import type { Tensor } from '@lockstep/shared';
 import { LockstepError } from '@lockstep/shared';
 
-import type { Addon, NodeBackend, OpInput } from './tfjs-node.ts';
+import type { Addon } from '../binding/binding.ts';
+import type { NodeBackend, OpInput } from './tfjs-node.ts';
 import { record, requireEqual } from '../../recording/recording.ts';
 import type { Graph } from './trace.ts';
-import { recordableOps, trace } from './trace.ts';
+import { graphOf, recordableOps } from './trace.ts';
 
 type Fake = OpInput & { readonly dataId: object };
 
@@ -55,7 +56,13 @@ const run = (
   body: (backend: NodeBackend) => readonly OpInput[],
 ): Graph => {
   const backend = fake as unknown as NodeBackend;
-  return trace(backend, inputs as unknown as Tensor[], () => body(backend) as unknown as Tensor[]);
+  return graphOf(
+    record(
+      recordableOps(backend),
+      inputs as unknown as Tensor[],
+      () => body(backend) as unknown as Tensor[],
+    ),
+  );
 };
 
 const refusedWith =

@@ -1,12 +1,8 @@
 /** Phases on tfjs-node: the TensorFlow ops of one eager run as a graph. */
-import { LockstepError, msg, option, type Tensor } from '@lockstep/shared';
-import {
-  type TensorDescription,
-  record,
-  type Recordable,
-  type Recording,
-  type Use,
-} from '../../recording/recording.ts';
+import { LockstepError, msg, option } from '@lockstep/shared';
+import type { Addon } from '../binding/binding.ts';
+import type { OpAttribute } from '../binding/operations.ts';
+import type { Recordable, Recording, TensorDescription, Use } from '../../recording/recording.ts';
 import {
   type AttributeValue,
   type DataType,
@@ -15,7 +11,7 @@ import {
   shapeOf,
   tensorValue,
 } from './graph-def.ts';
-import type { Addon, NodeBackend, OpAttribute, OpInput } from './tfjs-node.ts';
+import type { NodeBackend, OpInput } from './tfjs-node.ts';
 
 export interface Graph {
   readonly nodes: readonly GraphNode[];
@@ -25,15 +21,6 @@ export interface Graph {
 }
 
 type Attributes = GraphNode['attr'];
-
-/** Runs a function eagerly, in a `tf.tidy` of the caller, and returns its operations as a graph. */
-export function trace(
-  backend: NodeBackend,
-  inputs: readonly Tensor[],
-  run: () => readonly Tensor[],
-): Graph {
-  return graphOf(record(recordableOps(backend), inputs, run));
-}
 
 export function recordableOps(backend: NodeBackend): Recordable<Attributes> {
   return {

@@ -2,7 +2,8 @@
 import type { Tf } from '@lockstep/shared';
 import type { TensorInfo } from '@tensorflow/tfjs';
 import { replaceKernels, type Result, type TableOfKernels } from '../../repairs/replace-kernel.ts';
-import type { Addon, NodeBackend } from '../graph/tfjs-node.ts';
+import type { Addon } from '../binding/binding.ts';
+import type { NodeBackend } from '../graph/tfjs-node.ts';
 
 /** TF.js's name for the backend of tfjs-node and tfjs-node-gpu. */
 export const backendName = 'tensorflow';
