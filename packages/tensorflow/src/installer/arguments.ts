@@ -2,14 +2,12 @@
 import {
   commandFor,
   filePath,
-  LockstepError,
   type OptionTable,
   type ProgramUsage,
   readOptions,
   truth,
 } from '@lockstep/shared';
 import { storeDirectory } from '../native/store/store-directory.ts';
-import { Failure } from './failure.ts';
 import type { Request } from './install.ts';
 
 const table = {
@@ -45,14 +43,8 @@ function describeUsage(): ProgramUsage {
   };
 }
 
-/** Reads what to install. Throws a Failure with exit code 2 for a wrong command line. */
+/** Reads what to install. Throws `usage` for a wrong command line. */
 export async function readArguments(argv: readonly string[]): Promise<Request> {
-  try {
-    const { cuda, libtensorflow, force } = await readOptions(argv, table, describeUsage());
-    return { kind: cuda ? 'cuda' : 'tensorflow', libtensorflow, force };
-  } catch (cause) {
-    throw cause instanceof LockstepError
-      ? new Failure(cause.message, { exitCode: cause.exitCode, cause })
-      : cause;
-  }
+  const { cuda, libtensorflow, force } = await readOptions(argv, table, describeUsage());
+  return { kind: cuda ? 'cuda' : 'tensorflow', libtensorflow, force };
 }

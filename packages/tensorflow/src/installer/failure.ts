@@ -1,21 +1,9 @@
 /** The one kind of error that `lockstep-native` shows a person: a sentence. */
 import { LockstepError, stackOf } from '@lockstep/shared';
 
-/**
- * An error that says in one sentence what is wrong and what to do. Exit code 2: the command line;
- * 1: everything else.
- */
+/** An error that says in one sentence what is wrong and what to do. */
 export class Failure extends Error {
-  readonly exitCode: number;
-
-  constructor(
-    sentence: string,
-    { exitCode = 1, cause }: { readonly exitCode?: number; readonly cause?: unknown } = {},
-  ) {
-    super(sentence, { cause });
-    this.name = 'Failure';
-    this.exitCode = exitCode;
-  }
+  override readonly name = 'Failure';
 }
 
 const denied = (where: string): string =>

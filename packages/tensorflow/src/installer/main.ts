@@ -1,10 +1,10 @@
 /**
  * `lockstep-native`: the command line, what is printed, the exit code, and stopping on a signal.
  */
-import { plainLogger } from '@lockstep/shared';
+import { LockstepError, plainLogger } from '@lockstep/shared';
 import { readArguments } from './arguments.ts';
 import { Failure, sentenceFor } from './failure.ts';
-import { install } from './install.ts';
+import { install, type Request } from './install.ts';
 import { killChildren } from './process.ts';
 
 const log = plainLogger((line) => process.stdout.write(`${line}\n`));
@@ -22,10 +22,13 @@ for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP']) {
   });
 }
 
+let request: Request | undefined;
 try {
-  await install(await readArguments(process.argv.slice(2)), { log, signal: stopped.signal });
+  request = await readArguments(process.argv.slice(2));
+  await install(request, { log, signal: stopped.signal });
 } catch (thrown) {
   const error: unknown = stopped.signal.aborted ? stopped.signal.reason : thrown;
   process.stderr.write(`lockstep-native: ${sentenceFor(error)}\n`);
-  process.exitCode = error instanceof Failure ? error.exitCode : 1;
+  // Exit code 2: the command line; 1: everything else.
+  process.exitCode = request === undefined && error instanceof LockstepError ? error.exitCode : 1;
 }

@@ -155,9 +155,7 @@ async function swap(next: string, current: string): Promise<void> {
     (cause: unknown) => {
       throw new Failure(
         `${current} cannot be replaced (${systemErrorCode(cause)}); end the programs that use it, and run the command again.`,
-        {
-          cause,
-        },
+        { cause },
       );
     },
   );
