@@ -22,8 +22,8 @@ import {
 } from '../recording/intercept-kernels.ts';
 import { createKernelTranslator, type TranslateKernel } from './kernels/index.ts';
 import type { Typed } from './kernels/rule.ts';
-import { type Bound, type Executable, loadPlan } from './runtime/executable.ts';
-import { findProcessor, whyNoJit } from './runtime/processor.ts';
+import { type Bound, boundArray, type Executable, loadPlan } from './runtime/executable.ts';
+import { findProcessor, hasJit } from './runtime/processor.ts';
 
 /** With fewer elements in its inputs and results, `cpu` computes a call in less time than compiling takes. */
 const smallestCall = 2 ** 14;
@@ -45,11 +45,8 @@ interface CompiledCall {
   readonly results: readonly Typed[];
 }
 
-let hasJit: boolean | undefined;
-
 /** Whether large models are too slow for this TF.js, even `withCompiledKernels`. */
-export const staysInJavaScript = (tf: Tf): boolean =>
-  tf.getBackend() === 'cpu' && !(hasJit ??= whyNoJit() === undefined);
+export const staysInJavaScript = (tf: Tf): boolean => tf.getBackend() === 'cpu' && !hasJit();
 
 /** Runs synchronous code. On any backend but `cpu`, and where `jit` cannot run, nothing changes. */
 export function withCompiledKernels<Result>(tf: Tf, run: () => Result): Result {
@@ -154,10 +151,7 @@ function runCall(
   const { calls } = findProcessor();
   // A plan has a bool as a float32.
   const arrayFor = (dtype: string) => (dtype === 'int32' ? Int32Array : Float32Array);
-  const bind = (values: Float32Array | Int32Array): Bound => ({
-    address: () => calls.addressOf(values),
-    size: values.length,
-  });
+  const bind = (values: Float32Array | Int32Array): Bound => boundArray(calls, values);
   const given = inputs.map(({ dataId, dtype }) => {
     const [values, Words] = [backend.readSync(dataId) as Uint8Array, arrayFor(dtype)];
     return values instanceof Words ? values : new Words(values);

@@ -10,7 +10,7 @@ import {
 } from '@lockstep/shared';
 import type { TensorInfo } from '@tensorflow/tfjs';
 import type { BackendWasm } from '@tensorflow/tfjs-backend-wasm';
-import type { Bound } from './runtime/executable.ts';
+import { type Bound, boundArray } from './runtime/executable.ts';
 import { smallerShards } from './runtime/memory.ts';
 import type { SystemCalls } from './runtime/system-calls.ts';
 import { openBorrowing } from './borrow.ts';
@@ -52,14 +52,7 @@ export function openHeap(tf: Tf, calls: SystemCalls) {
     return converted;
   }
 
-  /** An array that was freed has no elements any more, which a plan refuses. */
-  const bindArray = (values: Float32Array | Int32Array): Bound => ({
-    address: () => calls.addressOf(values),
-    // V8 may move a short array until its buffer is asked for.
-    get size() {
-      return values.buffer.byteLength === 0 ? 0 : values.length;
-    },
-  });
+  const bindArray = (values: Float32Array | Int32Array): Bound => boundArray(calls, values);
 
   return {
     ...borrowing,

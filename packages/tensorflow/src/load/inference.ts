@@ -2,7 +2,7 @@
 import { type Tensor, type Tf, usableCores } from '@lockstep/shared';
 import { refuseIfCompilingIsRequired } from '../jit/debug.ts';
 import { type BatchFunction, openSampleTracer, type TracedSample } from '../jit/per-sample.ts';
-import { whyNoJit } from '../jit/runtime/processor.ts';
+import { hasJit } from '../jit/runtime/processor.ts';
 import { createLruCache } from '../recording/lru-cache.ts';
 import { hasWasm, onWasm, startWasmBeside } from '../wasm/beside.ts';
 import { isMixingSamples } from './mixing-samples.ts';
@@ -48,8 +48,6 @@ export function keepRepairs(tf: Tf): void {
   repaired.add(tf);
 }
 
-let hasJit: boolean | undefined;
-
 /** Whether `tf` computes on a CPU that runs generated code. */
 export function mayCompile(tf: Tf): boolean {
   const name = tf.getBackend();
@@ -57,7 +55,7 @@ export function mayCompile(tf: Tf): boolean {
     name === 'tensorflow'
       ? (tf.backend() as { isUsingGpuDevice?: boolean }).isUsingGpuDevice !== true
       : name === 'wasm' || name === 'cpu';
-  return isOnCpu && !keptEager.has(tf) && (hasJit ??= whyNoJit() === undefined);
+  return isOnCpu && !keptEager.has(tf) && hasJit();
 }
 
 /** Lets `compileInference` compile for a `tf` whose backend is TensorFlow on the CPU, or plain JavaScript. */

@@ -5,8 +5,7 @@
  */
 import type { Tensor, Tf } from '@lockstep/shared';
 import { along, type Sizes } from './pooling.ts';
-
-type Gradient = ReturnType<Tf['getGradient']>;
+import type { Gradient } from './replace-kernel.ts';
 
 interface Convolution {
   readonly dilations?: Sizes | null;

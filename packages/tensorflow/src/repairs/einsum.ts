@@ -1,5 +1,6 @@
 /** Sums of products in Einstein's notation, as transposes and matrix products, which have gradients. */
 import { elementCount, type Tensor, type Tf } from '@lockstep/shared';
+import type { Gradient } from './replace-kernel.ts';
 
 /** A tensor with a label for each axis. */
 interface Operand {
@@ -90,8 +91,6 @@ export function einsum(tf: Tf, equation: string, tensors: readonly Tensor[]): Te
   const operands = tensors.map((tensor, index) => ({ tensor, labels: inputs[index]! }));
   return contract(tf, operands, output);
 }
-
-type Gradient = ReturnType<Tf['getGradient']>;
 
 /**
  * The gradient of a factor of `matMul` that is broadcast. The product itself sums over the batch, so

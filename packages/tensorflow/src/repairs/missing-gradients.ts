@@ -5,8 +5,8 @@
 import type { Tensor, Tensor4D, Tf } from '@lockstep/shared';
 import { pickingGradients } from './picking-gradients.ts';
 import { along, paddingBefore, type Pooling } from './pooling.ts';
+import type { Gradient } from './replace-kernel.ts';
 
-type Gradient = ReturnType<Tf['getGradient']>;
 type Attributes = Parameters<Gradient['gradFunc']>[2];
 
 const run = (tf: Tf, kernel: string, inputs: Record<string, Tensor>, attributes?: object): Tensor =>

@@ -1,7 +1,6 @@
 /** Gradients of operations that pick elements, or put them in their places. TF.js has none. */
 import { elementCount, type Tensor, type Tf } from '@lockstep/shared';
-
-type Gradient = ReturnType<Tf['getGradient']>;
+import type { Gradient } from './replace-kernel.ts';
 
 /** Adds the rows of `dy` at their `positions` among the first `axes` axes of `shape`. */
 function addAt(tf: Tf, dy: Tensor, positions: Tensor, shape: number[], axes: number): Tensor {

@@ -1,6 +1,7 @@
 import type { Tf } from '@lockstep/shared';
 import type { KernelFunc, TensorInfo } from '@tensorflow/tfjs';
 
+export type Gradient = ReturnType<Tf['getGradient']>;
 export type Result = TensorInfo | TensorInfo[];
 
 /**
@@ -61,7 +62,7 @@ export function findKernel(
 }
 
 /** Registers a gradient of Lockstep's, with the mark by which `fit` tells it from one of a script. */
-export function replaceGradient(tf: Tf, gradient: ReturnType<Tf['getGradient']>): void {
+export function replaceGradient(tf: Tf, gradient: Gradient): void {
   Reflect.set(gradient.gradFunc, Symbol.for('lockstep.repair'), true);
   tf.registerGradient(gradient);
 }

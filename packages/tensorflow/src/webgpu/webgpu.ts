@@ -4,7 +4,6 @@
  */
 import { createRequire } from 'node:module';
 import { LockstepError, msg, option, system, type Tf } from '@lockstep/shared';
-import { installCommand } from './install-command.ts';
 import type { Backend, PhaseFunction } from '../backend/backend.ts';
 import { whyNotLoaded } from '../native/native-library.ts';
 import {
@@ -105,11 +104,18 @@ async function loadPackage<T>(packageName: string, load: () => Promise<T>): Prom
     throw new LockstepError(
       'backend-unavailable',
       msg`Backend webgpu: ${packageName} ${whyNotLoaded(packageName, cause)}. ${cure}`,
-      {
-        cause,
-      },
+      { cause },
     );
   }
+}
+
+/** Installs an optional dependency without its scripts: where one fails, npm leaves the package out without a word. */
+function installCommand(name: string): string {
+  const { optionalDependencies } = require('@lockstep/tensorflow/package.json') as {
+    optionalDependencies: Readonly<Record<string, string>>;
+  };
+  const version = optionalDependencies[name];
+  return `npm install --ignore-scripts ${name}${version === undefined ? '' : `@${version}`}`;
 }
 
 async function openDevice(adapter: GpuAdapter, name: string): Promise<GpuDevice> {

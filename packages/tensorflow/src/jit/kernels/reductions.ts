@@ -65,16 +65,6 @@ function multiply(
   );
 }
 
-export const reductionRules: Rules = forFloats({
-  Sum: reducing((x, axes) => reduce(reducers.sum, x, axes)),
-  Max: reducing((x, axes) => reduce(reducers.max, x, axes)),
-  Min: reducing((x, axes) => reduce(reducers.min, x, axes)),
-  Mean: reducing(mean),
-  Softmax: ({ inputs: { logits } }) => softmax(logits!),
-  BatchMatMul: multiply,
-  _FusedMatMul: multiply,
-});
-
 type Reducer = keyof typeof reducers;
 
 const finding =
@@ -121,9 +111,16 @@ function responseGradient({ inputs: { x, y, dy }, attributes }: Call<Normalizati
   return apply('fma', factor, sums, apply('multiply', dy!, scale));
 }
 
-/** Further reductions, and scans: a table for each dtype. */
-export const reductionRulesByDtype: readonly Rules[] = [
+/** A table for each dtype. */
+export const reductionRules: readonly Rules[] = [
   forFloats({
+    Sum: reducing((x, axes) => reduce(reducers.sum, x, axes)),
+    Max: reducing((x, axes) => reduce(reducers.max, x, axes)),
+    Min: reducing((x, axes) => reduce(reducers.min, x, axes)),
+    Mean: reducing(mean),
+    Softmax: ({ inputs: { logits } }) => softmax(logits!),
+    BatchMatMul: multiply,
+    _FusedMatMul: multiply,
     Prod: reducing((x, axes) => reduce(reducers.product, x, axes)),
     ArgMax: finding('max'),
     ArgMin: finding('min'),

@@ -25,6 +25,15 @@ export interface Bound {
   readonly tensor?: TensorInfo;
 }
 
+/** An array that was freed has no elements any more, which a plan refuses. */
+export const boundArray = (calls: SystemCalls, values: Float32Array | Int32Array): Bound => ({
+  address: () => calls.addressOf(values),
+  // V8 may move a short array until its buffer is asked for.
+  get size() {
+    return values.buffer.byteLength === 0 ? 0 : values.length;
+  },
+});
+
 /** A call of the host, or generated code. */
 export type TimedLaunch = (Pick<ExternalCall, 'id' | 'origin'> | object) & Pick<Launch, 'summary'>;
 

@@ -54,6 +54,9 @@ export function whyNoJit(): string | undefined {
   }
 }
 
+let canRun: boolean | undefined;
+export const hasJit = (): boolean => (canRun ??= whyNoJit() === undefined);
+
 const trialTimeoutMs = 60_000;
 
 function tryInChildProcess(): void {

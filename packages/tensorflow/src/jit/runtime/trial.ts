@@ -6,7 +6,7 @@
 import { writeSync } from 'node:fs';
 import { compile, createGraph, input, interpret, matMul, softmax } from '@lockstep/compiler';
 import { LockstepError } from '@lockstep/shared';
-import { loadPlan } from './executable.ts';
+import { boundArray, loadPlan } from './executable.ts';
 import { findProcessors } from './processor.ts';
 
 process.on('uncaughtExceptionMonitor', (error) => {
@@ -21,12 +21,8 @@ const given = Float32Array.from({ length: rows * depth }, (_, index) => (index %
 const found = new Int32Array(rows * rows);
 
 const { calls, target } = findProcessors()[0]!;
-const bind = (array: Float32Array | Int32Array) => ({
-  address: () => calls.addressOf(array),
-  size: array.length,
-});
 loadPlan(calls, compile(graph, { target, threads: 2 }))
-  .begin({ inputs: [bind(given)], outputs: [bind(found)] })
+  .begin({ inputs: [boundArray(calls, given)], outputs: [boundArray(calls, found)] })
   .compute();
 
 const [expected] = interpret(graph, [new Int32Array(given.buffer)]);

@@ -47,9 +47,18 @@ export function batchPlan(
       outputShape,
     };
   }
-  const pairs = Array.from({ length: elementCount(batch) }, (_, index) => {
-    return [sourceIndex(index, batch, batchA), sourceIndex(index, batch, batchB)] as const;
-  });
+  const pairs = batch.reduce<BatchPlan['pairs']>(
+    (outer, length, axis) => {
+      const [lengthA = 1, lengthB = 1] = [batchA, batchB].map((own) => own.at(axis - batch.length));
+      return outer.flatMap(([a, b]) =>
+        Array.from(
+          { length },
+          (_, at) => [a * lengthA + (at % lengthA), b * lengthB + (at % lengthB)] as const,
+        ),
+      );
+    },
+    [[0, 0]],
+  );
   return { matrixA: [rowsA, columnsA], matrixB: [rowsB, columnsB], pairs, outputShape };
 }
 
@@ -64,22 +73,4 @@ function broadcast(a: readonly number[], b: readonly number[]): number[] | undef
     shape.push(lengthA === 1 ? lengthB : lengthA);
   }
   return shape;
-}
-
-/**
- * Returns the index in `source` of element `index` of `target`, the shape that `source` broadcasts
- * to.
- */
-function sourceIndex(index: number, target: readonly number[], source: readonly number[]): number {
-  let rest = index;
-  let stride = 1;
-  let offset = 0;
-  for (let axis = target.length - 1; axis >= 0; axis -= 1) {
-    const length = target[axis] ?? 1;
-    const sourceLength = source[axis - target.length + source.length] ?? 1;
-    if (sourceLength !== 1) offset += (rest % length) * stride;
-    stride *= sourceLength;
-    rest = Math.floor(rest / length);
-  }
-  return offset;
 }
