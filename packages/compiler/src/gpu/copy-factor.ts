@@ -1,7 +1,7 @@
 /** How the threads of a block copy a factor from the GPU's memory into shared memory, a stage at a time. */
 import { range } from '../graph/shape.ts';
-import type { Loop } from '../ir/nest.ts';
-import { countOf, inVectors } from './elements.ts';
+import { countOf, type Loop } from '../ir/nest.ts';
+import { inVectors } from './elements.ts';
 import { type Index, type Offsets, plus } from './indices.ts';
 import { isAmpere, type KernelWriter, warpSize } from './kernel.ts';
 import { widestVector } from './memory.ts';

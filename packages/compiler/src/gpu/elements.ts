@@ -1,13 +1,11 @@
 /** Computes the assignments of a nest for the few elements that one thread has. */
 import { wordOf } from '../graph/primitives.ts';
-import { range, sizeOf } from '../graph/shape.ts';
-import type { Assignment, Loop } from '../ir/nest.ts';
+import { range } from '../graph/shape.ts';
+import { type Assignment, countOf, type Loop } from '../ir/nest.ts';
 import { workOf } from '../passes/cycles.ts';
 import { writeFormula, writeWord } from './formulas.ts';
 import { type Indices, moved, type Offsets } from './indices.ts';
 import type { KernelWriter } from './kernel.ts';
-
-export const countOf = (loops: readonly Loop[]): number => sizeOf(loops.map(({ count }) => count));
 
 /** Splits a loop into an outer one, and an inner one of `count` iterations, which divides its own. */
 export function splitLoop({ count: whole, steps }: Loop, count: number): [Loop, Loop] {

@@ -2,9 +2,9 @@
  * The kernel of any nest that is no matrix product. A thread has one result, or a few that share their
  * loads. Neighbouring threads have neighbouring results, so their accesses are coalesced.
  */
-import type { Loop, NestOp } from '../ir/nest.ts';
+import { countOf, type Loop, type NestOp } from '../ir/nest.ts';
 import { foldsIn, workOf } from '../passes/cycles.ts';
-import { computeResults, countOf, splitLoop, unrolled, writeLoops } from './elements.ts';
+import { computeResults, splitLoop, unrolled, writeLoops } from './elements.ts';
 import type { Index, Offsets } from './indices.ts';
 import { beginKernel, type Card, type GpuKernel, type KernelWriter } from './kernel.ts';
 import { widestVector } from './memory.ts';

@@ -5,9 +5,9 @@
  * threads finish and store neighbouring ones.
  */
 import { range } from '../graph/shape.ts';
-import type { NestOp } from '../ir/nest.ts';
+import { countOf, type NestOp } from '../ir/nest.ts';
 import { chooseVectors, openCopier } from './copy-factor.ts';
-import { computeResults, countOf, inVectors, splitLoop, unrolled } from './elements.ts';
+import { computeResults, inVectors, splitLoop, unrolled } from './elements.ts';
 import { fixed, type Index, type Offsets, plus } from './indices.ts';
 import { beginKernel, type Card, type GpuKernel, isAmpere, type KernelWriter } from './kernel.ts';
 import { widestVector } from './memory.ts';

@@ -2,10 +2,9 @@
 import { createGraph } from '../graph/graph.ts';
 import { type Node, uniformWord } from '../graph/node.ts';
 import { sizeOf } from '../graph/shape.ts';
-import type { Assignment, Loop, Nest } from '../ir/nest.ts';
+import { type Assignment, countOf, type Loop, type Nest } from '../ir/nest.ts';
 import { reducers } from '../operators/reductions.ts';
 import { foldsIn } from '../passes/cycles.ts';
-import { countOf } from './elements.ts';
 
 export interface Factor {
   readonly load: Extract<Assignment, { kind: 'load' }>;

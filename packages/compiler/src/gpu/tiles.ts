@@ -1,6 +1,6 @@
 /** The ways to divide a product among blocks and warps. None of them changes a bit. */
-import { countOf } from './elements.ts';
 import { type Card, isAmpere, warpSize } from './kernel.ts';
+import { countOf } from '../ir/nest.ts';
 import type { Product } from './product.ts';
 
 /** Rows and columns. */

@@ -4,7 +4,7 @@
  */
 import type { Formula } from '../graph/formula.ts';
 import type { Node, Reducer } from '../graph/node.ts';
-import type { Shape } from '../graph/shape.ts';
+import { type Shape, sizeOf } from '../graph/shape.ts';
 import type { Layout, Place } from './layout.ts';
 import { type Bound, type Expression, foldsOf } from './expression.ts';
 
@@ -15,6 +15,9 @@ export interface Loop {
   /** The steps within a tile, if they are others: a packed factor lies tile by tile (`pack.ts`). */
   readonly stepsInTile?: readonly number[];
 }
+
+/** The iterations of loops that lie within one another. */
+export const countOf = (loops: readonly Loop[]): number => sizeOf(loops.map(({ count }) => count));
 
 /** A `Bound`, whose index is the offset of a pointer. */
 export interface PointerBound extends Pick<Bound, 'stride'> {

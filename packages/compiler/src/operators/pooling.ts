@@ -3,12 +3,12 @@ import {
   along,
   constant,
   fold,
+  ignoring,
   type Node,
   type Reducer,
   repeated,
   reshape,
   view,
-  type ViewAxis,
 } from '../graph/node.ts';
 import { range, sizeOf } from '../graph/shape.ts';
 import { apply } from './elementwise.ts';
@@ -51,7 +51,6 @@ type Spread = Readonly<Record<'ofWindows' | 'ofTaps', (x: Node) => Node>>;
 function unpool(dy: Node, slides: readonly Slide[], shareOf: (spread: Spread) => Node): Node {
   const channels = along(1 + slides.length, dy.shape.at(-1)!);
   const shape = [dy.shape[0]!, ...slides.map(({ size }) => size), channels.size];
-  const ignoring = (...axes: ViewAxis[]): ViewAxis[] => axes.map(({ size }) => repeated(size));
   const isTiled = slides.every(
     ({ size, positions, taps, stride, dilation, before }) =>
       taps === stride && size === positions * taps && dilation === 1 && before === 0,

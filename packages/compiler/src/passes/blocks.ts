@@ -2,9 +2,9 @@
  * Chooses the order in which the tiles of a fold are computed, for `tile.ts`: the one that fetches
  * least from beyond the second cache.
  */
-import { range, sizeOf, sumOf } from '../graph/shape.ts';
+import { range, sumOf } from '../graph/shape.ts';
 import type { Machine } from '../ir/machine.ts';
-import type { Loop, Nest } from '../ir/nest.ts';
+import { countOf, type Loop, type Nest } from '../ir/nest.ts';
 import type { Level, Tiling } from '../ir/tiling.ts';
 import { depthOf, evenPiece, type Fold, foldsIn, footprintOf, workOf } from './cycles.ts';
 
@@ -71,7 +71,7 @@ function listOrders(nest: Nest, laneLoop: number, sizes: readonly number[]): Lev
 /** Blocks of about `shortestDepthBlock` steps, of twice as many, and so on. The longest comes first. */
 function listDepthBlocks(fold: Fold, { shortestDepthBlock }: Machine): Level[] {
   const { depth } = fold;
-  const sizeFrom = (loop: number): number => sizeOf(depth.slice(loop).map(({ count }) => count));
+  const sizeFrom = (loop: number): number => countOf(depth.slice(loop));
   const doublings = Math.ceil(Math.log2(depthOf(fold) / shortestDepthBlock));
   return range(Math.min(5, Math.max(0, doublings)))
     .toReversed()
@@ -92,8 +92,6 @@ const withinBlock = (depth: readonly Loop[], block: Level | undefined): Loop[] =
 
 const totalFootprint = (loops: readonly Loop[]): number =>
   sumOf(loops[0]!.steps.map((_, pointer) => footprintOf(pointer, loops)));
-
-const countOf = (loops: readonly Loop[]): number => sizeOf(loops.map(({ count }) => count));
 
 /**
  * If one iteration of a loop fits into the cache, the whole loop fetches each element once. The loops

@@ -1,14 +1,14 @@
 /** A rough count of a nest's cycles, by which other passes choose. Only speed depends on it. */
 import type { Machine } from '../ir/machine.ts';
-import type { Assignment, Loop, Nest } from '../ir/nest.ts';
-import { sizeOf, sumOf } from '../graph/shape.ts';
+import { type Assignment, countOf, type Loop, type Nest } from '../ir/nest.ts';
+import { sumOf } from '../graph/shape.ts';
 
 export type Fold = Extract<Assignment, { readonly kind: 'fold' }>;
 
 export const foldsIn = ({ assignments }: Nest): Fold[] =>
   assignments.filter((each) => each.kind === 'fold');
 
-export const depthOf = ({ depth }: Fold): number => sizeOf(depth.map(({ count }) => count));
+export const depthOf = ({ depth }: Fold): number => countOf(depth);
 
 /** The pointers that some assignments read, and the number of their primitives. Folds are left out. */
 export function workOf({ assignments }: Nest, roots: readonly number[]) {
@@ -32,7 +32,7 @@ export const accessCycles = (stride: number, lanes: number): number =>
 /** Finds the loop along which the lanes of a vector should lie. -1 if the nest has no loop. */
 export function chooseLaneLoop(nest: Nest, { lanes }: Machine): { loop: number; cycles: number } {
   const { loops, assignments, rows } = nest;
-  const elements = sizeOf([...loops, ...(rows?.loops ?? [])].map(({ count }) => count));
+  const elements = countOf([...loops, ...(rows?.loops ?? [])]);
   const outer = workOf(nest, [assignments.length - 1]);
   const folds = foldsIn(nest).map((fold) => ({ fold, ...workOf(nest, fold.operands) }));
   const cyclesAlong = (count: number, steps: readonly number[]): number => {
@@ -61,7 +61,7 @@ export function chooseLaneLoop(nest: Nest, { lanes }: Machine): { loop: number; 
 export function footprintOf(pointer: number, loops: readonly Loop[]): number {
   const moving = loops.filter(({ steps }) => steps[pointer] !== 0);
   const span = 1 + sumOf(moving.map(({ count, steps }) => (count - 1) * Math.abs(steps[pointer]!)));
-  return Math.min(span, sizeOf(moving.map(({ count }) => count)));
+  return Math.min(span, countOf(moving));
 }
 
 /** The size of equal pieces, as few as possible, that are no larger than `most`. */

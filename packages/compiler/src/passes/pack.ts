@@ -5,10 +5,10 @@
  */
 import { type Place, temporary } from '../ir/layout.ts';
 import type { Machine } from '../ir/machine.ts';
-import { type Assignment, type Loop, nestFor, type NestOp } from '../ir/nest.ts';
+import { type Assignment, countOf, type Loop, nestFor, type NestOp } from '../ir/nest.ts';
 import { load } from '../ir/expression.ts';
 import { type TiledOp, tileSizeOf } from '../ir/tiling.ts';
-import { range, sizeOf } from '../graph/shape.ts';
+import { range } from '../graph/shape.ts';
 import { type Fold, foldsIn, footprintOf, workOf } from './cycles.ts';
 
 /** Returns the copies, and the op that reads them. */
@@ -33,7 +33,6 @@ function isWorthPacking(
   least: Machine['packsFrom'],
 ): boolean {
   const moves = ({ steps }: Loop): boolean => steps[pointer] !== 0;
-  const countOf = (loops: readonly Loop[]): number => sizeOf(loops.map(({ count }) => count));
   const moving = [...nest.loops, ...depth].filter(moves);
   const tiled = nest.loops.filter((loop, at) => moves(loop) && tileSizeOf(tiling, at) > 1);
   const step = Math.abs(depth.at(-1)?.steps[pointer] ?? 0);

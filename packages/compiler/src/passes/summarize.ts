@@ -1,6 +1,6 @@
 /** Describes an op in a line, for profiles. */
-import { sizeOf, sumOf } from '../graph/shape.ts';
-import type { Loop, NestOp } from '../ir/nest.ts';
+import { sumOf } from '../graph/shape.ts';
+import { countOf, type Loop, type NestOp } from '../ir/nest.ts';
 import type { OpSummary } from '../ir/plan.ts';
 import { type TiledOp, tileSizeOf } from '../ir/tiling.ts';
 import { depthOf, foldsIn, footprintOf } from './cycles.ts';
@@ -32,7 +32,7 @@ export function summarizeNest(
   const products = folds.filter(({ operands }) => operands.length === 2);
   return {
     name: `[${countsOf(loops).join('x')}] ${[...new Set(steps)].join(' ') || moving}`,
-    flops: 2 * sizeOf(countsOf(loops)) * sumOf(products.map(depthOf)),
+    flops: 2 * countOf(loops) * sumOf(products.map(depthOf)),
     bytes:
       4 *
       sumOf(
