@@ -6,6 +6,7 @@ import assert from 'node:assert/strict';
 import { createReadStream, existsSync } from 'node:fs';
 import { describe, test } from 'node:test';
 import { explainRefusal, refusals } from '../../packages/tensorflow/src/cuda/refused-on-gpu.ts';
+import { refusedOperations } from '../support/refused-operations.ts';
 import { repository } from '../support/tensorflow.ts';
 
 const library = `${process.env['LOCKSTEP_NATIVE_DIR'] || `${repository}/.native`}/cuda/tensorflow/libtensorflow_cc.so.2`;
@@ -43,9 +44,13 @@ describe('ops without deterministic GPU kernels', () => {
       const found = [...(await sentencesAbout('eterminis', library))].filter(
         (text) => refusal.test(text) && !/XLA|HLO/.test(text),
       );
-      assert.deepEqual(found.toSorted(), Object.keys(refusals).toSorted());
+      assert.deepEqual(found.toSorted(), Object.keys(refusedOperations).toSorted());
     },
   );
+
+  test('each explained error is in that list', () => {
+    for (const message of Object.keys(refusals)) assert.ok(message in refusedOperations, message);
+  });
 
   test('the error names the layer responsible; other errors pass through', () => {
     const logged =

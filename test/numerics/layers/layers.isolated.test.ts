@@ -10,10 +10,10 @@ import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { before, describe, test } from 'node:test';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
-import { refusals } from '../../../packages/tensorflow/src/cuda/refused-on-gpu.ts';
 import { layerCases } from './cases.ts';
 import { type Penalized, penaltyTolerance } from './penalty.ts';
 import { bundledFile } from '../../support/bundled-program.ts';
+import { refusedOperations } from '../../support/refused-operations.ts';
 import type { Tried, TriedAll } from './try.ts';
 
 const root = fileURLToPath(new URL('../../..', import.meta.url));
@@ -75,12 +75,12 @@ function faultUnderPenalty(penalized: Penalized | undefined): string | undefined
     : 'WRONG under a penalty: not what finite differences give';
 }
 
-const refusedOperations = new Set(Object.values(refusals).flat());
+const refusedOnGpu = new Set(Object.values(refusedOperations).flat());
 
 /** The table's cell for a layer on `cuda`, judged from the operations that it took on the CPU. */
 function verdictOnGpu({ values, operations }: Tried): string {
   if (values === undefined) return 'refused';
-  const refused = operations!.filter((operation) => refusedOperations.has(operation));
+  const refused = operations!.filter((operation) => refusedOnGpu.has(operation));
   return refused.length === 0 ? 'should work' : `refused: ${refused.join(', ')}`;
 }
 
