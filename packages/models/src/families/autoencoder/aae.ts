@@ -9,6 +9,7 @@
  */
 import { defineRecipe, elementCount, type Scalar, type Tensor, type Tf } from '@lockstep/shared';
 import { denseNetwork } from '../../layers/dense-network.ts';
+import { discriminatorLoss, discriminatorScores, generatorLoss } from '../../layers/gan-losses.ts';
 
 const batchSize = 128;
 const codeLength = 8;
@@ -54,14 +55,8 @@ export const aae = defineRecipe(({ real, samples }) => {
           const noiseLogits = networks.discriminator(z);
           const codeLogits = networks.discriminator(networks.encoder(real));
           return {
-            loss: tf.add(
-              tf.mean(tf.softplus(tf.neg(noiseLogits))),
-              tf.mean(tf.softplus(codeLogits)),
-            ),
-            metrics: {
-              realScore: tf.mean(tf.sigmoid(noiseLogits)),
-              fakeScore: tf.mean(tf.sigmoid(codeLogits)),
-            },
+            loss: discriminatorLoss(tf, noiseLogits, codeLogits),
+            metrics: discriminatorScores(tf, noiseLogits, codeLogits),
           };
         },
       },
@@ -72,7 +67,7 @@ export const aae = defineRecipe(({ real, samples }) => {
         loss({ tf, networks, real }) {
           const code = networks.encoder(real);
           const reconstruction = squaredError(tf, networks.decoder(code), real);
-          const adversarial = tf.mean<Scalar>(tf.softplus(tf.neg(networks.discriminator(code))));
+          const adversarial = generatorLoss(tf, networks.discriminator(code));
           return {
             loss: tf.add(reconstruction, tf.mul(adversarial, adversarialWeight)),
             metrics: { reconstruction, deception: adversarial },

@@ -16,6 +16,7 @@ import {
   type Tf,
 } from '@lockstep/shared';
 import { denseNetwork } from '../../layers/dense-network.ts';
+import { discriminatorLoss, discriminatorScores, generatorLoss } from '../../layers/gan-losses.ts';
 
 const codeLength = 8;
 /**
@@ -82,14 +83,8 @@ function recipeFor({ data: { image, label }, samples }: RecipeArguments): Recipe
           const realLogits = networks.discriminator(withLabel(tf, image, label));
           const fakeLogits = networks.discriminator(withLabel(tf, fake, label));
           return {
-            loss: tf.add(
-              tf.mean(tf.softplus(tf.neg(realLogits))),
-              tf.mean(tf.softplus(fakeLogits)),
-            ),
-            metrics: {
-              realScore: tf.mean(tf.sigmoid(realLogits)),
-              fakeScore: tf.mean(tf.sigmoid(fakeLogits)),
-            },
+            loss: discriminatorLoss(tf, realLogits, fakeLogits),
+            metrics: discriminatorScores(tf, realLogits, fakeLogits),
           };
         },
       },
@@ -107,9 +102,8 @@ function recipeFor({ data: { image, label }, samples }: RecipeArguments): Recipe
           const restored = networks.generator(withLabel(tf, code, label));
           const reconstruction = perImage(tf, tf.square(tf.sub(restored, image)));
           const divergence = klDivergence(tf, mean, logVariance);
-          const adversarial: Scalar = tf.mean(
-            tf.softplus(tf.neg(networks.discriminator(withLabel(tf, restored, label)))),
-          );
+          const restoredLogits = networks.discriminator(withLabel(tf, restored, label));
+          const adversarial = generatorLoss(tf, restoredLogits);
           const weighted = tf.add(
             tf.mul(divergence, divergenceWeight),
             tf.mul(adversarial, adversarialWeight),

@@ -11,6 +11,7 @@ import {
   type Tf,
 } from '@lockstep/shared';
 import { denseNetwork } from '../../layers/dense-network.ts';
+import { discriminatorLoss, discriminatorScores, generatorLoss } from '../../layers/gan-losses.ts';
 
 const noiseLength = 100;
 /**
@@ -57,14 +58,8 @@ function recipeFor({ data: { image, label }, samples }: RecipeArguments): Recipe
             withLabel(tf, networks.generator(withLabel(tf, z, label)), label),
           );
           return {
-            loss: tf.add(
-              tf.mean(tf.softplus(tf.neg(realLogits))),
-              tf.mean(tf.softplus(fakeLogits)),
-            ),
-            metrics: {
-              realScore: tf.mean(tf.sigmoid(realLogits)),
-              fakeScore: tf.mean(tf.sigmoid(fakeLogits)),
-            },
+            loss: discriminatorLoss(tf, realLogits, fakeLogits),
+            metrics: discriminatorScores(tf, realLogits, fakeLogits),
           };
         },
       },
@@ -76,7 +71,7 @@ function recipeFor({ data: { image, label }, samples }: RecipeArguments): Recipe
           const fakeLogits = networks.discriminator(
             withLabel(tf, networks.generator(withLabel(tf, z, label)), label),
           );
-          return { loss: tf.mean(tf.softplus(tf.neg(fakeLogits))) };
+          return { loss: generatorLoss(tf, fakeLogits) };
         },
       },
     ],

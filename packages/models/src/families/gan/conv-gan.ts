@@ -23,10 +23,10 @@ import {
   type RecipeArguments,
   type LayersModel,
   type Recipe,
-  type Scalar,
   type Tensor,
   type Tf,
 } from '@lockstep/shared';
+import { discriminatorLoss, discriminatorScores, generatorLoss } from '../../layers/gan-losses.ts';
 import {
   type ClassCodes,
   createClassCodes,
@@ -142,17 +142,11 @@ function phases(codes: ClassCodes | undefined): Gan['phases'] {
           project(tf, networks.discriminator(images), encoded),
         )(real);
         const fakeLogits = judgeFakes(context);
-        const adversarial = tf.add<Scalar>(
-          tf.mean(tf.softplus(tf.neg(realLogits))),
-          tf.mean(tf.softplus(fakeLogits)),
-        );
+        const adversarial = discriminatorLoss(tf, realLogits, fakeLogits);
         const penalty = tf.mean(tf.sum(tf.square(grad), 1));
         return {
           loss: tf.add(adversarial, tf.mul(penalty, penaltyWeight)),
-          metrics: {
-            realScore: tf.mean(tf.sigmoid(realLogits)),
-            fakeScore: tf.mean(tf.sigmoid(fakeLogits)),
-          },
+          metrics: discriminatorScores(tf, realLogits, fakeLogits),
         };
       },
     },
@@ -160,10 +154,7 @@ function phases(codes: ClassCodes | undefined): Gan['phases'] {
       name: 'generator',
       updates: 'generator',
       inputs: ['z'],
-      loss(context) {
-        const { tf } = context;
-        return { loss: tf.mean(tf.softplus(tf.neg(judgeFakes(context)))) };
-      },
+      loss: (context) => ({ loss: generatorLoss(context.tf, judgeFakes(context)) }),
     },
   ];
 }

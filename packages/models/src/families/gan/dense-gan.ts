@@ -9,6 +9,7 @@
  */
 import { defineRecipe, elementCount, type Scalar, type Tensor, type Tf } from '@lockstep/shared';
 import { denseNetwork } from '../../layers/dense-network.ts';
+import { discriminatorLoss, discriminatorScores, generatorLoss } from '../../layers/gan-losses.ts';
 
 const noiseLength = 100;
 const penaltyWeight = 0.25;
@@ -50,21 +51,14 @@ export const denseGan = defineRecipe(({ real: { shape }, samples }) => {
           );
           const onReal = discriminate(real);
           const onFake = discriminate(networks.generator(z));
-          const adversarial = tf.add<Scalar>(
-            tf.mean(tf.softplus(tf.neg(onReal.value))),
-            tf.mean(tf.softplus(onFake.value)),
-          );
+          const adversarial = discriminatorLoss(tf, onReal.value, onFake.value);
           const penalty = tf.add<Scalar>(
             squaredNorm(tf, onReal.grad),
             squaredNorm(tf, onFake.grad),
           );
           return {
             loss: tf.add(adversarial, tf.mul(penalty, penaltyWeight)),
-            metrics: {
-              penalty,
-              realScore: tf.mean(tf.sigmoid(onReal.value)),
-              fakeScore: tf.mean(tf.sigmoid(onFake.value)),
-            },
+            metrics: { penalty, ...discriminatorScores(tf, onReal.value, onFake.value) },
           };
         },
       },
@@ -73,7 +67,7 @@ export const denseGan = defineRecipe(({ real: { shape }, samples }) => {
         updates: 'generator',
         inputs: ['z'],
         loss: ({ tf, networks, z }) => ({
-          loss: tf.mean(tf.softplus(tf.neg(networks.discriminator(networks.generator(z))))),
+          loss: generatorLoss(tf, networks.discriminator(networks.generator(z))),
         }),
       },
     ],

@@ -1,10 +1,7 @@
 import type { Phase } from '@lockstep/shared';
+import { discriminatorLoss, discriminatorScores, generatorLoss } from '../../layers/gan-losses.ts';
 
-/**
- * The phases of a GAN with the non-saturating losses of Goodfellow et al. (2014), section 3,
- * computed from logits: -log sigmoid(x) is softplus(-x), and -log(1 - sigmoid(x)) is softplus(x),
- * which does not overflow.
- */
+/** The phases of a GAN with the non-saturating losses. */
 export const ganPhases: readonly Phase<'generator' | 'discriminator', 'z', never>[] = [
   {
     name: 'discriminator',
@@ -14,11 +11,8 @@ export const ganPhases: readonly Phase<'generator' | 'discriminator', 'z', never
       const realLogits = networks.discriminator(real);
       const fakeLogits = networks.discriminator(networks.generator(z));
       return {
-        loss: tf.add(tf.mean(tf.softplus(tf.neg(realLogits))), tf.mean(tf.softplus(fakeLogits))),
-        metrics: {
-          realScore: tf.mean(tf.sigmoid(realLogits)),
-          fakeScore: tf.mean(tf.sigmoid(fakeLogits)),
-        },
+        loss: discriminatorLoss(tf, realLogits, fakeLogits),
+        metrics: discriminatorScores(tf, realLogits, fakeLogits),
       };
     },
   },
@@ -27,7 +21,7 @@ export const ganPhases: readonly Phase<'generator' | 'discriminator', 'z', never
     updates: 'generator',
     inputs: ['z'],
     loss: ({ tf, networks, z }) => ({
-      loss: tf.mean(tf.softplus(tf.neg(networks.discriminator(networks.generator(z))))),
+      loss: generatorLoss(tf, networks.discriminator(networks.generator(z))),
     }),
   },
 ];

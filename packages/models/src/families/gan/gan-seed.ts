@@ -9,8 +9,9 @@
  *   large update moves a unit of its first layer below 0 for all images, where it stays.
  * - Images are generated with an exponential moving average (EMA) of the generator's weights.
  */
-import { defineRecipe, elementCount, type Scalar, type Tensor } from '@lockstep/shared';
+import { defineRecipe, elementCount, type Tensor } from '@lockstep/shared';
 import { denseNetwork } from '../../layers/dense-network.ts';
+import { discriminatorLoss, discriminatorScores, generatorLoss } from '../../layers/gan-losses.ts';
 
 const noiseLength = 100;
 /** Half of R1's gamma. */
@@ -53,17 +54,11 @@ export const ganSeed = defineRecipe(({ real: { shape }, samples }) => {
             networks.discriminator(images),
           )(real);
           const fakeLogits = networks.discriminator(networks.generator(z));
-          const adversarial = tf.add<Scalar>(
-            tf.mean(tf.softplus(tf.neg(realLogits))),
-            tf.mean(tf.softplus(fakeLogits)),
-          );
+          const adversarial = discriminatorLoss(tf, realLogits, fakeLogits);
           const penalty = tf.mean(tf.sum(tf.square(grad), 1));
           return {
             loss: tf.add(adversarial, tf.mul(penalty, penaltyWeight)),
-            metrics: {
-              realScore: tf.mean(tf.sigmoid(realLogits)),
-              fakeScore: tf.mean(tf.sigmoid(fakeLogits)),
-            },
+            metrics: discriminatorScores(tf, realLogits, fakeLogits),
           };
         },
       },
@@ -72,7 +67,7 @@ export const ganSeed = defineRecipe(({ real: { shape }, samples }) => {
         updates: 'generator',
         inputs: ['z'],
         loss: ({ tf, networks, z }) => ({
-          loss: tf.mean(tf.softplus(tf.neg(networks.discriminator(networks.generator(z))))),
+          loss: generatorLoss(tf, networks.discriminator(networks.generator(z))),
         }),
       },
     ],
