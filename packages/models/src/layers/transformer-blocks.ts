@@ -1,8 +1,7 @@
 /** The layers of GPT-2 (Radford et al. 2019), with its initial weights. */
-import type { Tf } from '@lockstep/shared';
+import type { Apply, Tensor, Tf } from '@lockstep/shared';
 import { causalAttention } from './causal-attention.ts';
-
-export type Features = ReturnType<Tf['input']>;
+import { chain, type Features } from './chain.ts';
 
 interface BlockSettings {
   readonly layers: number;
@@ -11,9 +10,6 @@ interface BlockSettings {
   /** The share of the embeddings, and of what each block adds to them, that training drops. */
   readonly dropout?: number;
 }
-
-const chain = (input: Features, ...layers: { apply: (input: Features) => unknown }[]): Features =>
-  layers.reduce((features, layer) => layer.apply(features) as Features, input);
 
 const normal = (tf: Tf, stddev = 0.02) => tf.initializers.randomNormal({ mean: 0, stddev });
 
@@ -77,4 +73,15 @@ export function transformerBlocks(
     features = add(features, feedForward);
   }
   return chain(features, norm('norm'));
+}
+
+/**
+ * Logits of the next token at each position, [n, length, vocabulary], from a network's features.
+ * Its embedding `tokens` is the output layer too (Press & Wolf 2017).
+ */
+export function tiedLogits(tf: Tf, network: Apply, tokens: Tensor, features: Tensor): Tensor {
+  const embeddings = network.weights['tokens/embeddings']!;
+  const [vocabulary, width] = embeddings.shape as [number, number];
+  const logits = tf.matMul(tf.reshape(features, [-1, width]), embeddings, false, true);
+  return tf.reshape(logits, [...tokens.shape, vocabulary]);
 }

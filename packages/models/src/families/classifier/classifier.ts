@@ -11,6 +11,7 @@ import {
   type Tensor,
   type Tf,
 } from '@lockstep/shared';
+import { chain } from '../../layers/chain.ts';
 import { classScores, heldOutClassScores } from '../../layers/class-scores.ts';
 
 const batchSize = 128;
@@ -73,8 +74,8 @@ function network(tf: Tf, shape: readonly number[], classes: number): LayersModel
   const { layers } = tf;
   const convolution = { kernelSize: 3, activation: 'relu', kernelInitializer: 'heNormal' } as const;
   const image = tf.input({ name: 'image', shape: [...shape] });
-  let hidden = image;
-  for (const layer of [
+  const hidden = chain(
+    image,
     layers.conv2d({ name: 'strokes', filters: 32, ...convolution }),
     layers.maxPooling2d({ name: 'pool1', poolSize: 2 }),
     layers.conv2d({ name: 'shapes', filters: 64, ...convolution }),
@@ -86,10 +87,9 @@ function network(tf: Tf, shape: readonly number[], classes: number): LayersModel
       activation: 'relu',
       kernelInitializer: 'heNormal',
     }),
-  ])
-    hidden = layer.apply(hidden) as typeof image;
-  const dropped = layers.dropout({ name: 'drop', rate: 0.4 }).apply(hidden);
-  const logits = layers.dense({ name: 'logits', units: classes }).apply(dropped) as typeof image;
+  );
+  const dropped = chain(hidden, layers.dropout({ name: 'drop', rate: 0.4 }));
+  const logits = chain(dropped, layers.dense({ name: 'logits', units: classes }));
   return tf.model({ name: 'classifier', inputs: image, outputs: [logits, hidden] });
 }
 

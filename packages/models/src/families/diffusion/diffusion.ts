@@ -21,7 +21,8 @@ import {
   type Tensor,
   type Tf,
 } from '@lockstep/shared';
-import { chain, type Features, frequencies, mixer, wavesOf } from './u-net.ts';
+import { chain, type Features } from '../../layers/chain.ts';
+import { frequencies, layersOf, mixer, wavesOf } from './u-net.ts';
 
 const batchSize = 64;
 /**
@@ -121,10 +122,7 @@ function squaredError(
  */
 function network(tf: Tf, shape: Shape): LayersModel {
   const { layers } = tf;
-  const add = (name: string, ...terms: Features[]): Features =>
-    layers.add({ name }).apply(terms) as Features;
-  const norm = (name: string) => layers.layerNormalization({ name });
-  const swish = (name: string) => layers.activation({ name, activation: 'swish' });
+  const { add, norm, swish } = layersOf(tf);
   const convolution = (name: string, filters: number, kernelInitializer: 'heNormal' | 'zeros') =>
     layers.conv2d({ name, filters, kernelSize: 3, padding: 'same', kernelInitializer });
   const scaling = { kernelSize: 4, strides: 2, padding: 'same' } as const;

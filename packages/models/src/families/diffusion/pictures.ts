@@ -27,7 +27,9 @@ import {
   type Tf,
 } from '@lockstep/shared';
 import { causalAttention } from '../../layers/causal-attention.ts';
-import { chain, type Features, frequencies, type Layer, mixer, wavesOf } from './u-net.ts';
+import { chain, type Features, type Layer } from '../../layers/chain.ts';
+import { oneHot } from '../../layers/one-hot.ts';
+import { frequencies, layersOf, mixer, wavesOf } from './u-net.ts';
 
 /**
  * The values of black and white pixels. They give pixels a standard deviation of about 1, like that
@@ -342,11 +344,6 @@ function networkInputs(tf: Tf, angle: Tensor, condition: Tensor): Tensor[] {
   return condition.dtype === 'int32' ? [waves, condition] : [tf.concat([waves, condition], 1)];
 }
 
-/** Converts labels to one-hot vectors, as `tf.oneHot` does, but also for a single class. */
-function oneHot(tf: Tf, label: Tensor, classes: number): Tensor {
-  return tf.cast(tf.equal(tf.reshape(label, [-1, 1]), tf.range(0, classes, 1, 'int32')), 'float32');
-}
-
 /**
  * A U-Net (Ronneberger, Fischer & Brox 2015). It halves the resolution until the longer side has 8
  * positions at most, and doubles the channels each time, so that all resolutions take about the
@@ -495,16 +492,7 @@ function blocksFor(
   caption?: ReturnType<typeof captionEncoder>,
 ) {
   const { layers } = tf;
-  const add = (name: string, ...terms: Features[]): Features =>
-    layers.add({ name }).apply(terms) as Features;
-  const dense = (
-    name: string,
-    units: number,
-    kernelInitializer: 'glorotNormal' | 'zeros' = 'glorotNormal',
-  ) => layers.dense({ name, units, kernelInitializer });
-  const norm = (name: string) => layers.layerNormalization({ name });
-  const swish = (name: string) => layers.activation({ name, activation: 'swish' });
-  const reshape = (name: string, ...targetShape: number[]) => layers.reshape({ name, targetShape });
+  const { add, dense, norm, swish, reshape } = layersOf(tf);
 
   const all =
     caption === undefined

@@ -1,10 +1,16 @@
 import type { Tensor, Tf } from '@lockstep/shared';
+import { chain, type Features } from '../../layers/chain.ts';
 
-export type Features = ReturnType<Tf['input']>;
-export type Layer = { apply: (input: Features) => unknown };
-
-export function chain(input: Features, ...layers: Layer[]): Features {
-  return layers.reduce((features, layer) => layer.apply(features) as Features, input);
+/** Short forms of the layers that networks of diffusion models are made of. */
+export function layersOf({ layers }: Tf) {
+  return {
+    add: (name: string, ...terms: Features[]) => layers.add({ name }).apply(terms) as Features,
+    dense: (name: string, units: number, kernelInitializer = 'glorotNormal') =>
+      layers.dense({ name, units, kernelInitializer }),
+    norm: (name: string) => layers.layerNormalization({ name }),
+    swish: (name: string) => layers.activation({ name, activation: 'swish' }),
+    reshape: (name: string, ...targetShape: number[]) => layers.reshape({ name, targetShape }),
+  };
 }
 
 /**

@@ -12,7 +12,7 @@ import {
   type Tensor,
   type Tf,
 } from '@lockstep/shared';
-import { embedded, transformerBlocks } from '../../layers/transformer-blocks.ts';
+import { embedded, tiedLogits, transformerBlocks } from '../../layers/transformer-blocks.ts';
 
 export interface GptSettings {
   readonly name: string;
@@ -85,21 +85,10 @@ function transformer(tf: Tf, settings: GptSettings): LayersModel {
   });
 }
 
-/**
- * Logits of the next token at each position: [n, length, vocabulary]. Embedding and output layer
- * share weights (Press & Wolf 2017).
- */
 function logitsOf(tf: Tf, network: Apply, tokens: Tensor): Tensor {
-  const [count, length] = tokens.shape as [number, number];
+  const length = tokens.shape[1]!;
   const positions = tf.reshape(tf.range(0, length, 1, 'int32'), [1, length]);
-  const features: Tensor = network(tokens, positions);
-  const embeddings = network.weights['tokens/embeddings']!;
-  const [vocabulary, width] = embeddings.shape as [number, number];
-  return tf.reshape(tf.matMul(tf.reshape(features, [-1, width]), embeddings, false, true), [
-    count,
-    length,
-    vocabulary,
-  ]);
+  return tiedLogits(tf, network, tokens, network(tokens, positions));
 }
 
 function lossAndAccuracy(

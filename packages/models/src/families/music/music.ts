@@ -11,7 +11,8 @@ import {
   type Tensor,
   type Tf,
 } from '@lockstep/shared';
-import { embedded, type Features, transformerBlocks } from '../../layers/transformer-blocks.ts';
+import type { Features } from '../../layers/chain.ts';
+import { embedded, tiedLogits, transformerBlocks } from '../../layers/transformer-blocks.ts';
 import {
   delayed,
   isOfKind,
@@ -170,20 +171,11 @@ function composer(tf: Tf, format: NoteTokens, sizes: Sizes): LayersModel {
   });
 }
 
-/**
- * Logits of the next token at each position: [n, length, vocabulary]. Embedding and output layer
- * share weights (Press & Wolf 2017).
- */
 function logitsOf(tf: Tf, network: Apply, format: NoteTokens, tokens: Tensor): Tensor {
-  const embeddings = network.weights['tokens/embeddings']!;
-  const [vocabulary, width] = embeddings.shape as [number, number];
   const earlier = earlierTokens.map((back) => delayed(tf, tokens, back));
   const positions = tf.reshape(tf.range(0, tokens.shape[1]!, 1, 'int32'), [1, -1]);
   const features: Tensor = network(tokens, ...earlier, positions, situationOf(tf, format, tokens));
-  return tf.reshape(tf.matMul(tf.reshape(features, [-1, width]), embeddings, false, true), [
-    ...tokens.shape,
-    vocabulary,
-  ]);
+  return tiedLogits(tf, network, tokens, features);
 }
 
 const seenOf = (tf: Tf, window: Tensor): Tensor =>

@@ -23,7 +23,9 @@ import {
   type Tensor,
   type Tf,
 } from '@lockstep/shared';
-import { chain, type Features, frequencies, wavesOf } from '../diffusion/u-net.ts';
+import { chain, type Features } from '../../layers/chain.ts';
+import { oneHot } from '../../layers/one-hot.ts';
+import { frequencies, layersOf, wavesOf } from '../diffusion/u-net.ts';
 import { coefficientsOf, coefficientShape, levelsOf } from './coefficients.ts';
 
 const batchSize = 64;
@@ -154,11 +156,6 @@ function checkSettings({ width, temperature, samplingSteps }: typeof defaults): 
     throw new Error(`samplingSteps must be a whole number of at least 1, not ${samplingSteps}`);
 }
 
-/** Converts labels to one-hot vectors, as `tf.oneHot` does, but also for a single class. */
-function oneHot(tf: Tf, label: Tensor, classes: number): Tensor {
-  return tf.cast(tf.equal(tf.reshape(label, [-1, 1]), tf.range(0, classes, 1, 'int32')), 'float32');
-}
-
 /** The standard deviation of the noise at some times [n, 1], as [n, 1, 1]. */
 function deviationAt(tf: Tf, time: Tensor): Tensor {
   return tf.reshape(
@@ -231,15 +228,7 @@ function sample(
 function network(tf: Tf, shape: readonly number[], classes: number, width: number): LayersModel {
   const { layers } = tf;
   const [positions, channels] = shape as [number, number];
-  const dense = (
-    name: string,
-    units: number,
-    kernelInitializer: 'glorotNormal' | 'zeros' = 'glorotNormal',
-  ) => layers.dense({ name, units, kernelInitializer });
-  const reshape = (name: string, ...targetShape: number[]) => layers.reshape({ name, targetShape });
-  const swish = (name: string) => layers.activation({ name, activation: 'swish' });
-  const add = (name: string, ...terms: Features[]): Features =>
-    layers.add({ name }).apply(terms) as Features;
+  const { add, dense, swish, reshape } = layersOf(tf);
   const noisy = tf.input({ name: 'noisy', shape: [...shape] });
   const conditioning = tf.input({ name: 'given', shape: [2 * frequencies + classes] });
   let condition = chain(conditioning, dense('condition', width), swish('condition-swish'));

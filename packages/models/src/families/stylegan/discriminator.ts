@@ -3,7 +3,8 @@
  * frozen ResNet.
  */
 import type { LayersModel, Tensor, Tf } from '@lockstep/shared';
-import { chain, leaky } from './generator.ts';
+import { chain } from '../../layers/chain.ts';
+import { leaky } from './generator.ts';
 
 /** Channels to which the features of each stage are projected, whatever the ResNet has. */
 export const projectedChannels = [64, 128];

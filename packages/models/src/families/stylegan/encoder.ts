@@ -3,7 +3,8 @@
  * tell images apart, and keep similar ones near.
  */
 import type { LayersModel, Tensor, Tensor4D, Tf } from '@lockstep/shared';
-import { chain, codeLength, equalizedDense, leaky } from './generator.ts';
+import { chain } from '../../layers/chain.ts';
+import { codeLength, equalizedDense, leaky } from './generator.ts';
 
 /** The side of the squares that become one pixel of a thumbnail, which has about 16 x 16. */
 function poolOf([height, width]: readonly number[]): number {

@@ -3,10 +3,8 @@
  * code, and synthesis an image.
  */
 import { type Apply, iterate, type LayersModel, type Tensor, type Tf } from '@lockstep/shared';
+import { chain, type Features, type Layer } from '../../layers/chain.ts';
 import { modulatedConv2d } from '../../layers/modulated-conv2d.ts';
-
-type Features = ReturnType<Tf['input']>;
-type Layer = { apply: (input: Features) => unknown };
 
 export const codeLength = 32;
 const styleLength = 128;
@@ -20,10 +18,6 @@ const priorSteps = 4;
  * setting `width`.
  */
 const channelShares = [0.5, 1, 2, 3, 3, 3];
-
-export function chain(input: Features, ...layers: Layer[]): Features {
-  return layers.reduce((features, layer) => layer.apply(features) as Features, input);
-}
 
 /**
  * A dense layer with an equalized learning rate (Karras et al. 2018): weights of deviation 1,
@@ -181,9 +175,4 @@ export function synthesisNetwork(tf: Tf, shape: readonly number[], width: number
     layers.rescaling({ name: 'image', scale: 0.15 }),
   );
   return tf.model({ name: 'synthesis', inputs: [coarse, fine, noise], outputs });
-}
-
-/** Converts labels to one-hot vectors, as `tf.oneHot` does, but also for a single class. */
-export function oneHot(tf: Tf, label: Tensor, classes: number): Tensor {
-  return tf.cast(tf.equal(tf.reshape(label, [-1, 1]), tf.range(0, classes, 1, 'int32')), 'float32');
 }

@@ -9,10 +9,11 @@ import {
   type Tensor,
   type Tf,
 } from '@lockstep/shared';
+import { oneHot } from '../../layers/one-hot.ts';
 import { resnetFeatures } from '../resnet/resnet.ts';
 import { project, projectedChannels, reverseGradient } from './discriminator.ts';
 import { thumbnails } from './encoder.ts';
-import { codeLength, layoutOf, oneHot, onSphere, sampleCodes } from './generator.ts';
+import { codeLength, layoutOf, onSphere, sampleCodes } from './generator.ts';
 
 /** The values of black and white pixels. */
 export const range = [-1, 1] as const;

@@ -17,16 +17,11 @@ import {
   type GenerateContext,
   type Tensor,
 } from '@lockstep/shared';
+import { oneHot } from '../../layers/one-hot.ts';
 import { resnetBase } from '../resnet/resnet.ts';
 import { discriminatorNetwork } from './discriminator.ts';
 import { encoderNetwork, meanNetwork } from './encoder.ts';
-import {
-  mappingNetwork,
-  oneHot,
-  priorNetwork,
-  sampleCodes,
-  synthesisNetwork,
-} from './generator.ts';
+import { mappingNetwork, priorNetwork, sampleCodes, synthesisNetwork } from './generator.ts';
 import { inputsFor, lossOf, type Networks, range } from './losses.ts';
 
 const batchSize = 16;

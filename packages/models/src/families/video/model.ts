@@ -4,6 +4,7 @@
  * subject, its position.
  */
 import type { Apply, Tensor, Tf } from '@lockstep/shared';
+import { oneHot } from '../../layers/one-hot.ts';
 import { type Sizes, waveCount } from './networks.ts';
 import { moved, subjectOffsets } from './subject.ts';
 
@@ -60,9 +61,7 @@ export function modelOf(tf: Tf, networks: Networks, sizes: Sizes) {
     levelsOf,
     draw,
     place,
-    /** As `tf.oneHot`, but also for a single class. */
-    oneHot: (label: Tensor): Tensor =>
-      tf.cast(tf.equal(tf.reshape(label, [-1, 1]), tf.range(0, classes, 1, 'int32')), 'float32'),
+    oneHot: (label: Tensor): Tensor => oneHot(tf, label, classes),
     decode: (states: Tensor): Tensor => place(draw(states), states),
     encode(clips: Tensor): Tensor {
       const { centred, offsets } = centre(clips);
@@ -75,7 +74,7 @@ export function modelOf(tf: Tf, networks: Networks, sizes: Sizes) {
      * (noise) to 1 (states). `isKnown`: [n, frames, 1], 1 for the frames whose `mixture` is their
      * state.
      */
-    velocity(mixture: Tensor, time: Tensor, isKnown: Tensor, oneHot: Tensor): Tensor {
+    velocity(mixture: Tensor, time: Tensor, isKnown: Tensor, ofClass: Tensor): Tensor {
       const angles = tf.mul(time, tf.mul(tf.range(1, waveCount + 1), Math.PI / 2));
       // What is given has inputs of its own, so that the network need not tell it from noise.
       const parted = (part: Tensor): Tensor =>
@@ -83,7 +82,7 @@ export function modelOf(tf: Tf, networks: Networks, sizes: Sizes) {
       const path = follows ? [parted(tf.slice(mixture, [0, 0, code]))] : [];
       return networks.flow(
         parted(mixture),
-        tf.concat([tf.cos(angles), tf.sin(angles), oneHot], 1),
+        tf.concat([tf.cos(angles), tf.sin(angles), ofClass], 1),
         ...path,
       );
     },

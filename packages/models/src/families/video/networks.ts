@@ -3,6 +3,7 @@
  * fast as convolutions of the same size.
  */
 import type { LayersModel, Tf } from '@lockstep/shared';
+import type { Features } from '../../layers/chain.ts';
 
 /** The sizes that the data and the settings have decided. */
 export interface Sizes {
@@ -22,8 +23,6 @@ export interface Sizes {
 
 /** The flow gets its time as the sines and cosines of so many frequencies. */
 export const waveCount = 8;
-
-type Features = ReturnType<Tf['input']>;
 
 function layersOf({ layers }: Tf) {
   const dense = (
