@@ -13,47 +13,6 @@ export interface Family {
    * `coordinator recipe` writes them into a copy.
    */
   readonly made?: Readonly<Record<string, { readonly file: string; readonly argument: unknown }>>;
-  /**
-   * How its published weights become the start of a recipe's networks. Frozen bases need none: they
-   * keep their published names.
-   */
-  readonly published?: PublishedForm;
-}
-
-/**
- * Settings of the layers that published weights come from: with others, weights of the same shapes
- * compute something else.
- */
-export interface Architecture {
-  readonly heads: number | undefined;
-  readonly activation: string | undefined;
-  /** The small number that layer normalization adds to the variance. */
-  readonly epsilon: number | undefined;
-}
-
-export interface Translation {
-  /** The name that a published tensor has in the recipe; undefined for one that is no weight. */
-  nameOf(tensor: string): string | undefined;
-  /** Changes the values of a weight in place, where the recipe's layer computes in another way. */
-  convert(weight: {
-    readonly name: string;
-    readonly shape: readonly number[];
-    readonly values: Float32Array;
-  }): void;
-  readonly architecture: Architecture;
-}
-
-export interface PublishedForm {
-  /** The family's values of `model_type` in config.json. */
-  readonly modelTypes: readonly string[];
-  /**
-   * Returns how a published model's weights map to the recipe's. `refuse` throws the error for a
-   * config.json that cannot be used.
-   */
-  translation(
-    config: Readonly<Record<string, unknown>>,
-    refuse: (problem: string) => never,
-  ): Translation;
 }
 
 /**
@@ -64,7 +23,7 @@ export function madeBy<Argument>(
   file: string,
   make: (argument: Argument) => Recipe | RecipeFunction,
   named: Readonly<Record<string, Argument>>,
-): Required<Omit<Family, 'published'>> {
+): Required<Family> {
   const entries = Object.entries(named);
   return {
     recipes: Object.fromEntries(entries.map(([name, argument]) => [name, make(argument)])),

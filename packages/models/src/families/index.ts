@@ -19,7 +19,7 @@ import { diffusion } from './diffusion/diffusion.ts';
 import { flow } from './diffusion/flow.ts';
 import { pictures } from './diffusion/pictures.ts';
 import { points } from './diffusion/points.ts';
-import type { Family, PublishedForm } from './family.ts';
+import type { Family } from './family.ts';
 import { gans } from './gan/index.ts';
 import { gpts } from './gpt/index.ts';
 import { dpo } from './llama/dpo.ts';
@@ -62,19 +62,6 @@ export const families: readonly Family[] = [
 const all: Family['recipes'] = Object.fromEntries(
   families.flatMap(({ recipes }) => Object.entries(recipes)),
 );
-
-/**
- * How the weights of a published model are translated. Those of no known family get GPT-2's table,
- * which passes other names on.
- */
-export function publishedFormOf({
-  model_type: type,
-}: Readonly<Record<string, unknown>>): PublishedForm {
-  return (
-    families.find(({ published }) => published?.modelTypes.includes(String(type)))?.published ??
-    gpts.published!
-  );
-}
 
 /**
  * Finds a built-in recipe or recipe function by its name, in any letter case. Throws

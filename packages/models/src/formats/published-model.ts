@@ -26,8 +26,8 @@ export async function readPublishedModel(path: string) {
     : {};
   const refuse = (problem: string): never =>
     invalid(configPath, `it is not a model's config.json: ${problem}`);
-  const { publishedFormOf } = await import('../families/index.ts');
-  const { nameOf, convert, architecture } = publishedFormOf(config).translation(config, refuse);
+  const { translationOf } = await import('../families/gpt/published.ts');
+  const { nameOf, convert, architecture } = translationOf(config, refuse);
   const weights: NamedWeight[] = [];
   for (const file of await filesOf(path)) weights.push(...(await readSafetensors(file, nameOf)));
   for (const weight of weights) convert(weight);

@@ -1,7 +1,6 @@
 /** Transformers with the architecture of GPT-2. */
 import { type Family, madeBy } from '../family.ts';
 import { gpt } from './gpt.ts';
-import { published } from './published.ts';
 
 /**
  * Settings of `distilgpt2` and `gpt2`, for fine-tuning published weights, which allow a context of
@@ -46,4 +45,4 @@ const sizes = {
   gpt2: { name: 'gpt2', layers: 12, ...pretrained },
 } as const;
 
-export const gpts: Family = { ...madeBy('gpt', gpt, sizes), published };
+export const gpts: Family = madeBy('gpt', gpt, sizes);

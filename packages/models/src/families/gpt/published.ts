@@ -2,7 +2,18 @@
  * GPT-2 as transformers publishes it: the names of its weights, and the settings of its
  * config.json.
  */
-import type { PublishedForm, Translation } from '../family.ts';
+/**
+ * Settings of the layers that published weights come from: with others, weights of the same shapes
+ * compute something else.
+ */
+export interface Architecture {
+  readonly heads: number | undefined;
+  readonly activation: string | undefined;
+  /** The small number that layer normalization adds to the variance. */
+  readonly epsilon: number | undefined;
+}
+
+type Weight = Readonly<{ name: string; shape: readonly number[]; values: Float32Array }>;
 
 interface Config {
   readonly n_head?: number;
@@ -35,39 +46,43 @@ const activations = new Map(
   Object.entries({ gelu_pytorch_tanh: 'gelu_new', gelu_fast: 'gelu_new', silu: 'swish' }),
 );
 
-export const published: PublishedForm = {
-  modelTypes: ['gpt2'],
-  translation(json, refuse) {
-    for (const [name, defaultValue] of Object.entries(defaults))
-      if (json[name] !== undefined && typeof json[name] !== typeof defaultValue)
-        refuse(`${name} must be a ${typeof defaultValue}`);
-    const config: Config = { ...(json['model_type'] === 'gpt2' ? defaults : {}), ...json };
-    const {
-      n_head: heads,
-      activation_function: activation,
-      layer_norm_epsilon: epsilon,
-      tie_word_embeddings: isTied = true,
-    } = config;
-    if (heads !== undefined && !(Number.isInteger(heads) && heads > 0))
-      refuse('n_head must be a whole number above 0');
-    return {
-      nameOf: (tensor) => (isTied && tensor === 'lm_head.weight' ? undefined : nameHere(tensor)),
-      convert: (weight) => scaleQueries(weight, config),
-      architecture: {
-        heads,
-        activation: activation && (activations.get(activation) ?? activation),
-        epsilon,
-      },
-    };
-  },
-};
+/**
+ * Returns how a published model's weights map to the recipe's. The names of other models than GPT-2
+ * are passed on. `refuse` throws the error for a config.json that cannot be used.
+ */
+export function translationOf(json: Record<string, unknown>, refuse: (problem: string) => never) {
+  for (const [name, defaultValue] of Object.entries(defaults))
+    if (json[name] !== undefined && typeof json[name] !== typeof defaultValue)
+      refuse(`${name} must be a ${typeof defaultValue}`);
+  const config: Config = { ...(json['model_type'] === 'gpt2' ? defaults : {}), ...json };
+  const {
+    n_head: heads,
+    activation_function: activation,
+    layer_norm_epsilon: epsilon,
+    tie_word_embeddings: isTied = true,
+  } = config;
+  if (heads !== undefined && !(Number.isInteger(heads) && heads > 0))
+    refuse('n_head must be a whole number above 0');
+  const architecture: Architecture = {
+    heads,
+    activation: activation && (activations.get(activation) ?? activation),
+    epsilon,
+  };
+  return {
+    /** The name that a published tensor has in the recipe; undefined for one that is no weight. */
+    nameOf: (name: string) => (isTied && name === 'lm_head.weight' ? undefined : nameHere(name)),
+    /** Changes the values of a weight in place, where the recipe's layer computes in another way. */
+    convert: (weight: Weight) => scaleQueries(weight, config),
+    architecture,
+  };
+}
 
 /**
  * Scales the queries of an attention layer, if the model scales the scores of attention in another
  * way than the layer here.
  */
 function scaleQueries(
-  { name, shape, values }: Parameters<Translation['convert']>[0],
+  { name, shape, values }: Weight,
   { n_head: heads = 1, ...scales }: Config,
 ): void {
   const block = /^block(\d+)-attention\/(kernel|bias)$/.exec(name)?.[1];
