@@ -23,14 +23,7 @@ import { inspect } from 'node:util';
 import { type LockstepError, plainLogger, silentLogger, tryLeaseWithLock } from '@lockstep/shared';
 import { smallDisk } from '../../../shared/src/disk/testing.ts';
 import { backoffsMs } from './client.ts';
-import {
-  fetchConfig,
-  fetchFile,
-  fetchModel,
-  fetchTokenizer,
-  listWeightFiles,
-  pinRevision,
-} from './hugging-face.ts';
+import { fetchConfig, fetchFile, fetchModel, fetchTokenizer, pinRevision } from './hugging-face.ts';
 import { type Files, serve, useMockHub } from './testing.ts';
 
 const source = 'hf:someone/tiny';
@@ -226,24 +219,15 @@ describe('partial Hugging Face downloads', () => {
     'one.safetensors': weights,
   };
 
-  test('config, template and the sizes of shards are known before weights are downloaded', async (t) => {
-    const { hub, folder, downloads } = await setUp(t, { ...sharded, 'two.safetensors': '22' });
+  test('config and template are known before weights are downloaded', async (t) => {
+    const { folder, downloads } = await setUp(t, { ...sharded, 'two.safetensors': '22' });
     assert.deepEqual(readdirSync(await fetchConfig(source, silentLogger)).toSorted(), [
       'chat_template.jinja',
       'config.json',
     ]);
-    const files = await listWeightFiles(source, silentLogger);
-    assert.deepEqual(
-      [files[0], files[1]!.bytes],
-      [{ name: 'one.safetensors', bytes: 3000, sha256 }, 2],
-    );
     assert.ok(!downloads().some((line) => line.endsWith('.safetensors')));
     await fetchModel(source, silentLogger);
     assert.equal(readFileSync(join(folder, 'two.safetensors'), 'utf8'), '22');
-    // The hash of a cached file is told by its symbolic link, which Windows may refuse.
-    if (process.platform === 'win32') return;
-    hub.asAnotherProcess();
-    assert.deepEqual(await listWeightFiles(source, silentLogger), files);
   });
 
   test('a model is not cached until all its shards are', async (t) => {

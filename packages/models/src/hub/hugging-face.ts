@@ -6,13 +6,8 @@ import { join, relative, sep } from 'node:path';
 import { exists, type Logger, tokenizerName } from '@lockstep/shared';
 import { adapterFiles } from '../formats/peft-adapter.ts';
 import { filesOf, indexFile, weightsFile } from '../formats/published-model.ts';
-import { configFile, type FileFacts, openRepository, type Repository } from './repository.ts';
+import { configFile, openRepository, type Repository } from './repository.ts';
 import { cannotFetch, isRemote } from './source.ts';
-
-export interface WeightFile extends FileFacts {
-  /** The file's path in the model's folder, with slashes. */
-  readonly name: string;
-}
 
 /** The files beside config.json that say how to use a model. Few models have them all. */
 const optionalFiles = [
@@ -61,25 +56,13 @@ export async function fetchAdapter(source: string, log: Logger): Promise<string 
   return repository.folder;
 }
 
-/** The safetensors files of a model with their sizes, before any of them is downloaded. */
-export async function listWeightFiles(source: string, log: Logger): Promise<WeightFile[]> {
-  const repository = await openRepository(source, configFile, log);
-  const files: WeightFile[] = [];
-  for (const name of await weightNames(repository, log))
-    files.push({
-      name,
-      ...((await repository.describe(name, log)) ?? refuseMissing(repository, name)),
-    });
-  return files;
-}
-
+/** The paths of a model's safetensors files in its folder, with slashes. */
 async function weightNames(repository: Repository, log: Logger): Promise<string[]> {
   const { folder } = repository;
   const index = join(folder, indexFile);
   // A model in several files that is cached needs no request.
   const isCachedInParts = (await exists(index)) && !(await exists(join(folder, weightsFile)));
-  if (!isCachedInParts && (await repository.describe(weightsFile, log)) !== undefined)
-    return [weightsFile];
+  if (!isCachedInParts && (await repository.has(weightsFile, log))) return [weightsFile];
   if (!(await repository.fetch(indexFile, log))) {
     const advice = 'Save it with save_pretrained of transformers, and give that folder';
     repository.refuseMissing(
@@ -96,7 +79,11 @@ async function weightNames(repository: Repository, log: Logger): Promise<string[
  */
 export async function fetchModel(source: string, log: Logger): Promise<string> {
   const folder = await fetchConfig(source, log);
-  for (const { name } of await listWeightFiles(source, log)) await fetchFile(source, name, log);
+  const repository = await openRepository(source, configFile, log);
+  const names = await weightNames(repository, log);
+  // A missing shard is found before any is downloaded.
+  for (const name of names) if (!(await repository.has(name, log))) refuseMissing(repository, name);
+  for (const name of names) await fetchFile(source, name, log);
   return folder;
 }
 

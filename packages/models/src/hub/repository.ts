@@ -2,8 +2,7 @@
  * One model at one commit: decides which commit that is, and whether each file comes from the cache
  * or from the hub.
  */
-import { realpath, stat } from 'node:fs/promises';
-import { basename, join } from 'node:path';
+import { join } from 'node:path';
 import { exists, LockstepError, type Logger } from '@lockstep/shared';
 import { filesOf, indexFile, weightsFile } from '../formats/published-model.ts';
 import { cacheError, openCache } from './cache.ts';
@@ -12,19 +11,13 @@ import { download } from './download.ts';
 import { readSettings, type Settings } from './settings.ts';
 import { cannotFetch, isCommit, parseSource } from './source.ts';
 
-export interface FileFacts {
-  readonly bytes: number | undefined;
-  /** Known for large files, unless the mirror is a plain file server. */
-  readonly sha256: string | undefined;
-}
-
 export interface Repository {
   /** `hf:OWNER/NAME@COMMIT`; as it was given, if the commit cannot be known. */
   readonly pinned: string;
   /** Where the files are, once they are fetched. */
   readonly folder: string;
-  /** Size and hash of a file, without downloading it; undefined if there is no such file. */
-  describe(file: string, log: Logger): Promise<FileFacts | undefined>;
+  /** Whether there is such a file. It is not downloaded. */
+  has(file: string, log: Logger): Promise<boolean>;
   /**
    * Brings a file into `folder`, unless it is there. Resolves with false if there is no such file.
    */
@@ -88,18 +81,8 @@ async function open(
   return {
     pinned: state.commit === undefined ? source : `hf:${name}@${state.commit}`,
     folder,
-    async describe(file, log) {
-      const path = join(folder, file);
-      const facts = (await exists(path))
-        ? { bytes: (await stat(path)).size, hash: basename(await realpath(path)) }
-        : await ask(state, file, log);
-      return (
-        facts && {
-          bytes: facts.bytes,
-          sha256: /^[0-9a-f]{64}$/.test(facts.hash ?? '') ? facts.hash : undefined,
-        }
-      );
-    },
+    has: async (file, log) =>
+      (await exists(join(folder, file))) || (await ask(state, file, log)) !== undefined,
     fetch: async (file, log) => (await exists(join(folder, file))) || fetchInto(state, file, log),
     refuseMissing: (files, problem) => refuseMissing(state, files, problem),
   };
