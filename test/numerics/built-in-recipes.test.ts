@@ -10,7 +10,7 @@ import assert from 'node:assert/strict';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, test } from 'node:test';
-import { loadBuiltInRecipe, loadRecipe, recipeNames } from '@lockstep/models';
+import { loadRecipe, openRecipe, recipeNames } from '@lockstep/models';
 import { mnistArguments } from '@lockstep/shared';
 import { root } from '../support/harness.ts';
 import { largeRecipes, readyCompute } from '../support/numerics.ts';
@@ -66,7 +66,7 @@ describe('stability of built-in recipes', () => {
     ],
   ] as const)
     test(`conv-gan keeps its numbers with depth=${settings.depth} and without classes`, async () => {
-      const { recipe } = loadBuiltInRecipe('conv-gan', mnistArguments(settings));
+      const { recipe } = (await openRecipe('conv-gan')).make(mnistArguments(settings));
       const compute = await readyCompute({ ...recipe, gridRows: 1 }, 2, 1);
       assert.equal(await compute.fingerprint(), fingerprint);
     });

@@ -4,7 +4,7 @@
  */
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
-import { builtInRecipe, loadBuiltInRecipe } from '@lockstep/models';
+import { builtInRecipe, openRecipe } from '@lockstep/models';
 import { mnistArguments, type Recipe, type RecipeArguments, type Tensor } from '@lockstep/shared';
 import { randomPixels, readyCompute, wasm } from '../support/numerics.ts';
 
@@ -131,8 +131,7 @@ describe('diffusion recipe `pictures`', () => {
   });
 
   test('keeps its numbers without the gate', async () => {
-    const { recipe } = loadBuiltInRecipe(
-      'pictures',
+    const { recipe } = (await openRecipe('pictures')).make(
       mnistArguments({
         width: 48,
         guidance: 2,

@@ -5,7 +5,7 @@
  */
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
-import { loadBuiltInRecipe, recipeNames } from '@lockstep/models';
+import { loadRecipe, recipeNames } from '@lockstep/models';
 import { longOnly } from '../support/form.ts';
 import { largeRecipes, readyCompute, wasm } from '../support/numerics.ts';
 
@@ -45,7 +45,7 @@ describe('platform-independent math', () => {
       async () => {
         await wasm();
         const callers = await callersIn(async () => {
-          const { generate: _, ...recipe } = loadBuiltInRecipe(name).recipe;
+          const { generate: _, ...recipe } = (await loadRecipe(name)).recipe;
           const compute = await readyCompute(recipe, 2, 1);
           await compute.fingerprint();
           compute.dispose();

@@ -15,4 +15,3 @@ export { writeTensorFile } from './export/tensor-file.ts';
 export { gpt } from './families/gpt/gpt.ts';
 export { builtInRecipe } from './families/index.ts';
 export { copyOf } from './recipes/built-in-copy.ts';
-export { loadBuiltInRecipe } from './recipes/built-in-recipe.ts';

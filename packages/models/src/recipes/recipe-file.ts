@@ -25,7 +25,7 @@ import { copyOf } from './recipe-copy.ts';
 import { readRecipeModules, type RecipeModules } from './recipe-modules.ts';
 import { placeOf } from './script-places.ts';
 import { builtInHash } from './built-in-hash.ts';
-import { loadBuiltIn } from '../families/load-built-in.ts';
+import { gans } from '../families/gan/index.ts';
 
 export interface LoadedRecipe {
   readonly recipe: Recipe;
@@ -91,10 +91,7 @@ function toRecipeFiles({ modules, hash, hashOfBytes }: RecipeModules): RecipeFil
  * Throws `recipe-invalid`.
  */
 export async function openRecipe(nameOrFile: string): Promise<RecipeDefinition> {
-  if (isRecipePath(nameOrFile)) return fromFile(nameOrFile);
-  const found = await loadBuiltIn(nameOrFile);
-  const { settings, needs } = isRecipeFunction(found) ? found : {};
-  return { settings, needs, make: (args) => makeBuiltIn(nameOrFile, found, args) };
+  return isRecipePath(nameOrFile) ? fromFile(nameOrFile) : fromBuiltIn(nameOrFile);
 }
 
 /** Finds a recipe as `openRecipe` does, and makes it. */
@@ -108,18 +105,21 @@ export async function loadRecipe(
   );
 }
 
-/** Checks a built-in recipe, or makes it from its function, and computes its hash. */
-export function makeBuiltIn(
-  name: string,
-  found: Recipe | RecipeFunction,
-  args?: RecipeArguments,
-): LoadedRecipe {
+async function fromBuiltIn(name: string): Promise<RecipeDefinition> {
+  // Most runs train a GAN, and then load no other family.
+  const found = Object.hasOwn(gans.recipes, name)
+    ? (gans.recipes[name] as Recipe | RecipeFunction)
+    : (await import('../families/index.ts')).builtIn(name);
   const subject = `Recipe '${name}'`;
-  if (!isRecipeFunction(found))
-    return { recipe: checkRecipe(found, subject), hash: builtInHash(found) };
-  const gets = args ?? mnistArguments(found.settings);
-  const recipe = checkRecipe(recipeFor(found, gets, subject), subject);
-  return { recipe, hash: builtInHash(recipe, gets.settings), given: gets };
+  const { settings, needs } = isRecipeFunction(found) ? found : {};
+  const make = (args?: RecipeArguments): LoadedRecipe => {
+    if (!isRecipeFunction(found))
+      return { recipe: checkRecipe(found, subject), hash: builtInHash(found) };
+    const given = args ?? mnistArguments(found.settings);
+    const recipe = checkRecipe(recipeFor(found, given, subject), subject);
+    return { recipe, hash: builtInHash(recipe, given.settings), given };
+  };
+  return { settings, needs, make };
 }
 
 async function fromFile(path: string): Promise<RecipeDefinition> {

@@ -18,7 +18,6 @@ import {
   isGguf,
   peftFiles,
   quantizedBaseOf,
-  sizeText,
   transformersFiles,
   writeTensorFile,
 } from '@lockstep/models';
@@ -27,6 +26,7 @@ import {
   LockstepError,
   type Logger,
   shellWord,
+  sizeText,
   writeFileAtomically,
 } from '@lockstep/shared';
 import type { StoredNetwork, StoredRun } from '../common/stored-run.ts';
