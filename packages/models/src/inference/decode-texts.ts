@@ -17,6 +17,8 @@ import {
 import { chooseToken } from './choose-token.ts';
 import { checkedTensor, readAndDispose, vocabularyOf } from './recipe-logits.ts';
 import type { SampleJob } from './sampler.ts';
+import { collectTokens } from './write-all-texts.ts';
+import type { TextNumbers } from './write-texts.ts';
 
 /**
  * The most texts, and the most tokens of each prompt, that are computed at once. They bound the
@@ -51,38 +53,14 @@ interface Steps {
   readonly token: Step;
 }
 
-/**
- * Returns tokens [texts, length] without the prompts. Texts that end early are filled up with `end`.
- */
-export async function decodeAll(
+/** Returns what `collectTokens` does. */
+export function decodeAll(
   tf: Tf,
   recipe: Recipe,
   job: SampleJob,
   steps: Steps,
 ): Promise<Float32Array> {
-  const { count, sampleSeed = 0, writing, onToken, onProgress } = job;
-  const { prompt, morePrompts = [], length, end = 0 } = writing!;
-  const prompts = [prompt, ...morePrompts];
-  const all = new Float32Array(count * length).fill(end);
-  for (let start = 0; start < count; start += textsAtOnce) {
-    const texts = Array.from({ length: Math.min(textsAtOnce, count - start) }, (_, index) => ({
-      prompt: prompts[(start + index) % prompts.length]!,
-      random: sequence(job.seed, streams.texts, sampleSeed, start + index),
-    }));
-    let written = 0;
-    for await (const tokens of decode(tf, recipe, writing!, texts, steps)) {
-      tokens.forEach((token, text) => (all[(start + text) * length + written] = token));
-      if (start === 0) onToken?.(tokens[0]!, written);
-      written += 1;
-      await onProgress?.((start + (texts.length * written) / length) / count);
-    }
-  }
-  return all;
-}
-
-interface Text {
-  readonly prompt: readonly number[];
-  readonly random: ReturnType<typeof sequence>;
+  return collectTokens(job, textsAtOnce, (some) => decode(tf, recipe, job.writing!, some, steps));
 }
 
 /** Yields the next token of each text, until all have ended. */
@@ -90,10 +68,15 @@ async function* decode(
   tf: Tf,
   recipe: Recipe,
   writing: TextGenerationRequest,
-  texts: readonly Text[],
+  { seed, sampleSeed, start: first, count }: TextNumbers,
   steps: Steps,
 ) {
-  const { length, end, stops = [] } = writing;
+  const { length, end, stops = [], morePrompts = [] } = writing;
+  const prompts = [writing.prompt, ...morePrompts];
+  const texts = Array.from({ length: count }, (_, index) => ({
+    prompt: prompts[(first + index) % prompts.length]!,
+    random: sequence(seed, streams.texts, sampleSeed, first + index),
+  }));
   const longest = Math.max(...texts.map(({ prompt }) => prompt.length));
   const shapes = decodeOf(recipe).cacheShapes(longest + length);
   let cache: Tensor[] = shapes.map((shape) => tf.zeros([texts.length, ...shape]));

@@ -2,37 +2,47 @@
 import { type Recipe, type RunSettings, shardSizes, textGenerator } from '@lockstep/shared';
 import { vocabularyOf } from './recipe-logits.ts';
 import type { SampleJob } from './sampler.ts';
-import { type NextLogits, writeTexts } from './write-texts.ts';
+import { type NextLogits, type TextNumbers, writeTexts } from './write-texts.ts';
 
 /**
- * Returns tokens [texts, length] without the prompt. Texts that end early are filled up with `end`.
- * `open` is called for each `portion` of texts.
+ * Returns tokens [texts, length] without the prompts. Texts that end early are filled up with `end`.
+ * `write` is called for each `portion` of texts, and yields the next token of each.
  */
-export async function writeAllTexts(
-  recipe: Recipe,
+export async function collectTokens(
   { count: texts, seed, sampleSeed = 0, writing, onToken, onProgress }: SampleJob,
   portion: number,
-  open: () => { readonly next: NextLogits; readonly dispose: () => void },
+  write: (numbers: TextNumbers) => AsyncIterable<readonly number[]>,
 ): Promise<Float32Array> {
   const { length, end = 0 } = writing!;
   const all = new Float32Array(texts * length).fill(end);
   for (let start = 0; start < texts; start += portion) {
     const count = Math.min(portion, texts - start);
-    const numbers = { seed, sampleSeed, start, count };
-    const { next, dispose } = open();
     let written = 0;
-    try {
-      for await (const tokens of writeTexts(numbers, writing!, textGenerator(recipe)!, next)) {
-        tokens.forEach((token, text) => (all[(start + text) * length + written] = token));
-        if (start === 0) onToken?.(tokens[0]!, written);
-        written += 1;
-        await onProgress?.((start + (count * written) / length) / texts);
-      }
-    } finally {
-      dispose();
+    for await (const tokens of write({ seed, sampleSeed, start, count })) {
+      tokens.forEach((token, text) => (all[(start + text) * length + written] = token));
+      if (start === 0) onToken?.(tokens[0]!, written);
+      written += 1;
+      await onProgress?.((start + (count * written) / length) / texts);
     }
   }
   return all;
+}
+
+/** Returns what `collectTokens` does. `open` is called for each `portion` of texts. */
+export function writeAllTexts(
+  recipe: Recipe,
+  job: SampleJob,
+  portion: number,
+  open: () => { readonly next: NextLogits; readonly dispose: () => void },
+): Promise<Float32Array> {
+  return collectTokens(job, portion, async function* (numbers) {
+    const { next, dispose } = open();
+    try {
+      yield* writeTexts(numbers, job.writing!, textGenerator(recipe)!, next);
+    } finally {
+      dispose();
+    }
+  });
 }
 
 /**
