@@ -6,6 +6,7 @@
  * has named (`dense_Dense1`) are matched by their order. Pure.
  */
 import { comparableName, type Manifest, type Parameter } from '@lockstep/shared';
+import { layersIn } from '../inference/topology.ts';
 import type { NamedWeight } from './named-weight.ts';
 
 /** The given weight for each weight of a network, by its name in the network's manifest. */
@@ -132,7 +133,7 @@ export function isNameless({ name }: WeightName): boolean {
  * trained come last.
  */
 export function inOrder<T extends WeightName>(weights: readonly T[], topology: unknown): T[] {
-  const layers = layersOf(topology);
+  const layers = layersIn(topology).map(({ name }) => name);
   return weights.toSorted(
     (one, other) => layers.indexOf(layerOf(one.name)) - layers.indexOf(layerOf(other.name)),
   );
@@ -145,16 +146,4 @@ function layerOf(name: string): string {
 
 function lastOf(name: string): string {
   return name.split('/').at(-1)!;
-}
-
-/** Names of layers in a topology, as `model.json` has it, in order. */
-function layersOf(topology: unknown): string[] {
-  if (typeof topology !== 'object' || topology === null) return [];
-  const { class_name: className, config } = topology as {
-    class_name?: unknown;
-    config?: { name?: unknown };
-  };
-  const own =
-    typeof className === 'string' && typeof config?.name === 'string' ? [config.name] : [];
-  return [...own, ...Object.values(topology).flatMap(layersOf)];
 }

@@ -28,9 +28,8 @@ const serialized = (model: LayersModel): object =>
 function renumberLayers(topology: object, explicitNames: ReadonlySet<string>): Map<string, string> {
   const names = new Set<string>();
   const automatic = new Set<string>();
-  visitNames(topology, (name, className) =>
-    (isAutomaticName(name, className) && !explicitNames.has(name) ? automatic : names).add(name),
-  );
+  for (const { name, className } of layersIn(topology))
+    (isAutomaticName(name, className) && !explicitNames.has(name) ? automatic : names).add(name);
   return new Map([...automatic].map((name) => [name, renumbered(name, names)]));
 }
 
@@ -109,18 +108,19 @@ function renumbered(name: string, names: Set<string>): string {
 }
 
 /**
- * Calls `visit` for each layer and model in a topology, every `{ class_name, config: { name } }`,
- * in document order.
+ * Lists the layers and models in a topology, as `model.json` has it: every
+ * `{ class_name, config: { name } }`, in document order.
  */
-function visitNames(value: unknown, visit: (name: string, className: string) => void): void {
-  if (typeof value !== 'object' || value === null) return;
-  const { class_name: className, config } = value as {
+export function layersIn(topology: unknown): { name: string; className: string }[] {
+  if (typeof topology !== 'object' || topology === null) return [];
+  const { class_name: className, config } = topology as {
     class_name?: unknown;
     config?: { name?: unknown };
   };
-  if (typeof className === 'string' && typeof config?.name === 'string')
-    visit(config.name, className);
-  for (const inside of Object.values(value)) visitNames(inside, visit);
+  const name = config?.name;
+  const own =
+    typeof className === 'string' && typeof name === 'string' ? [{ name, className }] : [];
+  return [...own, ...Object.values(topology).flatMap(layersIn)];
 }
 
 function rename(value: unknown, names: ReadonlyMap<string, string>): unknown {
