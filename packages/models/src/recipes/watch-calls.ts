@@ -4,6 +4,7 @@
  */
 import type { Tensor, Tf } from '@lockstep/shared';
 import { followLiterals } from '../inference/literals.ts';
+import { wrapMethod } from './wrap-method.ts';
 
 export interface StatefulCall {
   /** `operation`: one of TF.js that draws random numbers without a seed. */
@@ -43,7 +44,6 @@ function intercept(
   key: string,
   onCall: (callee: Method, args: readonly unknown[]) => void,
 ): () => void {
-  const own = Object.getOwnPropertyDescriptor(owner, key);
   const apply = (target: Method, self: unknown, args: unknown[]): unknown => {
     onCall(apply, args);
     return Reflect.apply(target, self, args);
@@ -52,12 +52,7 @@ function intercept(
     onCall(construct, args);
     return Reflect.construct(target, args, subclass) as object;
   };
-  const value: unknown = new Proxy(Reflect.get(owner, key), { apply, construct });
-  Object.defineProperty(owner, key, { value, configurable: true, writable: true });
-  return () =>
-    void (own === undefined
-      ? Reflect.deleteProperty(owner, key)
-      : Object.defineProperty(owner, key, own));
+  return wrapMethod(owner, key, (former) => new Proxy(former, { apply, construct }));
 }
 
 /** Runs synchronous code, and then tells `notice` of each such call, also if the code throws. */
