@@ -8,7 +8,7 @@ import {
   toPixels,
   toRaster,
 } from '@lockstep/data/core';
-import type { Translation } from '@lockstep/shared';
+import { joinRows, type Translation } from '@lockstep/shared';
 import { encodeGrid } from './grid.ts';
 
 /** Reads one image of a sample: all of it, also if training takes crops. */
@@ -42,10 +42,8 @@ export function encodeRows(rows: readonly (readonly PixelImage[])[]): Promise<Bu
   const [width, height, channels] = (['width', 'height', 'channels'] as const).map((name) =>
     Math.max(...images.map((image) => image[name])),
   ) as [number, number, number];
-  const length = height * width * channels;
-  const values = new Float32Array(images.length * length);
-  images.forEach((image, index) =>
-    values.set(convertLike(image, { width, height, channels }).pixels, index * length),
+  const values = joinRows(
+    images.map((image) => convertLike(image, { width, height, channels }).pixels),
   );
   return encodeGrid(values, {
     count: images.length,

@@ -15,11 +15,11 @@ import type { CommandContext } from '../common/output-kind.ts';
 import type { TrainedModel } from '../common/trained-model.ts';
 import type { Score } from '../common/report.ts';
 import { classShares, inceptionScore } from '../scores/classes.ts';
-import { asRows, type Rows } from '../scores/distances.ts';
+import { asRows, firstRows, type Rows } from '../scores/distances.ts';
 import { frechetDistance } from '../scores/frechet.ts';
 import { precisionRecall } from '../scores/neighbours.ts';
 import { classNames } from './class-names.ts';
-import { type ImageSets, firstRows } from './pixel-scores.ts';
+import type { ImageSets } from './pixel-scores.ts';
 
 /** A classifier's outputs for a set of images: a row of features and of probabilities for each. */
 interface ClassifierOutputs {

@@ -5,6 +5,7 @@ import {
   type DataInput,
   defaultCondition,
   gridColumns,
+  joinRows,
   littleEndianBytes,
   LockstepError,
   type Logger,
@@ -17,7 +18,7 @@ import { encodeGrid } from '../common/grid.ts';
 import type { CommandContext, Evaluation, TypedFlags } from '../common/output-kind.ts';
 import type { GenerateResult, TrainedModel } from '../common/trained-model.ts';
 import { type ReportImage, type Score, scoreTitle } from '../common/report.ts';
-import { asRows, type Rows } from '../scores/distances.ts';
+import { asRows, rowAt, type Rows } from '../scores/distances.ts';
 import { type ClassifierFacts, classifierScores, readClassifier } from './classifier-scores.ts';
 import { evaluateFlags } from './flags.ts';
 import { type ImageLayout, imageLayout } from './layout.ts';
@@ -273,15 +274,11 @@ async function drawSamples(
     columns: reportColumns,
   });
   const pairs = neighbours.slice(0, reportColumns);
-  const rowAt = ({ values }: Rows, index: number): Float32Array =>
-    values.subarray(index * width, (index + 1) * width);
   const rows = [
     ...pairs.map(({ sample }) => rowAt(samples, sample)),
     ...pairs.map((pair) => rowAt(training, pair.training)),
   ];
-  const both = new Float32Array(rows.length * width);
-  for (const [index, row] of rows.entries()) both.set(row, index * width);
-  const neighbourGrid = await encodeGrid(both, {
+  const neighbourGrid = await encodeGrid(joinRows(rows), {
     count: 2 * pairs.length,
     shape,
     range: [0, 1],

@@ -1,6 +1,6 @@
 /** Scores that compare the pixels of a model's images with those of its data. */
 import type { Logger } from '@lockstep/shared';
-import { type Rows, asRows } from '../scores/distances.ts';
+import { firstRows, type Rows, asRows } from '../scores/distances.ts';
 import { nearest, shareCloserToTraining } from '../scores/neighbours.ts';
 import { parzenScore } from '../scores/parzen.ts';
 import { meanPairwiseSsim, ssimWindow } from '../scores/ssim.ts';
@@ -91,8 +91,4 @@ async function heldOutScores(
       source: 'Nearest neighbours in pixels, as in Goodfellow et al. 2014, figure 2',
     },
   ];
-}
-
-export function firstRows({ values, width }: Rows, maximum: number): Rows {
-  return asRows(values.subarray(0, maximum * width), width);
 }

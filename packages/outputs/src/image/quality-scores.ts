@@ -1,5 +1,5 @@
 /** The scores of the evaluation `quality`, from the features that workers have computed. */
-import { qualityFeatures, type QualityScores } from '@lockstep/shared';
+import { joinRows, qualityFeatures, type QualityScores, splitRows } from '@lockstep/shared';
 import type { Score } from '../common/report.ts';
 import { asRows, type Rows } from '../scores/distances.ts';
 import { createRelativeFrechet } from '../scores/frechet.ts';
@@ -31,11 +31,8 @@ export function createQualityScores(
 }
 
 function dropCopies({ values, count, width }: Rows): Rows {
-  const rows = Array.from({ length: count }, (_, row) =>
-    Array.from(values.subarray(row * width, (row + 1) * width)),
-  );
-  const distinct = new Map(rows.map((row) => [row.join(), row]));
-  return asRows(Float32Array.from([...distinct.values()].flat()), width);
+  const distinct = new Map(splitRows(values, count).map((row) => [row.join(), row]));
+  return asRows(joinRows([...distinct.values()]), width);
 }
 
 /** Describes FID and coverage for the report of `coordinator evaluate`. */

@@ -12,6 +12,7 @@ import {
 } from '@lockstep/models/core';
 import {
   type BackendChoice,
+  joinRows,
   LockstepError,
   type Logger,
   type Tensor4D,
@@ -20,13 +21,13 @@ import {
 import { compileInference, type Inference, loadForInference } from '@lockstep/tensorflow';
 import type { ImageShape } from '../common/grid.ts';
 import type { Score } from '../common/report.ts';
-import { type Rows, asRows } from '../scores/distances.ts';
+import { firstRows, type Rows, asRows, rowsAt, spreadRows } from '../scores/distances.ts';
 import { wideFrechetDistance } from '../scores/frechet.ts';
 import { kernelDistance } from '../scores/kernel-distance.ts';
 import { precisionRecall } from '../scores/neighbours.ts';
 import { toBytes, sources } from './classifier-scores.ts';
 import { defaultFeatures } from './flags.ts';
-import { type ImageSets, firstRows } from './pixel-scores.ts';
+import type { ImageSets } from './pixel-scores.ts';
 
 export interface ResNet {
   readonly facts: { readonly source: string; readonly sha256: string };
@@ -86,7 +87,7 @@ export async function resnetScores(
   log: Logger,
 ): Promise<Score[]> {
   const samples = firstRows(compared.samples, mostFeatureImages);
-  const training = evenlySpaced(compared.training, mostFeatureImages);
+  const training = spreadRows(compared.training, mostFeatureImages);
   log.info(
     `Features of ${samples.count} images and ${training.count} of training, by ${facts.source}.`,
   );
@@ -171,20 +172,6 @@ async function computeFeatures(
     parts.push(Float32Array.from(await features.data()));
     features.dispose();
   }
-  const all = Float32Array.from(parts.flatMap((part) => [...part]));
+  const all = joinRows(parts);
   return asRows(all, all.length / count);
-}
-
-/** Takes at most `most` rows from all over a table, since data is often sorted by class. */
-function evenlySpaced(rows: Rows, most: number): Rows {
-  return rows.count <= most
-    ? rows
-    : rowsAt(rows, most, (index) => Math.floor((index * rows.count) / most));
-}
-
-function rowsAt({ values, width }: Rows, count: number, rowOf: (index: number) => number): Rows {
-  const taken = new Float32Array(count * width);
-  for (let index = 0; index < count; index += 1)
-    taken.set(values.subarray(rowOf(index) * width, (rowOf(index) + 1) * width), index * width);
-  return asRows(taken, width);
 }

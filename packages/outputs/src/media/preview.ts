@@ -3,6 +3,7 @@ import type { Sample } from '@lockstep/data/media';
 import {
   gridColumns,
   gridPictures,
+  joinRows,
   type Logger,
   type Recipe,
   textGenerator,
@@ -56,9 +57,7 @@ export function encodeDrawings(
 ): Promise<Buffer> {
   const drawings = samples.map((sample) => output.draw(sample, format));
   const [height, width, channels] = drawings[0]!.shape;
-  const levels = new Float32Array(samples.length * height * width * channels);
-  drawings.forEach((drawing, index) => levels.set(drawing.levels, index * drawing.levels.length));
-  return encodeGrid(levels, {
+  return encodeGrid(joinRows(drawings.map(({ levels }) => levels)), {
     count: samples.length,
     shape: channels === 3 ? [height, width, 3] : [height, width],
     range: [0, 255],

@@ -1,5 +1,6 @@
 /** Music: written as MIDI, drawn as a piano roll, and played by a synthesizer. */
 import { encodeWav, type MusicFormat, pieceOfTokens } from '@lockstep/data/media';
+import { joinRows } from '@lockstep/shared';
 import type { MediaOutput } from '../media/media-output.ts';
 import { pianoRoll } from './piano-roll.ts';
 import { sampleRate, synthesize } from './synthesizer.ts';
@@ -20,13 +21,8 @@ export const music: MediaOutput<MusicFormat> = {
     const sounds = samples.map((sample) =>
       synthesize(pieceOfTokens(sample, format), previewSeconds / samples.length),
     );
-    const pause = pauseSeconds * sampleRate;
-    const all = new Float32Array(sounds.reduce((sum, { length }) => sum + length + pause, 0));
-    let start = 0;
-    for (const sound of sounds) {
-      all.set(sound, start);
-      start += sound.length + pause;
-    }
+    const pause = new Float32Array(pauseSeconds * sampleRate);
+    const all = joinRows(sounds.flatMap((sound) => [sound, pause]));
     return { ending: 'wav', bytes: encodeWav(all, sampleRate) };
   },
   loadScores: () => import('./scores.ts'),

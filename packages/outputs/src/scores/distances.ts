@@ -3,7 +3,7 @@
  * every machine.
  */
 import { setImmediate } from 'node:timers/promises';
-import { createDistanceBlocks } from '@lockstep/shared';
+import { createDistanceBlocks, joinRows } from '@lockstep/shared';
 
 /** A table of `count` rows of `width` numbers, one row after the other. */
 export interface Rows {
@@ -14,6 +14,26 @@ export interface Rows {
 
 export function asRows(values: Float32Array, width: number): Rows {
   return { values, count: values.length / width, width };
+}
+
+export function rowAt({ values, width }: Rows, index: number): Float32Array {
+  return values.subarray(index * width, (index + 1) * width);
+}
+
+export function firstRows({ values, width }: Rows, most: number): Rows {
+  return asRows(values.subarray(0, most * width), width);
+}
+
+export function rowsAt(rows: Rows, count: number, rowOf: (index: number) => number): Rows {
+  const taken = Array.from({ length: count }, (_, index) => rowAt(rows, rowOf(index)));
+  return asRows(joinRows(taken), rows.width);
+}
+
+/** Takes at most `most` rows at equal intervals, since the first of sorted data are of few classes. */
+export function spreadRows(rows: Rows, most: number): Rows {
+  return rows.count <= most
+    ? rows
+    : rowsAt(rows, most, (index) => Math.floor((index * rows.count) / most));
 }
 
 /** Number of rows to compare at a time: blocks of both tables fit into the processor's cache. */

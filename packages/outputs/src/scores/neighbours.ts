@@ -1,9 +1,9 @@
 /** Scores from nearest neighbours: whether samples look real, cover the real data, or copy it. */
 import {
-  asRows,
   eachSquaredDistances,
   type Rows,
   smallest,
+  spreadRows,
   squaredDistanceRows,
 } from './distances.ts';
 
@@ -91,16 +91,6 @@ export async function shareCloserToTraining(
     0,
   );
   return points / samples.count;
-}
-
-/** Takes rows at equal intervals, since the first rows of sorted data would be of few classes. */
-function spreadRows({ values, width, count: all }: Rows, count: number): Rows {
-  const taken = new Float32Array(count * width);
-  for (let row = 0; row < count; row += 1) {
-    const start = Math.floor((row * all) / count) * width;
-    taken.set(values.subarray(start, start + width), row * width);
-  }
-  return asRows(taken, width);
 }
 
 /**

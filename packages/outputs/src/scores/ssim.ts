@@ -3,7 +3,7 @@
  * quality assessment: from error visibility to structural similarity". One scale: standard
  * multi-scale SSIM needs images of at least 161 pixels a side.
  */
-import type { Rows } from './distances.ts';
+import { rowAt, type Rows } from './distances.ts';
 
 /**
  * Side of the window in which images are compared, in pixels. This and the other constants are
@@ -50,16 +50,11 @@ export function ssim(a: Float32Array, b: Float32Array, height: number, width: nu
  * on: low if a model's samples are varied. Odena et al. 2017, "Conditional Image Synthesis with
  * Auxiliary Classifier GANs", with one scale instead of several.
  */
-export function meanPairwiseSsim(
-  { values, count, width: size }: Rows,
-  height: number,
-  width: number,
-): number {
-  const pairs = Math.floor(count / 2);
-  const image = (index: number): Float32Array => values.subarray(index * size, (index + 1) * size);
+export function meanPairwiseSsim(samples: Rows, height: number, width: number): number {
+  const pairs = Math.floor(samples.count / 2);
   let sum = 0;
   for (let pair = 0; pair < pairs; pair += 1)
-    sum += ssim(image(2 * pair), image(2 * pair + 1), height, width);
+    sum += ssim(rowAt(samples, 2 * pair), rowAt(samples, 2 * pair + 1), height, width);
   return sum / pairs;
 }
 

@@ -2,7 +2,7 @@
  * example.json: made-up inputs of an exported model, and the outputs that Lockstep computes for
  * them, without ONNX.
  */
-import type { Tensor, Tf } from '@lockstep/shared';
+import { splitRows, type Tensor, type Tf } from '@lockstep/shared';
 import type { AxisSizes, OnnxModel, Port } from '@lockstep/tensorflow';
 import type { ExportedFunction } from './functions.ts';
 import { type Elements, tensorsOf } from '../../common/onnx/inputs.ts';
@@ -70,10 +70,5 @@ export function exampleOf(tf: Tf, exported: ExportedFunction, model: OnnxModel):
   return `${JSON.stringify({ inputs: Object.fromEntries(inputs), outputs: Object.fromEntries(outputs) })}\n`;
 }
 
-function rowsOf(result: Tensor): Float32Array[] {
-  const values = Float32Array.from(result.dataSync());
-  const length = result.size / sizes.batch;
-  return Array.from({ length: sizes.batch }, (_, row) =>
-    values.subarray(row * length, (row + 1) * length),
-  );
-}
+const rowsOf = (result: Tensor): Float32Array[] =>
+  splitRows(Float32Array.from(result.dataSync()), sizes.batch);
