@@ -12,6 +12,7 @@ import {
 } from '@lockstep/shared';
 import type { ImageShape } from '../common/grid.ts';
 import type { CommandContext } from '../common/output-kind.ts';
+import { toPixelBytes } from '../common/pixel-byte.ts';
 import type { TrainedModel } from '../common/trained-model.ts';
 import type { Score } from '../common/report.ts';
 import { classShares, inceptionScore } from '../scores/classes.ts';
@@ -81,7 +82,8 @@ export async function classifierScores(
   const pixels = samples.width;
   const describeAll = async (sets: readonly Rows[]): Promise<ClassifierOutputs[]> => {
     const width = describe.features + describe.classes;
-    const bytes = Buffer.concat(sets.map(({ values }) => toBytes(values)));
+    // Bytes, as evaluations with Inception's features get them from image files.
+    const bytes = Buffer.concat(sets.map(({ values }) => toPixelBytes(values, [0, 1])));
     const described = new Float32Array((bytes.length / pixels) * width);
     for (let start = 0; start * pixels < bytes.length; start += maximumImages) {
       const part = bytes.subarray(start * pixels, (start + maximumImages) * pixels);
@@ -112,18 +114,6 @@ export async function classifierScores(
     facts: { runId, step, weightsSha256 },
     scores: await computeScores(generated, real, seen, classNames(classifier.recipe)),
   };
-}
-
-/**
- * Converts pixels from [0, 1] to bytes, as evaluations with Inception's features do by reading
- * image files.
- */
-export function toBytes(values: Float32Array): Uint8Array {
-  const bytes = new Uint8Array(values.length);
-  // For millions of values a loop is much faster than Uint8Array.from.
-  for (let index = 0; index < values.length; index += 1)
-    bytes[index] = Math.round(Math.min(1, Math.max(0, values[index]!)) * 255);
-  return bytes;
 }
 
 function sliceColumns(values: Float32Array, width: number, from: number, to: number): Rows {

@@ -3,44 +3,33 @@ import { gridColumns, splitRows } from '@lockstep/shared';
 import { padIndex } from '../common/file-names.ts';
 import { encodeGrid } from '../common/grid.ts';
 import type { GeneratedImage, OutputFiles } from '../common/output-kind.ts';
-import { toPixelByte } from '../common/pixel-byte.ts';
+import { toPixelBytes } from '../common/pixel-byte.ts';
 import type { ImageLayout } from './layout.ts';
 
+/** Encodes one image as the model made it. */
+export function encodeImage(image: Float32Array, { shape, range }: ImageLayout): Promise<Buffer> {
+  return encodeGrid(image, { count: 1, shape, range, columns: 1, scale: 1, gutter: 0 });
+}
+
 /** Turns the values of each image into bytes. */
-export function splitImages(
-  images: Float32Array,
-  { count, shape, range }: ImageLayout,
-): GeneratedImage[] {
-  const [height, width, channels = 1] = shape;
-  const [black, white] = range;
-  return splitRows(images, count).map((image) => {
-    const pixels = new Uint8Array(image.length);
-    for (let index = 0; index < image.length; index += 1)
-      pixels[index] = toPixelByte((image[index]! - black) / (white - black));
-    const png = (): Promise<Buffer> =>
-      encodeGrid(image, { count: 1, shape, range, columns: 1, scale: 1, gutter: 0 });
-    return { width, height, channels, pixels, png };
+export function splitImages(images: Float32Array, layout: ImageLayout): GeneratedImage[] {
+  const [height, width, channels = 1] = layout.shape;
+  return splitRows(images, layout.count).map((image) => {
+    const pixels = toPixelBytes(image, layout.range);
+    return { width, height, channels, pixels, png: () => encodeImage(image, layout) };
   });
 }
 
 /** Yields a PNG of each image as the model made it, a grid of all, and their values for NumPy. */
-export async function* imageFiles(
-  images: Float32Array,
-  { count, shape, range, gridCount }: ImageLayout,
-): OutputFiles {
+export async function* imageFiles(images: Float32Array, layout: ImageLayout): OutputFiles {
+  const { count, shape, range, gridCount } = layout;
   // The grid is as wide as the run's previews, if the images fit into one.
   const columns = count <= gridCount ? gridColumns : Math.ceil(Math.sqrt(count));
   // Another thread compresses it while the images are written. Its error is thrown after them.
   const grid = encodeGrid(images, { count, shape, range, columns });
   grid.catch(() => {});
-  const length = images.length / count;
-  for (let index = 0; index < count; index += 1) {
-    const image = images.subarray(index * length, (index + 1) * length);
-    yield [
-      `${padIndex(index, count)}.png`,
-      await encodeGrid(image, { count: 1, shape, range, columns: 1, scale: 1, gutter: 0 }),
-    ];
-  }
+  for (const [index, image] of splitRows(images, count).entries())
+    yield [`${padIndex(index, count)}.png`, await encodeImage(image, layout)];
   yield ['all.png', await grid];
   yield ['samples.npy', encodeNpy(images, [count, ...shape])];
 }

@@ -20,12 +20,13 @@ import {
 } from '@lockstep/shared';
 import { compileInference, type Inference, loadForInference } from '@lockstep/tensorflow';
 import type { ImageShape } from '../common/grid.ts';
+import { toPixelBytes } from '../common/pixel-byte.ts';
 import type { Score } from '../common/report.ts';
 import { firstRows, type Rows, asRows, rowsAt, spreadRows } from '../scores/distances.ts';
 import { wideFrechetDistance } from '../scores/frechet.ts';
 import { kernelDistance } from '../scores/kernel-distance.ts';
 import { precisionRecall } from '../scores/neighbours.ts';
-import { toBytes, sources } from './classifier-scores.ts';
+import { sources } from './classifier-scores.ts';
 import { defaultFeatures } from './flags.ts';
 import type { ImageSets } from './pixel-scores.ts';
 
@@ -158,7 +159,7 @@ async function computeFeatures(
     // Lets the event loop handle signals.
     await setImmediate();
     const pixels = Float32Array.from(
-      toBytes(values.subarray(start * width, (start + batchSize) * width)),
+      toPixelBytes(values.subarray(start * width, (start + batchSize) * width), [0, 1]),
     );
     const features = tf.tidy(() => {
       const images = tf.tensor(pixels, [

@@ -19,7 +19,7 @@ import {
 import { encodeGrid } from '../common/grid.ts';
 import type { OutputFiles, TypedFlags } from '../common/output-kind.ts';
 import { encodeAnimation } from './animation.ts';
-import { imageFiles } from './files.ts';
+import { encodeImage, imageFiles } from './files.ts';
 import type { ImageLayout } from './layout.ts';
 
 export const styleFlags = {
@@ -93,12 +93,9 @@ async function* mixFiles(images: Float32Array, layout: ImageLayout): OutputFiles
 }
 
 async function* pathFiles(images: Float32Array, layout: ImageLayout): OutputFiles {
-  const { count, shape, range } = layout;
   const frames: Buffer[] = [];
-  for (const frame of splitRows(images, count))
-    frames.push(
-      await encodeGrid(frame, { count: 1, shape, range, columns: 1, scale: 1, gutter: 0 }),
-    );
+  for (const frame of splitRows(images, layout.count))
+    frames.push(await encodeImage(frame, layout));
   yield ['path.png', encodeAnimation(frames)];
   yield* imageFiles(images, layout);
 }

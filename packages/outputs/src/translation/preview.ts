@@ -11,7 +11,7 @@ import {
 } from '@lockstep/shared';
 import type { Previewer } from '../common/output-kind.ts';
 import type { RunDescription } from '../common/trained-model.ts';
-import { toPixelByte } from '../common/pixel-byte.ts';
+import { toPixelBytes } from '../common/pixel-byte.ts';
 import { cropMiddle, encodeRows, readImage } from '../common/image-rows.ts';
 
 /** Previews show up to this many pixels of each side, if training takes smaller crops. */
@@ -89,7 +89,5 @@ function toImage(
   [height, width, channels]: readonly [number, number, number],
   { target }: Translation,
 ): PixelImage {
-  const [black, white] = target.spec.range;
-  const pixels = Uint8Array.from(values, (value) => toPixelByte((value - black) / (white - black)));
-  return { width, height, channels, pixels };
+  return { width, height, channels, pixels: toPixelBytes(values, target.spec.range) };
 }

@@ -4,7 +4,7 @@
  */
 import type { NumberSpec, Recipe, Translation } from '@lockstep/shared';
 import type { Graph, ModelOutput, Port, Value } from '@lockstep/tensorflow';
-import { toPixelByte } from '../../common/pixel-byte.ts';
+import { toPixelBytes } from '../../common/pixel-byte.ts';
 import type { ImageLayout } from '../../image/layout.ts';
 import { dateFormats } from '../../common/date-formats.ts';
 import { answerOf } from '../../predict/predictor.ts';
@@ -89,11 +89,6 @@ function bytesIn(graph: Graph, images: Value, [black, white]: ImageLayout['range
   return graph.cast(bytes, 'uint8');
 }
 
-const writeBytes =
-  ([black, white]: ImageLayout['range']): Output['write'] =>
-  (result) =>
-    result.map((value) => toPixelByte((value - black) / (white - black)));
-
 /** The images of a translation, at the size of its `input`: the input's padding is cut off. */
 export function anySizeImageOutput({ target, scale }: Translation, input: Port): Output {
   const { shape, range } = target.spec;
@@ -106,7 +101,7 @@ export function anySizeImageOutput({ target, scale }: Translation, input: Port):
       const cut = graph.op('Slice', [result, starts, graph.op('Mul', [size, scale]), axes]);
       return bytesIn(graph, cut, range);
     },
-    writeBytes(range),
+    (result) => toPixelBytes(result, range),
   );
 }
 
@@ -118,7 +113,7 @@ export function imageOutput(
   return outputOf(
     { name, type: 'uint8', shape: ['batch', height, width, channels], description: 'pixels' },
     (graph, result) => graph.reshape(bytesIn(graph, result, range), [-1, height, width, channels]),
-    writeBytes(range),
+    (result) => toPixelBytes(result, range),
   );
 }
 
