@@ -6,11 +6,11 @@ import { plainBase } from '@lockstep/models/core';
 import { type BaseWeight, type BaseWeights, elementCount, type Recipe } from '@lockstep/shared';
 import * as tf from '@tensorflow/tfjs';
 import type { ExportedRun } from '../exported-run.ts';
+import { byId, say } from './elements.ts';
 import { showFile } from './image.ts';
 import { likeliestClasses, showList } from './lists.ts';
 import { withNetworks } from './model.ts';
 import { fetchFile } from './fetch-file.ts';
-import { byId } from './by-id.ts';
 
 type Classifies = NonNullable<ExportedRun['classifies']>;
 
@@ -57,18 +57,16 @@ export async function showClassifying(
   async function classify(file: File): Promise<void> {
     const lines = likeliestClasses(probabilitiesOf(await pixelsOf(file, classifies)), names);
     showList('classes', lines);
-    byId('state').textContent = `${file.name} is most likely ${lines[0]}.`;
+    say(`${file.name} is most likely ${lines[0]}.`);
   }
   const chooser = byId('file') as HTMLInputElement;
   chooser.addEventListener('change', () => {
     const file = chooser.files?.[0];
     if (file === undefined) return;
     byId('classes').replaceChildren();
-    classify(file).catch(
-      () => (byId('state').textContent = `This browser cannot read ${file.name} as an image.`),
-    );
+    classify(file).catch(() => say(`This browser cannot read ${file.name} as an image.`));
   });
-  byId('state').textContent = 'Choose an image. It stays in this browser.';
+  say('Choose an image. It stays in this browser.');
   byId('classifying').hidden = false;
   return backend;
 }

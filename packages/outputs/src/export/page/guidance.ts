@@ -1,7 +1,7 @@
 /** The page's field for the setting `guidance`. */
 import { pictureGenerator, type Recipe, type Tf } from '@lockstep/shared';
 import type { ExportedRun } from '../exported-run.ts';
-import { byId } from './by-id.ts';
+import { sayError } from './elements.ts';
 import { recipeOf } from './recipe.ts';
 
 /**
@@ -36,7 +36,7 @@ export function offerGuidance(
   input.addEventListener('change', () => {
     change().catch((error: unknown) => {
       input.valueAsNumber = current.guidance;
-      byId('state').textContent = error instanceof Error ? error.message : String(error);
+      sayError(error);
     });
   });
   const generate: ReturnType<typeof pictureGenerator> = (context) =>

@@ -1,4 +1,4 @@
-import { byId } from './by-id.ts';
+import { byId } from './elements.ts';
 
 const classesShown = 5;
 

@@ -3,7 +3,7 @@
  * space, writes texts (`writing.ts`), translates images (`translating.ts`), plays (`playing.ts`),
  * or predicts for a row of a table (`predicting.ts`).
  */
-import { generatedMedium } from '@lockstep/data/media';
+import { generatedMedium, type RecipeMedium } from '@lockstep/data/media';
 import { withOutput } from '@lockstep/outputs';
 import {
   captionOf,
@@ -19,6 +19,7 @@ import * as tf from '@tensorflow/tfjs';
 import type { ExportedRun } from '../exported-run.ts';
 import { showClassifying } from './classifying.ts';
 import { combination, mainDirections, orthonormal } from './directions.ts';
+import { byId, say } from './elements.ts';
 import { fetchFile } from './fetch-file.ts';
 import { offerGuidance } from './guidance.ts';
 import { type Latent, latentOf } from './latent.ts';
@@ -30,7 +31,8 @@ import { recipeOf } from './recipe.ts';
 import { showStyleControls } from './styles.ts';
 import { showTranslating } from './translating.ts';
 import { showWriting } from './writing.ts';
-import { byId } from './by-id.ts';
+
+type Pictures = NonNullable<ExportedRun['pictures']>;
 
 const sliders = 6;
 /** How far a slider moves an image's latent vector to each side, in standard deviations. */
@@ -50,38 +52,36 @@ async function start(): Promise<void> {
     byId(media === undefined ? 'class' : 'media-class'),
   );
   byId('title').textContent = `${run.recipe}, step ${run.step.toLocaleString('en')}`;
-  const { pictures, texts } = run;
-  if (media !== undefined) {
-    byId('about').textContent =
-      `Generated here, by TensorFlow.js on ${await showPlaying(recipe, run, withOutput(media))}.`;
-    return showModels(run);
-  }
-  if (texts !== undefined) {
-    const backend = await showWriting(recipe, run, texts);
-    byId('about').textContent =
-      `Written here, by TensorFlow.js on ${backend}. "coordinator sample" with the same options gives the same text.`;
-    return showModels(run);
-  }
-  if (run.classifies !== undefined) {
-    byId('about').textContent =
-      `Classified here, by TensorFlow.js on ${await showClassifying(recipe, run, run.classifies)}.`;
-    return showModels(run);
-  }
-  if (pictures === undefined && run.translates !== undefined) {
-    byId('about').textContent =
-      `Translated here, by TensorFlow.js on ${await showTranslating(recipe, run, run.translates)}.`;
-    return showModels(run);
-  }
-  if (pictures === undefined && run.predicts !== undefined) {
-    byId('about').textContent =
-      `Predicted here, by TensorFlow.js on ${await showPredicting(recipe, run, run.predicts)}. "coordinator predict" gives the same answer, up to rounding.`;
-    return showModels(run);
-  }
-  if (pictures === undefined) {
-    byId('state').textContent =
-      `The recipe '${run.recipe}' generates no images. Its networks are here, for TensorFlow.js to load:`;
-    return showModels(run);
-  }
+  const about = await showPart(recipe, run, media);
+  if (about !== undefined) byId('about').textContent = about;
+  showModels(run);
+}
+
+/** Shows the part of the page that suits the model. Returns the sentence that says what it does. */
+async function showPart(
+  recipe: Recipe,
+  run: ExportedRun,
+  media: RecipeMedium | undefined,
+): Promise<string | undefined> {
+  const { pictures, texts, classifies, translates, predicts } = run;
+  if (media !== undefined)
+    return `Generated here, by TensorFlow.js on ${await showPlaying(recipe, run, withOutput(media))}.`;
+  if (texts !== undefined)
+    return `Written here, by TensorFlow.js on ${await showWriting(recipe, run, texts)}. "coordinator sample" with the same options gives the same text.`;
+  if (classifies !== undefined)
+    return `Classified here, by TensorFlow.js on ${await showClassifying(recipe, run, classifies)}.`;
+  if (pictures !== undefined) return showDrawing(recipe, run, pictures);
+  if (translates !== undefined)
+    return `Translated here, by TensorFlow.js on ${await showTranslating(recipe, run, translates)}.`;
+  if (predicts !== undefined)
+    return `Predicted here, by TensorFlow.js on ${await showPredicting(recipe, run, predicts)}. "coordinator predict" gives the same answer, up to rounding.`;
+  say(
+    `The recipe '${run.recipe}' generates no images. Its networks are here, for TensorFlow.js to load:`,
+  );
+  return undefined;
+}
+
+async function showDrawing(recipe: Recipe, run: ExportedRun, pictures: Pictures): Promise<string> {
   const latent = latentOf(recipe, run.seed);
   const model = await loadModel(recipe, run, latent);
   const classes = classesOf(recipe, run.given);
@@ -97,8 +97,7 @@ async function start(): Promise<void> {
   const same = isRowByRow
     ? ''
     : ` "coordinator sample${option}" with the same seed${run.guidance === undefined ? '' : ' and guidance'} gives the same image.`;
-  byId('about').textContent = `Generated here, by TensorFlow.js on ${model.backend}.${same}`;
-  showModels(run);
+  return `Generated here, by TensorFlow.js on ${model.backend}.${same}`;
 }
 
 function showModels({ loading }: ExportedRun): void {
@@ -117,7 +116,7 @@ function showControls(
   classes: readonly DataClass[],
   latent: Latent,
   model: Model,
-  images: NonNullable<ExportedRun['pictures']>,
+  images: Pictures,
 ): void {
   const seed = byId('seed') as HTMLInputElement;
   const label = byId('class') as HTMLSelectElement;
@@ -133,8 +132,9 @@ function showControls(
   let waiting: ReturnType<typeof setTimeout> | undefined;
   const ranges = addSliders(Math.min(sliders, latent.length), () => {
     if (directions !== undefined) return draw();
-    byId('state').textContent =
-      'Looking for the directions in which this image changes. That takes as long as some thirty images.';
+    say(
+      'Looking for the directions in which this image changes. That takes as long as some thirty images.',
+    );
     // Lets the browser show the sentence first. A slider that is drawn along calls this many times.
     clearTimeout(waiting);
     waiting = setTimeout(draw, 50);
@@ -163,7 +163,7 @@ function showControls(
         : ofCaption(wordsOf(caption.value), captions);
     const changes = [...(isMoved ? ['moved'] : []), ...(styles?.describe() ?? [])];
     const name = [`Image ${seed.value}${ofClass}`, ...changes].join(', ');
-    byId('state').textContent = `${name}.`;
+    say(`${name}.`);
     canvas.setAttribute('aria-label', `${name}, as the model generates it`);
   }
   function show(number: number): void {
@@ -246,5 +246,5 @@ function findDirections(
 
 start().catch((error: unknown) => {
   const why = error instanceof Error ? error.message.split('\n')[0] : String(error);
-  byId('state').textContent = `The model cannot be used here: ${why}`;
+  say(`The model cannot be used here: ${why}`);
 });

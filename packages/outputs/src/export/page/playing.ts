@@ -3,11 +3,11 @@ import type { Sample } from '@lockstep/data/media';
 import { playableTypes, type RecipeMedia } from '@lockstep/outputs';
 import { type Recipe, textGenerator } from '@lockstep/shared';
 import type { ExportedRun } from '../exported-run.ts';
+import { byId, say, sayError } from './elements.ts';
 import { latentOf } from './latent.ts';
 import { classesOf, loadModel } from './model.ts';
 import { showImage } from './image.ts';
 import { loadWriter } from './writer.ts';
-import { byId } from './by-id.ts';
 
 const lastSeed = 2 ** 32 - 1;
 
@@ -44,7 +44,7 @@ export async function showPlaying(
   async function show(number: number, plays: boolean): Promise<void> {
     seed.valueAsNumber = number;
     controls.disabled = true;
-    byId('state').textContent = 'Generating.';
+    say('Generating.');
     try {
       // Lets the browser show that first.
       await new Promise((resolve) => setTimeout(resolve));
@@ -54,10 +54,11 @@ export async function showPlaying(
         `${noun}-${number}`,
         plays,
       );
-      byId('state').textContent =
-        `The ${noun} with the seed ${number}${label.length === 0 ? '' : `, of class ${label.value}`}.`;
+      say(
+        `The ${noun} with the seed ${number}${label.length === 0 ? '' : `, of class ${label.value}`}.`,
+      );
     } catch (error) {
-      byId('state').textContent = error instanceof Error ? error.message : String(error);
+      sayError(error);
     } finally {
       controls.disabled = false;
     }
@@ -98,8 +99,7 @@ async function ofTokens(recipe: Recipe, run: ExportedRun, media: RecipeMedia): P
     async generate(seed) {
       const tokens: number[] = [];
       for await (const token of write(seed, writing))
-        byId('state').textContent =
-          `Generating token ${tokens.push(token)} of at most ${writing.length}.`;
+        say(`Generating token ${tokens.push(token)} of at most ${writing.length}.`);
       return media.samplesIn(Float32Array.from(tokens), 1, writing.prompt)[0]!;
     },
   };

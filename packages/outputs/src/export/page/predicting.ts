@@ -4,7 +4,7 @@ import { elementCount, type NumberSpec, type Recipe } from '@lockstep/shared';
 import * as tf from '@tensorflow/tfjs';
 import { answerOf } from '../../predict/predictor.ts';
 import type { ExportedRun } from '../exported-run.ts';
-import { byId } from './by-id.ts';
+import { byId, say } from './elements.ts';
 import { likeliestClasses, showList } from './lists.ts';
 import { withNetworks } from './model.ts';
 
@@ -63,8 +63,7 @@ export async function showPredicting(
       .catch((error: unknown) => showList('notes', [(error as Error).message]))
       .then(() => byId('result').scrollIntoView({ block: 'nearest' }));
   });
-  byId('state').textContent =
-    `Fill in what you know, to predict ${name}. It stays in this browser.`;
+  say(`Fill in what you know, to predict ${name}. It stays in this browser.`);
   byId('predicting').hidden = false;
   return backend;
 }

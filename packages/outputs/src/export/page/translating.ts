@@ -1,11 +1,9 @@
 /** The part of the page that translates an image of the visitor's. The image stays in the browser. */
 import { type Recipe, translationsOf } from '@lockstep/shared';
 import type { ExportedRun } from '../exported-run.ts';
-import { byId } from './by-id.ts';
+import { byId, say } from './elements.ts';
 import { showFile } from './image.ts';
 import type { Translated, WorkerAnswer, WorkerRequest } from './translation-worker.ts';
-
-const say = (text: string): void => void (byId('state').textContent = text);
 
 /** Sets up the choice of an image. Resolves with the backend's name, once the model is loaded. */
 export async function showTranslating(

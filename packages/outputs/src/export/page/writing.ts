@@ -8,9 +8,9 @@ import {
   defaultSamplingOptions,
 } from '@lockstep/shared';
 import type { ExportedRun } from '../exported-run.ts';
+import { byId, say, sayError } from './elements.ts';
 import { loadWriter } from './writer.ts';
 import { fetchFile } from './fetch-file.ts';
-import { byId } from './by-id.ts';
 
 /**
  * Sets up the part of the page that writes texts. Resolves with the backend's name, once the model
@@ -32,13 +32,13 @@ export async function showWriting(
     const { writing, textOf } = textFormat(recipe, tokenizer, request);
     const written: number[] = [];
     byId('text').textContent = request.prompt;
-    byId('state').textContent = 'Writing.';
+    say('Writing.');
     for await (const token of writer.write(set, writing)) {
       written.push(token);
       byId('text').textContent = textOf(written);
       if (own.isStopped) break;
     }
-    byId('state').textContent = `Text ${set}: ${written.length.toLocaleString('en')} tokens.`;
+    say(`Text ${set}: ${written.length.toLocaleString('en')} tokens.`);
   }
   button.addEventListener('click', () => {
     // A text in progress ends after its next token.
@@ -46,16 +46,13 @@ export async function showWriting(
     underWay = { isStopped: false };
     button.textContent = 'Stop';
     void write(underWay)
-      .catch(
-        (error: unknown) =>
-          (byId('state').textContent = error instanceof Error ? error.message : String(error)),
-      )
+      .catch(sayError)
       .finally(() => {
         underWay = undefined;
         button.textContent = 'Write';
       });
   });
-  byId('state').textContent = 'Say how the text begins, or leave that to the model.';
+  say('Say how the text begins, or leave that to the model.');
   byId('writing').hidden = false;
   return writer.backend;
 }

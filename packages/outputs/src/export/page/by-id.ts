@@ -1,1 +1,0 @@
-export const byId = (id: string): HTMLElement => document.getElementById(id)!;
