@@ -54,14 +54,8 @@ describe('latent directions', () => {
     assert.deepEqual([...moved.subarray(6)], [0, 0]);
     near(moved[0]!, vector[0]! - 10);
     const { a, b } = latent.rowsOf([vector, moved]);
-    assert.deepEqual(
-      [a!.shape, b!.shape],
-      [
-        [2, 2, 3],
-        [2, 2],
-      ],
-    );
-    assert.deepEqual([...b!.values], [...vector.subarray(6), 0, 0]);
+    assert.deepEqual([...a!], [...vector.subarray(0, 6), ...moved.subarray(0, 6)]);
+    assert.deepEqual([...b!], [...vector.subarray(6), 0, 0]);
     assert.deepEqual(combination([vector], [1]), vector);
   });
 });

@@ -1,5 +1,12 @@
 /** Latent space: all declared inputs of one image, as one vector. */
-import { elementCount, inputRows, type Recipe, splitRows, streams } from '@lockstep/shared';
+import {
+  elementCount,
+  inputRows,
+  joinRows,
+  type Recipe,
+  splitRows,
+  streams,
+} from '@lockstep/shared';
 
 export type Latent = ReturnType<typeof latentOf>;
 
@@ -60,19 +67,11 @@ export function latentOf({ inputs, styles }: Pick<Recipe, 'inputs' | 'styles'>, 
       return moved;
     },
     /** Converts latent vectors to the recipe's declared inputs, with one row for each vector. */
-    rowsOf(
-      vectors: readonly Float32Array[],
-    ): Record<string, { readonly values: Float32Array; readonly shape: number[] }> {
-      const entries = parts.map(({ name, start, end }) => {
-        const values = new Float32Array(vectors.length * (end - start));
-        vectors.forEach((vector, row) =>
-          values.set(vector.subarray(start, end), row * (end - start)),
-        );
-        return [
-          name,
-          { values, shape: [vectors.length, ...inputs[name]!.shape] as number[] },
-        ] as const;
-      });
+    rowsOf(vectors: readonly Float32Array[]): Record<string, Float32Array> {
+      const entries = parts.map(
+        ({ name, start, end }) =>
+          [name, joinRows(vectors.map((vector) => vector.subarray(start, end)))] as const,
+      );
       return Object.fromEntries(entries);
     },
   };

@@ -14,6 +14,7 @@ import {
   pictureGenerator,
   type Recipe,
   type RecipeArguments,
+  splitRows,
   type Wanted,
 } from '@lockstep/shared';
 import * as tf from '@tensorflow/tfjs';
@@ -24,6 +25,7 @@ import {
   buildTrained,
   composeAttention,
   composeLayerNormalization,
+  createInputTensors,
   declareClass,
   loadOnDemand,
   type NetworkBuilder,
@@ -110,6 +112,7 @@ function drawWith(recipe: Recipe, networks: Readonly<Record<string, Apply>>, lat
   // If the row of the grid decides the class, one row is drawn at a time, after the rows of the
   // classes before it.
   const hasClasses = recipe.conditionedOn === undefined && classesOf(recipe).length > 0;
+  const tensorsOf = createInputTensors(tf, recipe);
   return (vectors: readonly Float32Array[], wanted: Wanted): Float32Array[] => {
     const before = hasClasses
       ? Array<Float32Array>(Number(wanted) * gridColumns).fill(vectors[0]!)
@@ -120,20 +123,14 @@ function drawWith(recipe: Recipe, networks: Readonly<Record<string, Apply>>, lat
       const rows = latent.rowsOf([...before, ...vectors.slice(start, start + portion)]);
       const count = before.length + Math.min(portion, vectors.length - start);
       const values = tf.tidy(() => {
-        const inputs = Object.fromEntries(
-          Object.entries(rows).map(([name, { values, shape }]) => [name, tf.tensor(values, shape)]),
-        );
-        for (const [name, values] of Object.entries(conditionRows(recipe, 0, count, wanted)))
-          inputs[name] = tf.tensor(values, [count, ...recipe.data![name]!.shape]);
+        const inputs = tensorsOf({ ...rows, ...conditionRows(recipe, 0, count, wanted) }, count);
         return pictureGenerator(recipe)!({
           tf,
           networks,
           ...inputs,
         } as never).dataSync<'float32'>();
       });
-      const length = values.length / count;
-      for (let row = before.length; row < count; row += 1)
-        images.push(values.slice(row * length, (row + 1) * length));
+      images.push(...splitRows(values.slice(), count).slice(before.length));
     }
     return images;
   };

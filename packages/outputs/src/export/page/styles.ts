@@ -17,6 +17,7 @@ import {
   type Wanted,
 } from '@lockstep/shared';
 import * as tf from '@tensorflow/tfjs';
+import { createInputTensors } from '@lockstep/models/core';
 import type { Latent } from './latent.ts';
 
 /**
@@ -44,21 +45,14 @@ export function drawStyledWith(
   latent: Latent,
 ) {
   const { map, synthesize } = recipe.styles!;
-  const inputsOf = (vectors: readonly Float32Array[]): Record<string, Tensor> =>
-    Object.fromEntries(
-      Object.entries(latent.rowsOf(vectors)).map(([name, { values, shape }]) => [
-        name,
-        tf.tensor(values, shape),
-      ]),
-    );
+  const tensorsOf = createInputTensors(tf, recipe);
   const stylesOf = (vectors: readonly Float32Array[], wanted: Wanted): Float32Array[] => {
-    const values = tf.tidy(() => {
-      const inputs = inputsOf(vectors);
-      for (const [name, rows] of Object.entries(conditionRows(recipe, 0, vectors.length, wanted)))
-        inputs[name] = tf.tensor(rows, [vectors.length, ...recipe.data![name]!.shape]);
-      return map({ tf, networks, ...inputs } as never).dataSync<'float32'>();
-    });
-    return splitRows(values, vectors.length);
+    const count = vectors.length;
+    const rows = { ...latent.rowsOf(vectors), ...conditionRows(recipe, 0, count, wanted) };
+    const values = tf.tidy(() =>
+      map({ tf, networks, ...tensorsOf(rows, count) } as never).dataSync<'float32'>(),
+    );
+    return splitRows(values, count);
   };
   const means = new Map<string, Float32Array>();
   const meanFor = (wanted: Wanted): Float32Array => {
@@ -80,7 +74,7 @@ export function drawStyledWith(
     return tf.tidy(() => {
       const style = (share: number): Tensor => tf.tensor(lerp(own, others, share), [1, own.length]);
       const inputs = {
-        ...inputsOf([lerp(vector, other, coarse)]),
+        ...tensorsOf(latent.rowsOf([lerp(vector, other, coarse)]), 1),
         coarse: style(coarse),
         fine: style(fine),
       };
