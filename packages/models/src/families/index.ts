@@ -1,9 +1,9 @@
 /** The list of the families of models, and their built-in recipes. */
 import {
   closestNames,
+  invalidRecipe,
   mnistArguments,
   isRecipeFunction,
-  LockstepError,
   type Recipe,
   recipeFor,
   type RecipeFunction,
@@ -72,8 +72,7 @@ export function builtIn(name: string): Recipe | RecipeFunction {
   if (Object.hasOwn(all, known)) return all[known] as Recipe | RecipeFunction;
   const [near] = closestNames(name, recipeNames);
   const guess = near === undefined ? '' : ` Did you mean '${near}'?`;
-  throw new LockstepError(
-    'recipe-invalid',
+  throw invalidRecipe(
     `There is no recipe '${name.slice(0, 128)}'.${guess} Recipes are ${recipeNames.join(', ')}; a recipe of your own is given by its path, such as ./my-recipe.mjs.`,
   );
 }

@@ -2,7 +2,7 @@
 import {
   type Apply,
   type DescribeContext,
-  LockstepError,
+  invalidRecipe,
   type NumberSpec,
   type Recipe,
   type Tensor,
@@ -52,8 +52,7 @@ export function checkedTensor(
     found.shape.join() === shape.join()
   )
     return found;
-  throw new LockstepError(
-    'recipe-invalid',
+  throw invalidRecipe(
     `Recipe '${recipe.name}', ${what} must be float32 [${shape.join(', ')}], not ${describeTensor(tf, found)}.`,
   );
 }

@@ -8,7 +8,7 @@ import {
   elementCount,
   type GenerateRequest,
   imageInput,
-  LockstepError,
+  invalidRecipe,
   realRows,
   type Recipe,
   sampleInput,
@@ -103,8 +103,7 @@ function checkedSamples(
     found.dtype === 'float32';
   if (fits) return found;
   const what = imageInput(recipe) === undefined ? 'numbers' : 'images';
-  throw new LockstepError(
-    'recipe-invalid',
+  throw invalidRecipe(
     `Recipe '${recipe.name}': ${source === undefined ? 'generate' : 'edit'} must return float32 ${what} of shape [${wanted.join(', ')}], not ${describeTensor(tf, found)}.`,
   );
 }

@@ -1,5 +1,5 @@
 /** The weights of a copied model, whose values a worker exchanges in each pass. */
-import { LockstepError, type Tensor, type Tf } from '@lockstep/shared';
+import { invalidRecipe, type Tensor, type Tf } from '@lockstep/shared';
 import type { Weight } from '../inference/layer-settings.ts';
 
 /**
@@ -16,8 +16,7 @@ export function followPasses(tf: Tf, weight: Weight, isExposed: boolean): Weight
   let last: Tensor = weight.val;
   let assigned: Tensor | undefined;
   const refuseWriting = (): never => {
-    throw new LockstepError(
-      'recipe-invalid',
+    throw invalidRecipe(
       `A layer or a loss writes the weight '${weight.originalName}', and workers change weights only by the optimizer and by batch normalization. Write it in a callback, such as onBatchEnd.`,
     );
   };

@@ -5,6 +5,7 @@
  */
 import {
   elementCount,
+  invalidRecipe,
   type LayersModel,
   LockstepError,
   type Tensor,
@@ -41,7 +42,7 @@ export interface Originals {
 }
 
 const throwing = (sentence: string) => (): never => {
-  throw new LockstepError('recipe-invalid', sentence);
+  throw invalidRecipe(sentence);
 };
 
 /** Stands in for a value that could not be copied, and throws when code uses it. */

@@ -8,6 +8,7 @@ import {
   exists,
   hashWithArguments,
   imageInput,
+  invalidRecipe,
   LockstepError,
   type Logger,
   onDisk,
@@ -157,10 +158,7 @@ async function writeRecipe(directory: string, source: string, run: StoredRun): P
   const { texts, hash } = await recipeModules(source, recipeFile, `./${lockstepModule}`);
   const { given } = run.settings.recipe;
   if ((given === undefined ? hash : hashWithArguments(hash, given)) !== run.settings.recipe.hash)
-    throw new LockstepError(
-      'recipe-invalid',
-      `${source} has changed during the export: export again.`,
-    );
+    throw invalidRecipe(`${source} has changed during the export: export again.`);
   for (const [name, text] of texts) await writeFileAtomically(join(directory, name), text);
 }
 

@@ -15,6 +15,7 @@ import {
   type Apply,
   type Base,
   type BaseSpec,
+  invalidRecipe,
   type LayersModel,
   LockstepError,
   type Tensor,
@@ -113,10 +114,9 @@ async function buildNetwork(
   } catch (cause) {
     if (cause instanceof LockstepError) throw cause;
     const why = (cause instanceof Error ? cause.message : String(cause)).replace(/\.$/, '');
-    throw new LockstepError(
-      'recipe-invalid',
+    throw invalidRecipe(
       `Recipe '${recipe.name}', network '${name}' cannot be built again${whereIn(cause)}: ${why}. Its function must build the same network in every process.`,
-      { cause },
+      cause,
     );
   }
 }

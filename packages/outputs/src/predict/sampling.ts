@@ -11,6 +11,7 @@ import {
 } from '@lockstep/models/core';
 import {
   type Apply,
+  invalidRecipe,
   type LayersModel,
   LockstepError,
   pictureGenerator,
@@ -44,7 +45,7 @@ export function openSampling(tf: Tf, run: StoredRun): Sampling {
       if (cause instanceof LockstepError || !(cause instanceof Error)) throw cause;
       const why = cause.message.split('\n')[0]!.replace(/\.$/, '');
       const sentence = `Recipe '${recipe.name}' failed to generate${whereIn(cause)}: ${why}.`;
-      throw new LockstepError('recipe-invalid', sentence, { cause });
+      throw invalidRecipe(sentence, cause);
     }
   }
   const { generate, dispose } = (textGenerator(recipe) ? openWriting : openDrawing)(tf, run, guard);
