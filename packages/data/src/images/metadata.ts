@@ -1,7 +1,7 @@
 /** What an image's file holds beside its pixels, and how that is put into a new PNG or JPEG. */
-import { crc32, deflateSync, inflateSync } from 'node:zlib';
+import { deflateSync, inflateSync } from 'node:zlib';
 import { datesOfExif } from './formats/exif-dates.ts';
-import { pngChunks } from './formats/png.ts';
+import { pngChunk, pngChunks } from './formats/png.ts';
 import { formatOf } from './images.ts';
 
 export interface ImageMetadata {
@@ -141,11 +141,6 @@ function bigEndian(value: number, length: number): Buffer {
   const bytes = Buffer.alloc(length);
   bytes.writeUIntBE(Math.min(Math.round(value), 256 ** length - 1), 0, length);
   return bytes;
-}
-
-function pngChunk(type: string, ...data: Buffer[]): Buffer {
-  const body = Buffer.concat([Buffer.from(type), ...data]);
-  return Buffer.concat([bigEndian(body.length - 4, 4), body, bigEndian(crc32(body), 4)]);
 }
 
 function addToPng(file: Buffer, { profile, dates, pixelsPerInch, chunks }: ImageMetadata): Buffer {

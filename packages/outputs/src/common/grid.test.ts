@@ -1,7 +1,8 @@
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import { PNG } from 'pngjs';
-import { encodeGrid, imageShape } from './grid.ts';
+import { encodeGrid } from './grid.ts';
+import { imageShape } from './image-shape.ts';
 
 const options = { count: 3, shape: [2, 3], range: [-1, 1], columns: 2 } as const;
 const images = Float32Array.of(

@@ -5,12 +5,9 @@
 import { once } from 'node:events';
 import { setImmediate } from 'node:timers/promises';
 import { constants, createDeflate, deflateSync } from 'node:zlib';
-import { elementCount } from '@lockstep/shared';
+import { pngChunk, pngSignature, pngWords } from '@lockstep/data/core';
+import type { ImageShape } from './image-shape.ts';
 import { toPixelByte } from './pixel-byte.ts';
-import { chunk, pngSignature, words } from './png-chunks.ts';
-
-/** Shape of an image: height, width, and 3 for colours. */
-export type ImageShape = readonly [number, number] | readonly [number, number, 3];
 
 export interface GridOptions {
   readonly count: number;
@@ -34,31 +31,6 @@ const colorTypes = { 1: 0, 3: 2 } as const;
 const smallBytes = 2 ** 19;
 /** zlib's level for a larger grid. The highest takes several times as long, to save a little. */
 const largeLevel = 2;
-
-/**
- * Returns the shape in which samples are drawn. If the recipe's is flat, such as [784], it is that
- * of the data, or else one row.
- */
-export function imageShape(real: readonly number[], data: readonly number[]): ImageShape {
-  return (
-    asColourShape(real) ??
-    asColourShape(data) ??
-    asGreyShape(data) ??
-    asGreyShape(real) ?? [1, elementCount(real)]
-  );
-}
-
-function asColourShape(shape: readonly number[]): ImageShape | undefined {
-  const [height, width, channels] = shape;
-  return shape.length === 3 && channels === 3 ? [height!, width!, 3] : undefined;
-}
-
-function asGreyShape(shape: readonly number[]): ImageShape | undefined {
-  const [height, width, channels = 1] = shape;
-  return (shape.length === 2 || shape.length === 3) && channels === 1
-    ? [height!, width!]
-    : undefined;
-}
 
 /**
  * Encodes images, [count, ...shape]. Large grids are drawn in pieces and compressed on another
@@ -95,9 +67,13 @@ export async function encodeGrid(images: Float32Array, options: GridOptions): Pr
   return Buffer.concat([
     pngSignature,
     // A channel has 8 bits, and rows are not interlaced.
-    chunk('IHDR', words(gridWidth, gridHeight), Buffer.from([8, colorTypes[channels], 0, 0, 0])),
-    ...parts.map((part) => chunk('IDAT', part)),
-    chunk('IEND'),
+    pngChunk(
+      'IHDR',
+      pngWords(gridWidth, gridHeight),
+      Buffer.from([8, colorTypes[channels], 0, 0, 0]),
+    ),
+    ...parts.map((part) => pngChunk('IDAT', part)),
+    pngChunk('IEND'),
   ]);
 }
 
@@ -134,10 +110,4 @@ function draw(
     for (let copy = 1; copy < scale; copy += 1)
       target.copyWithin(start + copy * stride, start, start + rowBytes);
   }
-}
-
-/** Guesses height and width of flat images, such as [784], whose data is gone: a square. */
-export function guessSquare(shape: readonly number[]): readonly number[] {
-  const side = Math.sqrt(elementCount(shape));
-  return shape.length === 1 && Number.isInteger(side) ? [side, side] : shape;
 }

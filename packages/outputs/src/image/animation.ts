@@ -2,7 +2,7 @@
  * Joins PNG files of one size into an animated PNG that loops (www.w3.org/TR/png-3, section 4.9).
  * Browsers play it, and it loses nothing.
  */
-import { chunk, pngSignature, words } from '../common/png-chunks.ts';
+import { pngChunk, pngSignature, pngWords } from '@lockstep/data/core';
 
 const framesPerSecond = 20;
 
@@ -11,25 +11,25 @@ export function encodeAnimation(frames: readonly Buffer[]): Buffer {
   let sequence = 0;
   const chunks = frames.flatMap((frame, index) => {
     // Width and height; no offset; the delay as a fraction; and the frame replaces the one before.
-    const control = chunk(
+    const control = pngChunk(
       'fcTL',
-      words(sequence++),
+      pngWords(sequence++),
       header.subarray(0, 8),
-      words(0, 0, 2 ** 16 + framesPerSecond),
+      pngWords(0, 0, 2 ** 16 + framesPerSecond),
       Buffer.alloc(2),
     );
     const pixels = dataOf(frame, 'IDAT');
     return [
       control,
-      index === 0 ? chunk('IDAT', pixels) : chunk('fdAT', words(sequence++), pixels),
+      index === 0 ? pngChunk('IDAT', pixels) : pngChunk('fdAT', pngWords(sequence++), pixels),
     ];
   });
   return Buffer.concat([
     pngSignature,
-    chunk('IHDR', header),
-    chunk('acTL', words(frames.length, 0)),
+    pngChunk('IHDR', header),
+    pngChunk('acTL', pngWords(frames.length, 0)),
     ...chunks,
-    chunk('IEND'),
+    pngChunk('IEND'),
   ]);
 }
 

@@ -10,7 +10,7 @@ import {
   type Logger,
   maximumImages,
 } from '@lockstep/shared';
-import type { ImageShape } from '../common/grid.ts';
+import type { ImageShape } from '../common/image-shape.ts';
 import type { CommandContext } from '../common/output-kind.ts';
 import { toPixelBytes } from '../common/pixel-byte.ts';
 import type { TrainedModel } from '../common/trained-model.ts';

@@ -1,6 +1,6 @@
 import { fieldOf } from '@lockstep/data/core';
 import { elementCount, gridPictures, imageInput } from '@lockstep/shared';
-import { guessSquare, type ImageShape, imageShape } from '../common/grid.ts';
+import { guessSquare, type ImageShape, imageShape } from '../common/image-shape.ts';
 import type { RunDescription } from '../common/trained-model.ts';
 
 export interface ImageLayout {

@@ -1,11 +1,11 @@
 /** Scores that compare the pixels of a model's images with those of its data. */
 import type { Logger } from '@lockstep/shared';
+import type { ImageShape } from '../common/image-shape.ts';
 import { firstRows, type Rows, asRows } from '../scores/distances.ts';
 import { nearest, shareCloserToTraining } from '../scores/neighbours.ts';
 import { parzenScore } from '../scores/parzen.ts';
 import { meanPairwiseSsim, ssimWindow } from '../scores/ssim.ts';
 import type { Score } from '../common/report.ts';
-import type { ImageShape } from '../common/grid.ts';
 
 export interface PixelScores {
   readonly scores: readonly Score[];

@@ -1,6 +1,7 @@
 import { fieldOf } from '@lockstep/data/core';
 import { gridColumns, gridPictures, type Logger, imageInput } from '@lockstep/shared';
-import { encodeGrid, imageShape } from '../common/grid.ts';
+import { encodeGrid } from '../common/grid.ts';
+import { imageShape } from '../common/image-shape.ts';
 import type { Previewer } from '../common/output-kind.ts';
 import type { RunDescription } from '../common/trained-model.ts';
 import { createCopyCheck } from '../scores/copy-check.ts';

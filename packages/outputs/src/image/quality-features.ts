@@ -13,7 +13,7 @@ import {
   type Tensor4D,
   type Tf,
 } from '@lockstep/shared';
-import { guessSquare, imageShape } from '../common/grid.ts';
+import { guessSquare, imageShape } from '../common/image-shape.ts';
 import { digitWeights } from './digit-weights.ts';
 
 const side = 28;

@@ -19,7 +19,7 @@ import {
   type Tf,
 } from '@lockstep/shared';
 import { compileInference, type Inference, loadForInference } from '@lockstep/tensorflow';
-import type { ImageShape } from '../common/grid.ts';
+import type { ImageShape } from '../common/image-shape.ts';
 import { toPixelBytes } from '../common/pixel-byte.ts';
 import type { Score } from '../common/report.ts';
 import { firstRows, type Rows, asRows, rowsAt, spreadRows } from '../scores/distances.ts';

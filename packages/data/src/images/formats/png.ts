@@ -158,3 +158,17 @@ export function upToEnd(bytes: Buffer): Buffer {
   for (const { type, end } of pngChunks(bytes)) if (type === 'IEND') return bytes.subarray(0, end);
   throw new Error('the file is truncated');
 }
+
+export const pngSignature = Buffer.from('\x89PNG\r\n\x1a\n', 'latin1');
+
+/** Writes a chunk (www.w3.org/TR/png-3, section 5). */
+export function pngChunk(type: string, ...data: readonly Buffer[]): Buffer {
+  const body = Buffer.concat([Buffer.from(type, 'latin1'), ...data]);
+  return Buffer.concat([pngWords(body.length - type.length), body, pngWords(crc32(body))]);
+}
+
+export function pngWords(...values: readonly number[]): Buffer {
+  const bytes = Buffer.allocUnsafe(4 * values.length);
+  values.forEach((value, index) => bytes.writeUInt32BE(value, 4 * index));
+  return bytes;
+}

@@ -6,7 +6,7 @@ import { crc32 } from 'node:zlib';
 import type { GifReader } from 'omggif';
 import type { Decode } from '../../images/formats/format.ts';
 import { checkCodes } from '../../images/formats/gif-codes.ts';
-import { pngChunks, upToEnd } from '../../images/formats/png.ts';
+import { pngChunk, pngChunks, pngSignature, upToEnd } from '../../images/formats/png.ts';
 import { asFile, riffChunks } from '../../images/formats/webp.ts';
 import { type Patch, paste } from './animation.ts';
 
@@ -104,16 +104,12 @@ const apngPatches: ReadPatches = (bytes, decode) => {
       delayMs: (1000 * control.readUInt16BE(20)) / (control.readUInt16BE(22) || 100),
       disposal: (['keep', 'clear', 'restore'] as const)[control.readUInt8(24)] ?? 'keep',
       paint(canvas) {
-        const header = pngChunk(
-          'IHDR',
-          Buffer.concat([control.subarray(4, 12), chunks[0]!.data.subarray(8)]),
-        );
         const file = [
-          bytes.subarray(0, 8),
-          header,
+          pngSignature,
+          pngChunk('IHDR', control.subarray(4, 12), chunks[0]!.data.subarray(8)),
           ...palette,
           pngChunk('IDAT', Buffer.concat(parts)),
-          pngChunk('IEND', Buffer.of()),
+          pngChunk('IEND'),
         ];
         paste(
           canvas,
@@ -126,15 +122,3 @@ const apngPatches: ReadPatches = (bytes, decode) => {
     };
   });
 };
-
-function pngChunk(type: string, data: Buffer): Buffer {
-  const chunk = Buffer.concat([
-    Buffer.alloc(4),
-    Buffer.from(type, 'latin1'),
-    data,
-    Buffer.alloc(4),
-  ]);
-  chunk.writeUInt32BE(data.length);
-  chunk.writeUInt32BE(crc32(chunk.subarray(4, -4)), chunk.length - 4);
-  return chunk;
-}
