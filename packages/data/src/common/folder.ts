@@ -32,31 +32,22 @@ export async function readFolder(path: string): Promise<Folder> {
   return { path, folders, files };
 }
 
-export function foldersIn(
-  { path, folders }: Pick<Folder, 'path' | 'folders'>,
-  read: ReadFolder = readFolder,
-): Promise<Folder[]> {
-  return Promise.all(folders.map((name) => read(join(path, name))));
-}
-
 /**
- * The folder and all below it, each with its path below the folder: '' or 'summer/beach/'. A link
- * to a folder above is not followed.
+ * Yields a folder and all below it, each with its path below the first: '' or 'summer/beach/'. A
+ * link to a folder above is not followed.
  */
-export async function foldersBelow(
-  folder: Folder,
-  read: ReadFolder = readFolder,
-  prefix = '',
-  above: readonly string[] = [],
-): Promise<(Folder & { prefix: string })[]> {
-  const real = await realpath(folder.path);
-  if (above.includes(real)) return [];
-  const found = [{ ...folder, prefix }];
-  for (const [index, inside] of (await foldersIn(folder, read)).entries())
-    for (const each of await foldersBelow(inside, read, `${prefix}${folder.folders[index]}/`, [
-      ...above,
-      real,
-    ]))
-      found.push(each);
-  return found;
+export async function* foldersBelow(
+  path: string,
+  read: ReadFolder,
+): AsyncGenerator<Folder & { readonly prefix: string }> {
+  const waiting = [{ prefix: '', above: [] as readonly string[] }];
+  while (waiting.length > 0) {
+    const { prefix, above } = waiting.pop()!;
+    const folder = await read(join(path, prefix));
+    const real = await realpath(folder.path);
+    if (above.includes(real)) continue;
+    yield { ...folder, prefix };
+    for (const name of folder.folders)
+      waiting.push({ prefix: `${prefix}${name}/`, above: [...above, real] });
+  }
 }

@@ -17,7 +17,7 @@ import {
   isTable,
   isText,
 } from '../common/file-kinds.ts';
-import { type Folder, foldersBelow, foldersIn } from '../common/folder.ts';
+import { type Folder, foldersBelow, readFolder } from '../common/folder.ts';
 import { refuseData } from '../common/refuse-data.ts';
 import { partIn, partOfFolder } from '../common/split-names.ts';
 import { readPart } from '../common/data-file.ts';
@@ -191,14 +191,14 @@ async function findDeeper(folder: Folder): Promise<string | undefined> {
   const waiting = [folder];
   for (const [searched, next] of waiting.entries()) {
     if (searched === maximumSearched) return undefined;
-    const inside = await foldersIn(next).catch(() => []);
     if (next !== folder && (holdsArrays(next) || next.files.some(isTable))) {
       const above = dirname(next.path);
       return partOfFolder(basename(next.path)) !== undefined && above !== folder.path
         ? above
         : next.path;
     }
-    waiting.push(...inside);
+    const inside = next.folders.map((name) => readFolder(join(next.path, name)));
+    waiting.push(...(await Promise.all(inside).catch(() => [])));
   }
   return undefined;
 }
@@ -240,14 +240,14 @@ async function holdsOther(
  * images, as other texts may.
  */
 async function areNotes({ path, listings }: Search): Promise<boolean> {
-  const folders = await foldersBelow(await listings.folder(path), listings.folder);
-  if (folders.some((folder) => holdsArrays(folder) || folder.files.some(isTableOfSplit)))
-    return false;
-  const notes = folders.flatMap(({ files }) =>
-    files.filter((name) => /\.md$/i.test(name) && !isAbout(name)),
-  );
-  const images = folders.flatMap(imagesIn);
-  return images.length > 0 && notes.length > images.length;
+  let notes = 0;
+  let images = 0;
+  for await (const folder of foldersBelow(path, listings.folder)) {
+    if (holdsArrays(folder) || folder.files.some(isTableOfSplit)) return false;
+    notes += folder.files.filter((name) => /\.md$/i.test(name) && !isAbout(name)).length;
+    images += imagesIn(folder).length;
+  }
+  return images > 0 && notes > images;
 }
 
 /**

@@ -2,7 +2,6 @@
  * Finds the files of text that `--data` means, and those of a split. Files are read in the order of
  * their paths, by code unit.
  */
-import { realpath } from 'node:fs/promises';
 import { basename, join } from 'node:path';
 import {
   isAbout,
@@ -13,7 +12,7 @@ import {
   isPlainText,
 } from '../common/file-kinds.ts';
 import { commonFolder } from '../common/file-list.ts';
-import type { Folder } from '../common/folder.ts';
+import { type Folder, foldersBelow } from '../common/folder.ts';
 import { refuseData } from '../common/refuse-data.ts';
 import { type Part, partFor, partIn, partOfFile } from '../common/split-names.ts';
 import { areLinesOfJson, isTextual, startOfText } from '../common/text-reader.ts';
@@ -29,9 +28,18 @@ export async function textsInFolder(
   search: Search,
   holdsOther: (folder: Folder) => Promise<boolean>,
 ): Promise<GuessedSplit | undefined> {
-  const files = await filesBelow(search, holdsOther);
-  const texts = files && (await textsAmong(search, files));
-  return texts === undefined || texts.length === 0 ? undefined : ofFolder(search, texts);
+  const files: string[] = [];
+  let searched = 0;
+  for await (const folder of foldersBelow(search.path, (path) => visibleFolder(search, path))) {
+    if ((searched += 1) > maximumFolders)
+      refuseData(
+        `${search.path} has more than ${maximumFolders} folders. Give --data a folder that holds only the texts.`,
+      );
+    if (await holdsOther(folder)) return undefined;
+    for (const name of folder.files) files.push(folder.prefix + name);
+  }
+  const texts = await textsAmong(search, files.toSorted());
+  return texts.length === 0 ? undefined : ofFolder(search, texts);
 }
 
 /**
@@ -126,34 +134,4 @@ function ofFolder(search: Search, texts: readonly string[]): GuessedSplit {
       unread: entriesOf((part) => part !== training && part !== heldOut),
     },
   };
-}
-
-/**
- * Lists all files below a folder: sorted paths, with '/'. Undefined if there is other data than
- * text.
- */
-async function filesBelow(
-  search: Search,
-  holdsOther: (folder: Folder) => Promise<boolean>,
-): Promise<string[] | undefined> {
-  const { path } = search;
-  const found: string[] = [];
-  const waiting = [{ name: '', above: [] as readonly string[] }];
-  for (let searched = 0; waiting.length > 0; searched += 1) {
-    if (searched === maximumFolders)
-      refuseData(
-        `${path} has more than ${maximumFolders} folders. Give --data a folder that holds only the texts.`,
-      );
-    const { name, above } = waiting.pop()!;
-    const folder = await visibleFolder(search, join(path, name));
-    if (await holdsOther(folder)) return undefined;
-    // A link may lead to a folder above it.
-    const real = await realpath(folder.path);
-    if (above.includes(real)) continue;
-    found.push(...folder.files.map((file) => name + file));
-    waiting.push(
-      ...folder.folders.map((inside) => ({ name: `${name}${inside}/`, above: [...above, real] })),
-    );
-  }
-  return found.toSorted((left, right) => (left < right ? -1 : 1));
 }
