@@ -39,17 +39,11 @@ export function openCached(path: string, stamp: string): DataFile | undefined {
   }
 }
 
-/** A file is flushed, unless it has checksums, which show what a power cut has left of it. */
-interface Finishing {
-  readonly hasChecksums?: boolean;
-}
-
-/** Writes one of many files, and leaves the tidying to the caller. Returns whether it could. */
-export function writeCached(
-  path: string,
-  pieces: Iterable<Uint8Array>,
-  finishing?: Finishing,
-): boolean {
+/**
+ * Writes one of many files, and leaves the tidying to the caller. Returns whether it could. The file
+ * is not flushed, so it needs checksums, which show what a power cut has left of it.
+ */
+export function writeCached(path: string, pieces: Iterable<Uint8Array>): boolean {
   const file = createUnfinishedFile(path, makeCacheFolder);
   try {
     let size = 0;
@@ -57,7 +51,7 @@ export function writeCached(
       file.write(piece, size);
       size += piece.length;
     }
-    file.finish(size, finishing);
+    file.finish(size, { flush: false });
     return true;
   } catch {
     if (file.isOpen()) file.discard();
@@ -94,7 +88,7 @@ export function createWriter(
   const writeOut = (isLast: boolean): void => {
     file.write(memory.subarray(0, used), written);
     written += used;
-    if (isLast) file.finish(written);
+    if (isLast) file.finish(written, { flush: true });
   };
   const makeRoom = (): void => {
     if (!file.isOpen() && memory.length < memoryBytes) {
@@ -141,7 +135,7 @@ interface UnfinishedFile {
   readonly isOpen: () => boolean;
   readonly write: (bytes: Uint8Array, position: number) => void;
   /** Cuts the file to `size` bytes, and gives it its name. */
-  readonly finish: (size: number, finishing?: Finishing) => void;
+  readonly finish: (size: number, options: { readonly flush: boolean }) => void;
   readonly discard: () => void;
 }
 
@@ -166,9 +160,9 @@ function createUnfinishedFile(path: string, prepareFolder = tidyCacheFolder): Un
       for (let at = 0; at < bytes.length;)
         at += writeSync(descriptor, bytes, at, bytes.length - at, position + at);
     },
-    finish(size, finishing) {
+    finish(size, { flush }) {
       ftruncateSync(descriptor!, size);
-      if (finishing?.hasChecksums !== true) fsyncSync(descriptor!);
+      if (flush) fsyncSync(descriptor!);
       close();
       renamePatientlySync(unfinished, path);
     },

@@ -125,7 +125,7 @@ function createImageWriter(folder: string, roomBytes: number) {
     isTidy = true;
     if (hasFailed || room < bytes) return false;
     room -= bytes;
-    hasFailed = !writeCached(file, [encodePixelFile(file, image)], { hasChecksums: true });
+    hasFailed = !writeCached(file, [encodePixelFile(file, image)]);
     return !hasFailed;
   }
   function discard(file: string, shape: Shape): void {

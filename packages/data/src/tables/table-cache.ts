@@ -2,23 +2,20 @@
  * Keeps what was computed from a large table in the user's cache folder: its spec, and its columns.
  * Entries are found by the content of the files, so none is ever out of date.
  */
-import { hash } from 'node:crypto';
 import { stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
-import { deserialize, serialize } from 'node:v8';
 import { cacheFolder, sha256, stampOf, version } from '@lockstep/shared';
 import { roomInCache } from '../common/cache.ts';
-import { openCached, tidyCacheFolder, writeCached } from '../common/cached-file.ts';
+import { readCachedValues, writeCachedValues } from '../common/cached-values.ts';
 import { maximumResidentBytes } from '../common/data-file.ts';
-import { identityOf } from '../common/file-identity.ts';
+import { sha256OfFiles } from '../common/file-identity.ts';
 import { asRefusal } from '../common/refuse-data.ts';
 
 /** To be raised when the same files give another spec or other columns within one release. */
-const conversion = 'tables 2';
+const conversion = 'tables 3';
 /** Smaller tables are read in a moment. */
 const fewestBytes = 2 ** 21;
-const checksumBytes = 32;
 
 interface Question {
   /** The table's file, or its shards, and all other files that the answer depends on. */
@@ -39,17 +36,13 @@ export async function cachedAnswer<T>(
   const folder = cacheFolder('tables');
   const key = JSON.stringify([conversion, version, process.versions.v8, paths, contents, options]);
   const path = join(folder, sha256(key));
-  const stored = readEntry(path);
-  if (stored !== undefined) return deserialize(stored) as T;
+  const [stored] = readCachedValues(path);
+  if (stored !== undefined) return stored as T;
   const answer = await compute();
   const room = Math.min(maximumResidentBytes, await roomInCache(folder));
   // An answer from files that have changed meanwhile may not be that of the hashed content.
   const isUnchanged = isDeepStrictEqual(await contentsOfLarge(paths), contents);
-  if (isUnchanged && bytesOfArrays(answer) < room) {
-    const bytes = serialize(answer);
-    tidyCacheFolder(folder);
-    writeCached(path, [hash('sha256', bytes, 'buffer'), bytes]);
-  }
+  if (isUnchanged && bytesOfArrays(answer) < room) writeCachedValues(path, [answer]);
   return answer;
 }
 
@@ -64,32 +57,12 @@ async function contentsOfLarge(paths: readonly string[]): Promise<string[] | und
   const hashes = new Map<string, string>();
   for (const [index, path] of paths.entries()) {
     const stamp = `${path} ${stampOf(facts[index]!)}`;
-    const content =
-      latest.get(stamp) ??
-      (await identityOf([path])
-        .then(({ computeSha256 }) => computeSha256())
-        .catch(asRefusal));
+    const content = latest.get(stamp) ?? (await sha256OfFiles([path]).catch(asRefusal));
     if (content instanceof Error) return undefined;
     hashes.set(stamp, content);
   }
   latest = hashes;
   return [...hashes.values()];
-}
-
-/** Undefined if there is no such entry, or if it is damaged. */
-function readEntry(path: string): Buffer | undefined {
-  const file = openCached(path, path);
-  if (file === undefined) return undefined;
-  const entry = Buffer.allocUnsafeSlow(file.size);
-  try {
-    file.read(0, entry);
-  } finally {
-    file.close();
-  }
-  const bytes = entry.subarray(checksumBytes);
-  return hash('sha256', bytes, 'buffer').equals(entry.subarray(0, checksumBytes))
-    ? bytes
-    : undefined;
 }
 
 /** About the size of an answer, before memory is taken for a copy of it. */
