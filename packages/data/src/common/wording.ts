@@ -39,3 +39,18 @@ export const someFiles = (files: readonly ListedFile[]): string => nameFirst(fil
 /** Drops the items whose condition does not hold: `present([isLong && sentence])`. */
 export const present = <Item>(items: readonly (Item | false | undefined)[]): Item[] =>
   items.filter((item): item is Item => item !== false && item !== undefined);
+
+/** Time between sentences on the progress. A thousand photos take minutes. */
+const progressMs = 10_000;
+
+/** Returns a function for each step of long work, which now and then logs its sentence. */
+export function createProgressLog(
+  logLine: ((sentence: string) => void) | undefined,
+): (sentence: () => string) => void {
+  let toldAt = performance.now();
+  return (sentence) => {
+    if (performance.now() - toldAt < progressMs) return;
+    toldAt = performance.now();
+    logLine?.(sentence());
+  };
+}

@@ -2,7 +2,6 @@
  * Files of images as a data set of the field `image`, also of `label` and `caption` if there are
  * classes and captions.
  */
-import { createHash } from 'node:crypto';
 import {
   type Dataset,
   distinguished,
@@ -11,13 +10,11 @@ import {
   type PixelImage,
 } from '../common/dataset.ts';
 import type { DataRequest } from '../common/data-request.ts';
-import { readWhole } from '../common/data-file.ts';
 import { checkedField } from '../common/file-dataset.ts';
 import type { Listings } from '../common/listings.ts';
 import { shortList } from '../common/refuse-data.ts';
 import {
   checkStillUsable,
-  collecting,
   describeUnusable,
   namesOfUnusable,
   refuseUnusable,
@@ -26,6 +23,7 @@ import { counted } from '../common/wording.ts';
 import { type SampleSet, type SampleSets, withoutFiles } from '../layouts/sample-set.ts';
 import type { ImagesSpec } from '../specs/images.ts';
 import { privateVocabularyOf, readsCaptions, withCaptions } from './caption-field.ts';
+import { hashImages } from './hash-images.ts';
 import { type HeaderSummary, readHeaders, summarizeHeaders } from './headers.ts';
 import {
   createDecoder,
@@ -62,8 +60,6 @@ export function selectImages(spec: ImagesSpec, all: SampleSets, listings: Listin
  * files give other pixels than before.
  */
 const decoding = 'reading 3';
-/** Text added to what is hashed for each image that is turned upright or laid over white. */
-const adjusted = 'upright, on white\n';
 
 /**
  * Opens a split. The training split decides the words of captions, and the colours. `excluded`:
@@ -165,42 +161,11 @@ function onAnimations(animated: number, all: number): string[] {
     : [`${which}: only the first frame is read. --recipe video learns the motion.`];
 }
 
-/** Time between sentences on the progress. A thousand photos take minutes. */
-const progressMs = 10_000;
-
-/**
- * Computes the SHA-256 of the images. Also decodes all of them, so that damage deep within a file
- * is found before the training.
- */
-function hashImages(
-  set: SampleSet,
-  variant: string,
-  decodeAnew: ImageReader['decodeAnew'],
-  excluded: string | undefined,
-  logLine?: (sentence: string) => void,
-): string {
-  const hash = createHash('sha256').update(`${variant}\n`);
-  const problems = new Map<string, string>();
-  let toldAt = performance.now();
-  const { files } = set;
-  files.forEach(({ name, path }, id) => {
-    hash.update(`${name}\n`).update(readWhole(path));
-    if (collecting(problems, () => decodeAnew(id)) === true) hash.update(adjusted);
-    if (performance.now() - toldAt < progressMs) return;
-    toldAt = performance.now();
-    logLine?.(
-      `Read ${(id + 1).toLocaleString('en')} of ${files.length.toLocaleString('en')} images.`,
-    );
-  });
-  refuseUnusable(problems, set, 'image', excluded);
-  return hash.digest('hex');
-}
-
 interface ImageReader {
   /** Returns the scaled pixels of an image. */
   readonly read: (id: number) => Uint8Array;
   /** Decodes and caches an image. Returns whether it was turned or laid over white. */
-  readonly decodeAnew: (id: number) => boolean;
+  readonly decodeAnew: (id: number, content: Buffer) => boolean;
 }
 
 function createImageReader(
@@ -224,8 +189,7 @@ function createImageReader(
     cache.open(files[id]!.path, variant, decoderOf(id), content);
   return {
     read: (id) => open(id).read().pixels,
-    decodeAnew(id) {
-      const content = readWhole(files[id]!.path);
+    decodeAnew(id, content) {
       current = decode(files[id]!.path, content);
       try {
         open(id, content);

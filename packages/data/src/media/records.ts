@@ -8,7 +8,7 @@ import { type CacheWriter, createWriter, openCached } from '../common/cached-fil
 import { type DataFile, partOf, residentFile } from '../common/data-file.ts';
 import { refuseData } from '../common/refuse-data.ts';
 import type { Problems } from '../common/unusable-files.ts';
-import { counted } from '../common/wording.ts';
+import { counted, createProgressLog } from '../common/wording.ts';
 import type { SampleSet } from '../layouts/sample-set.ts';
 import {
   EmptySource,
@@ -45,9 +45,6 @@ export interface Decoding {
   readonly recompute?: boolean | undefined;
   readonly logLine?: ((sentence: string) => void) | undefined;
 }
-
-/** Time between sentences on the progress. */
-const progressMs = 10_000;
 
 /** Throws `data-invalid` if a file cannot be read at all, or `disk`. */
 export async function openRecords(set: SampleSet, decoding: Decoding): Promise<Records> {
@@ -100,7 +97,7 @@ async function decodeAll(
   const remarks = new Map<string, number[]>();
   const damaged = [] as [number, string][];
   const empty = [] as [number, string][];
-  let toldAt = performance.now();
+  const logProgress = createProgressLog(logLine);
   for (const [number, source] of set.files.entries()) {
     const predicates = new Set<string>();
     let count = 0;
@@ -109,10 +106,9 @@ async function decodeAll(
       for await (const record of reader.records(source, format, (said) => predicates.add(said))) {
         out.write(record);
         [count, bytes] = [count + 1, bytes + record.length];
-        if (performance.now() - toldAt < progressMs) continue;
-        toldAt = performance.now();
-        logLine?.(
-          `Reading ${noun} ${(number + 1).toLocaleString('en')} of ${counted(set.files.length, noun)}.`,
+        logProgress(
+          () =>
+            `Reading ${noun} ${(number + 1).toLocaleString('en')} of ${counted(set.files.length, noun)}.`,
         );
       }
     } catch (error) {

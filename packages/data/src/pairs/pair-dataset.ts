@@ -1,11 +1,8 @@
 /** Two images in each sample as a data set: random crops of both, or both scaled to one size. */
-import { createHash } from 'node:crypto';
 import { sequence } from '@lockstep/shared';
 import { type Dataset, type Field, fieldBytes } from '../common/dataset.ts';
-import { readWhole } from '../common/data-file.ts';
 import { checkedField } from '../common/file-dataset.ts';
-import type { ListedFile } from '../common/file-list.ts';
-import { collecting, refuseUnusable } from '../common/unusable-files.ts';
+import { hashImages } from '../images/hash-images.ts';
 import { createDecoder, type DecodeImage, formatWithEnding } from '../images/images.ts';
 import { toPixels } from '../images/pixels.ts';
 import { type CachedImage, createPixelCache } from '../images/pixel-cache.ts';
@@ -24,9 +21,6 @@ export interface PairSource {
   /** The user's `--exclude`, for advice on damaged images. */
   readonly excluded: string | undefined;
 }
-
-/** Time between sentences on the progress. A thousand photos take minutes. */
-const progressMs = 10_000;
 
 /** An epoch has as many samples as the larger side has images. */
 export async function openPairs(spec: PairsSpec, source: PairSource): Promise<Dataset> {
@@ -51,7 +45,15 @@ export async function openPairs(spec: PairsSpec, source: PairSource): Promise<Da
     paths: files.map((file) => file.path),
     nameOf: (id) => [...new Set(set.files.map((own) => own[id % own.length]!.name))].join(' and '),
     stamp: [path, reading, ...files.map((file) => `${file.name} ${file.stamp}`)].join('\n'),
-    computeSha256: (logLine) => hashImages(reading, source, readImage, logLine),
+    computeSha256(logLine) {
+      const decodeAt = (at: number, content: Buffer): boolean => {
+        if (at < counts[0]) readImage(0, at, content);
+        else readImage(1, at - counts[0], content);
+        return false;
+      };
+      const both = { files: set.files.flat(), prefix: '' };
+      return hashImages(both, reading, decodeAt, source.excluded, logLine);
+    },
     ...(spec.takesCrops && {
       readWhole: (name, id) => readImage(sideOf(name), id % counts[sideOf(name)]).read(),
     }),
@@ -128,30 +130,4 @@ async function createImageReader(
     };
   };
   return { readImage, notes: cache.notes };
-}
-
-/** Also decodes all images, so that damage deep within a file is found before the training. */
-function hashImages(
-  reading: string,
-  { set, excluded }: PairSource,
-  readImage: ReadImage,
-  logLine?: (sentence: string) => void,
-): string {
-  const hash = createHash('sha256').update(`${reading}\n`);
-  const problems = new Map<string, string>();
-  const all: readonly ListedFile[] = set.files.flat();
-  let [done, toldAt] = [0, performance.now()];
-  mapBoth(set.files, (files, side) =>
-    files.forEach(({ name, path }, index) => {
-      const content = readWhole(path);
-      hash.update(`${name}\n`).update(content);
-      collecting(problems, () => readImage(side, index, content));
-      done += 1;
-      if (performance.now() - toldAt < progressMs) return;
-      toldAt = performance.now();
-      logLine?.(`Read ${done.toLocaleString('en')} of ${all.length.toLocaleString('en')} images.`);
-    }),
-  );
-  refuseUnusable(problems, { files: [...new Set(all)], prefix: '' }, 'image', excluded);
-  return hash.digest('hex');
 }
