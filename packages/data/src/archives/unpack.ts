@@ -3,15 +3,7 @@
  * which compressed streams and row groups do not allow; and the readers of all formats need to know
  * plain files only.
  */
-import {
-  closeSync,
-  existsSync,
-  mkdirSync,
-  openSync,
-  rmSync,
-  utimesSync,
-  writeFileSync,
-} from 'node:fs';
+import { closeSync, existsSync, mkdirSync, openSync, rmSync, writeFileSync } from 'node:fs';
 import { basename, dirname, join, resolve } from 'node:path';
 import {
   cacheFolder,
@@ -22,7 +14,7 @@ import {
   sha256,
 } from '@lockstep/shared';
 import { writingToCache } from '../common/cache.ts';
-import { tidyCacheFolder } from '../common/cached-file.ts';
+import { markUsed, tidyCacheFolder } from '../common/cached-file.ts';
 import { unpackingLimit as limit } from '../common/data-file.ts';
 import { archiveEnding, isParquet } from '../common/file-kinds.ts';
 import type { ListedFile } from '../common/file-list.ts';
@@ -72,7 +64,7 @@ export function createUnpack(logLine?: (sentence: string) => void): Unpack {
       await unpackTo(destination, archive, budget);
     }
     try {
-      utimesSync(destination, new Date(), new Date());
+      markUsed(destination);
     } catch {
       // A cache that cannot be written is not cleared either.
     }

@@ -25,11 +25,17 @@ import { type DataFile, maximumResidentBytes, openByPosition, residentFile } fro
 const blockBytes = 2 ** 22;
 const dayMs = 24 * 60 * 60 * 1000;
 
+/** Keeps a file or folder of the cache from being removed. Returns the time of this use. */
+export function markUsed(path: string): number {
+  const now = new Date();
+  utimesSync(path, now, now);
+  return now.getTime();
+}
+
 /** Opens a file in the cache. Undefined if there is no such file. */
 export function openCached(path: string, stamp: string): DataFile | undefined {
   try {
-    const now = new Date();
-    utimesSync(path, now, now);
+    markUsed(path);
     const { size } = statSync(path);
     return size > maximumResidentBytes
       ? openByPosition(path, size, stamp)

@@ -1,7 +1,7 @@
 /** Reads labels as their file has them: numbers, one-hot rows or strings. */
 import { elementCount } from '@lockstep/shared';
 import { type Dataset, type Field, idsInPortions } from './dataset.ts';
-import { readField } from './reading.ts';
+import { classesOfOneHot, readField } from './reading.ts';
 
 export type LabelValue = number | string;
 
@@ -18,12 +18,7 @@ export function readLabelNumbers(
 ): number[] {
   const numbers = readField(dataset, field, ids);
   const width = elementCount(field.shape);
-  if (width === 1) return [...numbers];
-  return Array.from(ids, (_, sample) => {
-    const row = numbers.subarray(sample * width, (sample + 1) * width);
-    const hot = row.indexOf(1);
-    return hot >= 0 && row.every((value, index) => value === 0 || index === hot) ? hot : NaN;
-  });
+  return width === 1 ? [...numbers] : classesOfOneHot(numbers, width);
 }
 
 /** Reads the label of every sample. Undefined if no array of this name has a row for each. */

@@ -3,7 +3,7 @@
  * fit are refused, never rounded.
  */
 import { type DataInput, type DataType, elementCount } from '@lockstep/shared';
-import { type Dataset, type Field, fieldBytes } from './dataset.ts';
+import { type Dataset, type Field, fieldBytes, idsInPortions } from './dataset.ts';
 import { refuseData } from './refuse-data.ts';
 
 export const arrayTypes = { uint8: Uint8Array, int32: Int32Array, float32: Float32Array } as const;
@@ -28,6 +28,16 @@ export function readField(
   const bytes = new Uint8Array(ids.length * fieldBytes(field));
   dataset.read(field.name, ids, bytes, random);
   return numbersIn(field.dtype, bytes);
+}
+
+/** Reads a field of all samples, in portions of whole samples with about `values` values. */
+export function* readInPortions(
+  dataset: Pick<Dataset, 'count' | 'read'>,
+  field: Field,
+  values = 65_536,
+): Generator<Numbers> {
+  const size = Math.max(1, Math.floor(values / elementCount(field.shape)));
+  for (const ids of idsInPortions(dataset.count, size)) yield readField(dataset, field, ids);
 }
 
 /**
@@ -97,7 +107,14 @@ export function readAs(
     refuseData(
       `${field.path ?? 'The data'}, field '${field.name}': sample ${ids[row]} ${problem}.`,
     );
-  if (isOneHot(field, input)) return toClasses(field.shape[0]!, from, to, refuse);
+  if (isOneHot(field, input)) {
+    const labels = classesOfOneHot(from, field.shape[0]!);
+    if (!labels.includes(NaN)) return to.set(labels);
+    refuse(
+      labels.findIndex(Number.isNaN),
+      `holds ${field.shape[0]} numbers, but the recipe expects one class index. Save it with x.argmax(1).astype('int32')`,
+    );
+  }
   to.set(from);
   // All numbers of other types become float32, rounded if they are too long for it.
   if (input.dtype !== 'float32' && field.dtype !== 'uint8') {
@@ -134,23 +151,13 @@ function pixelAdvice(value: number): string {
   return `pixels are whole numbers from 0 to 255. ${scale}.astype('uint8')`;
 }
 
-function toClasses(
-  classes: number,
-  from: Numbers,
-  to: Numbers,
-  refuse: (row: number, problem: string) => never,
-): void {
-  for (let row = 0; row < to.length; row += 1) {
-    const values = from.subarray(row * classes, (row + 1) * classes);
-    const label = values.indexOf(1);
-    if (label < 0 || values.some((value, index) => value !== (index === label ? 1 : 0)))
-      refuse(
-        row,
-        `holds ${classes} numbers, but the recipe expects one class index. Save it with x.argmax(1).astype('int32')`,
-      );
-    to[row] = label;
-  }
-}
+/** The class of each row of `classes` numbers. A row that is not one-hot gives NaN. */
+export const classesOfOneHot = (numbers: Numbers, classes: number): number[] =>
+  Array.from({ length: numbers.length / classes }, (_, sample) => {
+    const row = numbers.subarray(sample * classes, (sample + 1) * classes);
+    const hot = row.indexOf(1);
+    return hot >= 0 && row.every((value, index) => value === 0 || index === hot) ? hot : NaN;
+  });
 
 /** Reads a field in all rows. Returns an array of values for each element of the field. */
 export function readColumns(

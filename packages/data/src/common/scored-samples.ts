@@ -1,6 +1,6 @@
 /** Decides which samples of a split an evaluation scores, and in which order. */
 import { createHash } from 'node:crypto';
-import { type DataInput, permutation, streams } from '@lockstep/shared';
+import { type DataInput, permutation, sha256, streams } from '@lockstep/shared';
 import { cachedIds } from './cache.ts';
 import { readWhole } from './data-file.ts';
 import { type Dataset, idsInPortions } from './dataset.ts';
@@ -82,8 +82,7 @@ export function findCopies(scored: Files, learned: Files): Set<number> {
   const sizesOf = (list: readonly ListedFile[]): Set<number> =>
     new Set(list.map(({ size }) => size));
   const [sizes, learnedSizes] = [sizesOf(files), sizesOf(learnedFiles)];
-  const hashOf = ({ path }: ListedFile): string =>
-    createHash('sha256').update(readWhole(path)).digest('hex');
+  const hashOf = ({ path }: ListedFile): string => sha256(readWhole(path));
   const candidates = learnedFiles.filter(({ size }) => sizes.has(size));
   function compare(): number[] {
     const hashes = new Set(candidates.map(hashOf));

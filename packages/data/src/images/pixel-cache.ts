@@ -3,11 +3,17 @@
  * memory. Of a large one, each image gets a file in the user's cache, as far as the disk has room.
  * That file is named after the image's content, so copies of the data share it.
  */
-import { rmSync, utimesSync } from 'node:fs';
+import { rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { cacheFolder, sha256 } from '@lockstep/shared';
 import { roomInCache } from '../common/cache.ts';
-import { bytesCached, createEvictor, tidyCacheFolder, writeCached } from '../common/cached-file.ts';
+import {
+  bytesCached,
+  createEvictor,
+  markUsed,
+  tidyCacheFolder,
+  writeCached,
+} from '../common/cached-file.ts';
 import { maximumResidentBytes, readWhole } from '../common/data-file.ts';
 import type { PixelImage } from '../common/dataset.ts';
 import { sized } from '../common/wording.ts';
@@ -150,13 +156,6 @@ function describeDisk(folder: string, bytes: number, freeBytes: number): string 
 
 /** Made apart from `open`, whose variables a closure there could keep in memory. */
 const rereading = (path: string, decode: Decode) => (): PixelImage => decode(readWhole(path));
-
-/** Returns the time of this use. */
-function markUsed(file: string): number {
-  const now = new Date();
-  utimesSync(file, now, now);
-  return now.getTime();
-}
 
 /** Also marks the file as used. Undefined if it is missing, or its header is damaged. */
 function findStored(file: string): Shape | undefined {

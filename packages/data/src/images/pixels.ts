@@ -28,11 +28,15 @@ export function toPixels(image: RasterImage, channels: number, choice: Choice = 
   return { width, height, channels, pixels };
 }
 
-function halfOf({ width: whole, height, rgba }: RasterImage, half: 'left' | 'right'): RasterImage {
-  const width = Math.max(1, Math.floor(whole / 2));
-  const image = { width: whole, height, channels: 4, pixels: rgba as Uint8Array };
-  const left = half === 'left' ? 0 : whole - width;
-  return { width, height, rgba: copyWindow(image, { top: 0, left, height, width }).pixels };
+function halfOf(image: RasterImage, half: 'left' | 'right'): RasterImage {
+  const width = Math.max(1, Math.floor(image.width / 2));
+  const left = half === 'left' ? 0 : image.width - width;
+  return cropRaster(image, { top: 0, left, height: image.height, width });
+}
+
+export function cropRaster({ width, height, rgba }: RasterImage, window: Part): RasterImage {
+  const { pixels } = copyWindow({ width, height, channels: 4, pixels: rgba as Uint8Array }, window);
+  return { width: window.width, height: window.height, rgba: pixels };
 }
 
 /** The inverse of `toPixels`: opaque red, green, blue and alpha. */

@@ -11,9 +11,9 @@ import {
   type RealSpec,
   type RecipeArguments,
 } from '@lockstep/shared';
-import { type Dataset, type Field, idsInPortions } from '../common/dataset.ts';
+import type { Dataset, Field } from '../common/dataset.ts';
 import { describeMoments, type Moments } from '../common/moments.ts';
-import { type Numbers, readField } from '../common/reading.ts';
+import { readInPortions } from '../common/reading.ts';
 import { refuseData } from '../common/refuse-data.ts';
 import { captionField, exampleCaptions, isCaption } from '../images/caption-field.ts';
 
@@ -21,8 +21,6 @@ import { captionField, exampleCaptions, isCaption } from '../images/caption-fiel
 const maximumData = 50_000;
 /** The most bytes of those, which travel to the workers in one message. */
 const maximumClassBytes = 8 * 2 ** 20;
-/** Number of a field's values that are read at once, to compute their mean or to count classes. */
-const portion = 65_536;
 
 type ReadableDataset = Pick<Dataset, 'count' | 'read' | 'isResident'>;
 type DescribedData = ReadableDataset & Pick<Dataset, 'source' | 'fields' | 'expectedCount'>;
@@ -112,12 +110,12 @@ function targetOf(field: Field, dataset: ReadableDataset): NonNullable<RecipeArg
   const ofSeries = lastValueField !== undefined && { lastValueField };
   if (names === undefined) {
     let least = Infinity;
-    for (const values of valuesOf(field, dataset))
+    for (const values of readInPortions(dataset, field))
       for (const value of values) least = Math.min(least, value);
     return { ...target, ...(Number.isFinite(least) && { least }), ...ofSeries };
   }
   const classCounts = names.map(() => 0);
-  for (const values of valuesOf(field, dataset))
+  for (const values of readInPortions(dataset, field))
     for (let index = 0; index < values.length; index += 1) classCounts[values[index]!]! += 1;
   return { ...target, classCounts, ...ofSeries };
 }
@@ -137,12 +135,6 @@ function specOf(field: Field, dataset: ReadableDataset): DataSpec {
   };
 }
 
-/** Reads all values of a field, in portions that begin with a whole sample. */
-function* valuesOf(field: Field, dataset: ReadableDataset): Generator<Numbers> {
-  const size = Math.max(1, Math.floor(portion / elementCount(field.shape)));
-  for (const ids of idsInPortions(dataset.count, size)) yield readField(dataset, field, ids);
-}
-
 /**
  * Mean and standard deviation of each element of a field, without missing values. Empty for large
  * samples, and for data on the disk.
@@ -151,12 +143,12 @@ function momentsOf(field: Field, dataset: ReadableDataset): Moments {
   const elements = elementCount(field.shape);
   if (!dataset.isResident || elements > maximumStandardized) return {};
   // Single numbers take little memory, so they are read only once.
-  const kept = elements === 1 ? [...valuesOf(field, dataset)] : undefined;
+  const kept = elements === 1 ? [...readInPortions(dataset, field)] : undefined;
   /** The mean of each element, or with `centres` that of its squared distance from its centre. */
   const meansOf = (centres?: Float64Array): Float64Array => {
     const sums = new Float64Array(elements);
     const counts = new Float64Array(elements);
-    for (const values of kept ?? valuesOf(field, dataset))
+    for (const values of kept ?? readInPortions(dataset, field))
       for (let element = 0; element < elements; element += 1) {
         const centre = centres?.[element];
         let sum = sums[element]!;
@@ -184,7 +176,7 @@ function momentsOf(field: Field, dataset: ReadableDataset): Moments {
  */
 function findUnvariedClasses(field: Field, dataset: ReadableDataset): Pick<NumberSpec, 'unvaried'> {
   const seen = new Set<number>();
-  for (const values of valuesOf(field, dataset)) for (const value of values) seen.add(value);
+  for (const values of readInPortions(dataset, field)) for (const value of values) seen.add(value);
   const [first = -1] = seen;
   if (seen.size === 1 && first >= 0) return { unvaried: { onlyClass: first } };
   const absentClasses = [...field.names!.keys()].filter((index) => !seen.has(index));
@@ -196,7 +188,7 @@ function findUnvariedClasses(field: Field, dataset: ReadableDataset): Pick<Numbe
  */
 function countClasses(field: Field, dataset: ReadableDataset): number | undefined {
   let highest = 0;
-  for (const values of valuesOf(field, dataset))
+  for (const values of readInPortions(dataset, field))
     for (const value of values) {
       if (value < 0) return undefined;
       highest = Math.max(highest, value);

@@ -1,5 +1,5 @@
 /** Decides whether a recipe reads two images in each sample, and how large these are. */
-import { findScale } from '@lockstep/shared';
+import { findScale, median } from '@lockstep/shared';
 import { findPairRequest, imageFields } from '../common/data-kind.ts';
 import type { DataRequest } from '../common/data-request.ts';
 import type { FileList, ListedFile } from '../common/file-list.ts';
@@ -147,11 +147,8 @@ const sizeOf = ({ width, height }: Extent): ImageSize => ({ width, height, isCro
 
 /** The asked side, or less if half of the images are smaller. */
 function chooseCrop(images: readonly Extent[], asked: number): ImageSize {
-  const shorter = images
-    .map(({ width, height }) => Math.min(width, height))
-    .toSorted((one, other) => one - other);
-  const median = shorter[Math.floor((shorter.length - 1) / 2)]!;
-  const side = asked <= median ? asked : Math.max(cropStep, median - (median % cropStep));
+  const usual = median(images.map(({ width, height }) => Math.min(width, height)));
+  const side = asked <= usual ? asked : Math.max(cropStep, usual - (usual % cropStep));
   return sizeOf({ width: Math.min(asked, side), height: Math.min(asked, side) });
 }
 

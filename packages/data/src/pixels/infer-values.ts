@@ -1,7 +1,7 @@
 /** What the values of an array say about whether it holds pixels. */
 import { elementCount } from '@lockstep/shared';
-import { type Dataset, type Field, idsInPortions } from '../common/dataset.ts';
-import { type Numbers, readField } from '../common/reading.ts';
+import type { Dataset, Field } from '../common/dataset.ts';
+import { type Numbers, readField, readInPortions } from '../common/reading.ts';
 import { byteRange, type PixelRange } from '../specs/pixels.ts';
 import { type ImageLayout, leastSide } from './image-shape.ts';
 import { levelOf, levelTolerance } from './read-pixels.ts';
@@ -38,12 +38,7 @@ export function extremesOf(portions: Iterable<Numbers>): Extremes {
 
 /** Of all samples if they are in memory, and otherwise of `some`. */
 export const extremesOfField = (dataset: Dataset, field: Field, some: Numbers): Extremes =>
-  extremesOf(dataset.isResident ? allSamples(dataset, field) : [some]);
-
-function* allSamples(dataset: Dataset, field: Field): Generator<Numbers> {
-  const size = Math.ceil(portion / elementCount(field.shape));
-  for (const ids of idsInPortions(dataset.count, size)) yield readField(dataset, field, ids);
-}
+  extremesOf(dataset.isResident ? readInPortions(dataset, field, portion) : [some]);
 
 /**
  * The usual range of pixels that holds these values. Undefined for others, such as z-scores.

@@ -2,7 +2,7 @@
 import type { TableLayout } from '../specs/rows.ts';
 import { headerKeyOf } from './repeated-header.ts';
 import { missingNumber } from './table-numbers.ts';
-import { filled, type Row, rowsInStart } from './table-rows.ts';
+import { filled, narrowed, type Row, rowsInStart } from './table-rows.ts';
 
 /**
  * Characters that can separate cells. The first that fits is chosen. Commas are last, since cells
@@ -56,14 +56,6 @@ export function inferSheetLayout(rows: readonly Row[]): TableLayout {
   const narrow = widthWithoutRemarks(start, width);
   return inferHeader(narrowed(start, narrow), narrow)!;
 }
-
-const narrowed = (rows: readonly Row[], width: number): Row[] =>
-  rows
-    .map(({ line, cells }) => ({
-      line,
-      cells: Array.from({ length: width }, (_, column) => cells[column] ?? ''),
-    }))
-    .filter(({ cells }) => filled(cells) > 0);
 
 /**
  * The number of a table's columns, if remarks beside it make a few rows up to `width` cells wide.

@@ -1,4 +1,5 @@
 /** What Arrow, pandas and Hugging Face's `datasets` note in a Parquet file about its columns. */
+import { valueIn } from '@lockstep/shared';
 import type { FileMetaData } from 'hyparquet';
 import { z } from 'zod';
 import { type TimeUnit, timeUnits } from '../specs/table-schema.ts';
@@ -23,7 +24,8 @@ export async function readNotes({
 }: FileMetaData): Promise<(name: string) => ColumnNotes> {
   const noteOf = (wanted: string): string | undefined =>
     notes.find(({ key }) => key === wanted)?.value;
-  const features = parsed(huggingFace, noteOf('huggingface'))?.info.features ?? {};
+  const { features = {} } =
+    huggingFace.safeParse(valueIn(noteOf('huggingface') ?? '')).data?.info ?? {};
   const schema = noteOf('ARROW:schema');
   // fastparquet writes no schema of Arrow.
   const times = schema === undefined ? zonesOfPandas(noteOf('pandas')) : await timesOfArrow(schema);
@@ -33,16 +35,8 @@ export async function readNotes({
   });
 }
 
-function parsed<T>(schema: z.ZodType<T>, json = ''): T | undefined {
-  try {
-    return schema.parse(JSON.parse(json));
-  } catch {
-    return undefined;
-  }
-}
-
-function zonesOfPandas(json: string | undefined): Map<string, ColumnNotes> {
-  const { columns = [] } = parsed(pandas, json) ?? {};
+function zonesOfPandas(json = ''): Map<string, ColumnNotes> {
+  const { columns = [] } = pandas.safeParse(valueIn(json)).data ?? {};
   const zoned = columns.flatMap((column) => zonedColumn.safeParse(column).data ?? []);
   return new Map(zoned.map(({ name, metadata }) => [name, { timeZone: metadata.timezone }]));
 }

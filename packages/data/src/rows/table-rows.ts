@@ -294,3 +294,12 @@ export function createRemarkCheck(): (length: number) => boolean {
 /** The number of cells in a row, without empty ones at the end. */
 export const filled = (cells: readonly string[]): number =>
   cells.findLastIndex((cell) => cell !== '') + 1;
+
+/** Cuts or pads rows to `width` cells, and leaves out those that are then empty. */
+export const narrowed = (rows: readonly Row[], width: number): Row[] =>
+  rows
+    .map(({ line, cells }) => ({
+      line,
+      cells: Array.from({ length: width }, (_, column) => cells[column] ?? ''),
+    }))
+    .filter(({ cells }) => filled(cells) > 0);

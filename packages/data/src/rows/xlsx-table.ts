@@ -10,7 +10,7 @@ import { refuseData, shortList } from '../common/refuse-data.ts';
 import type { TableLayout } from '../specs/rows.ts';
 import { createHeaderCheck, repeatedHeaderVariant } from './repeated-header.ts';
 import { cellOf, notesOnRemarks, quoted, refuseChangedTable, type Table } from './table.ts';
-import { filled, namesIn, type Row } from './table-rows.ts';
+import { filled, namesIn, narrowed, type Row } from './table-rows.ts';
 import { prepareWorkbook } from './xlsx-parts.ts';
 
 const latestSheets = cacheLatest<Sheet[]>();
@@ -46,12 +46,7 @@ export async function sheetTable(
 ): Promise<Table> {
   const chosen = sheetCalled(path, sheets, sheet);
   const { firstLine, width, hasNames } = layout;
-  const below = chosen.rows
-    .filter(({ line, cells }) => line >= firstLine && filled(cells.slice(0, width)) > 0)
-    .map(({ line, cells }) => ({
-      line,
-      cells: Array.from({ length: width }, (_, column) => cells[column] ?? ''),
-    }));
+  const below = narrowed(chosen.rows, width).filter(({ line }) => line >= firstLine);
   const locationOf = (line: number): string => `row ${line}`;
   const isHeader = createHeaderCheck(path, chosen.rows, layout, locationOf);
   const rows = below.filter(({ line, cells }) => !isHeader(line, (column) => cells[column]));

@@ -1,7 +1,9 @@
 /** What the guesses about a table's columns look at, and how options and people name columns. */
 import { refuseData, shortList } from '../common/refuse-data.ts';
 import { quoted, type Table } from '../rows/table.ts';
+import type { ColumnSchema } from '../specs/table-schema.ts';
 import type { ColumnProfile } from './column-profile.ts';
+import { readColumns } from './table-columns.ts';
 import { fieldNames, findColumns } from './table-schema.ts';
 
 export interface Evidence {
@@ -50,3 +52,15 @@ export const wordsOf = (name: string): string =>
     .toLowerCase()
     .replaceAll(/[^a-z\d#]+/g, ' ')
     .trim();
+
+/** The cells of some columns, in the rows that have a target. */
+export async function readCells(
+  { table }: Evidence,
+  columns: readonly ColumnSchema[],
+  keyed: readonly number[],
+): Promise<readonly (readonly string[])[]> {
+  const target = columns.flatMap((schema, index) =>
+    schema.role === 'target' ? [{ schema, index }] : [],
+  );
+  return (await readColumns(table, target, undefined, { keyed })).keys;
+}

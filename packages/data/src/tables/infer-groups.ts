@@ -2,8 +2,8 @@
 import { fewestGuessedGroups, noGroups } from '../common/groups.ts';
 import type { ColumnSchema, TableSchema } from '../specs/table-schema.ts';
 import { isIdentifierName } from './infer-column-types.ts';
-import { columnCalled, type Evidence, wordsOf } from './infer-evidence.ts';
-import { groupKeysOf, readColumns } from './table-columns.ts';
+import { columnCalled, type Evidence, readCells, wordsOf } from './infer-evidence.ts';
+import { groupKeysOf } from './table-columns.ts';
 
 /** Matches the words of names for whom or what several rows are about. Captures `id` and its like. */
 const person =
@@ -32,14 +32,9 @@ export async function inferGroupColumn(
     column.role === 'ignored' && isIdentifierName(column.name) && !isPerson(column);
   const keyed = [...where(isPerson), ...where(isOther)];
   if (keyed.length === 0) return undefined;
-  // The target is read since rows without one do not count.
-  const target = where(({ role }) => role === 'target').map((index) => ({
-    schema: columns[index]!,
-    index,
-  }));
-  const { keys, count } = await readColumns(evidence.table, target, undefined, { keyed });
+  const keys = await readCells(evidence, columns, keyed);
   return keyed.find((position, at) => {
     const { size } = new Set(groupKeysOf(columns[position]!, keys[at]!));
-    return size < count && size >= fewestGuessedGroups;
+    return size < keys[at]!.length && size >= fewestGuessedGroups;
   });
 }

@@ -3,8 +3,7 @@ import type { TimeOrder } from '../specs/tables.ts';
 import type { ColumnSchema, TableSchema } from '../specs/table-schema.ts';
 import type { ColumnProfile } from './column-profile.ts';
 import { columnOf } from './infer-column-types.ts';
-import { type Evidence, wordsOf } from './infer-evidence.ts';
-import { readColumns } from './table-columns.ts';
+import { type Evidence, readCells, wordsOf } from './infer-evidence.ts';
 import { seriesKeysOf, timesOf } from './time-order.ts';
 
 /** The fewest changes of the date that show an order. Fewer may rise by chance. */
@@ -70,18 +69,6 @@ function countsTime({ name, otherCount, least, greatest, numbers }: ColumnProfil
   return least >= 20_000
     ? /\b(time|timestamp|datetime|ts|unix)\b/.test(words)
     : words === 'year' && least >= 1000 && greatest <= 2200 && numbers.novelty === 1;
-}
-
-/** The cells of some columns, in the rows that have a target. */
-async function readCells(
-  { table }: Evidence,
-  columns: readonly ColumnSchema[],
-  keyed: readonly number[],
-): Promise<readonly (readonly string[])[]> {
-  const target = columns.flatMap((schema, index) =>
-    schema.role === 'target' ? [{ schema, index }] : [],
-  );
-  return (await readColumns(table, target, undefined, { keyed })).keys;
 }
 
 /** The share of the changes from row to row that go against the others. Infinite if they are few. */

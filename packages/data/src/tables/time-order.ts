@@ -42,7 +42,7 @@ export function timedRowsOf(
 
 /** Says which rows are held out. `cells`: those of the date. */
 export function describeLatest(
-  spec: ColumnTableSpec,
+  { schema, timeOrder }: ColumnTableSpec,
   { times }: TimedRows,
   cells: readonly string[],
   share: number,
@@ -52,7 +52,23 @@ export function describeLatest(
     (least, time, row) => (isLatest[row] ? Math.min(least, time) : least),
     Infinity,
   );
-  return decisionOnTime(spec, cells[times.indexOf(start)] ?? '');
+  const first = cells[times.indexOf(start)] ?? '';
+  const { column, seriesColumns } = timeOrder!;
+  const { columns } = schema;
+  const nameAt = (index: number): string => quoted(columns[index]!.name);
+  const hasOtherInputs = columns.some(
+    ({ role }, index) => role === 'input' && index !== column && !seriesColumns.includes(index),
+  );
+  const sentences = [
+    `${nameAt(column)} orders the rows in time, so the latest are held out, from ${quoted(first)} on.`,
+    seriesColumns.length > 0 &&
+      `The rows with the same ${seriesColumns.map(nameAt).join(' and ')} are a series.`,
+    hasOtherInputs &&
+      columns.some(({ role }) => role === 'target') &&
+      'Each row is predicted from its own other columns: leave out those that a forecast cannot know yet, with --columns NAME=ignore.',
+    'To hold out rows from the whole period, give --group-by none, or a column that groups them.',
+  ];
+  return { topic: groupsTopic, summary: sentences.filter(Boolean).join(' ') };
 }
 
 /**
@@ -72,24 +88,4 @@ export function findLastValues(rows: TimedRows, known?: TimedRows): (number | un
     if (own === rows) values[row] = before;
   }
   return values;
-}
-
-/** `first`: the cell of the earliest row that is held out. */
-function decisionOnTime({ schema, timeOrder }: ColumnTableSpec, first: string): Decision {
-  const { column, seriesColumns } = timeOrder!;
-  const { columns } = schema;
-  const nameAt = (index: number): string => quoted(columns[index]!.name);
-  const hasOtherInputs = columns.some(
-    ({ role }, index) => role === 'input' && index !== column && !seriesColumns.includes(index),
-  );
-  const sentences = [
-    `${nameAt(column)} orders the rows in time, so the latest are held out, from ${quoted(first)} on.`,
-    seriesColumns.length > 0 &&
-      `The rows with the same ${seriesColumns.map(nameAt).join(' and ')} are a series.`,
-    hasOtherInputs &&
-      columns.some(({ role }) => role === 'target') &&
-      'Each row is predicted from its own other columns: leave out those that a forecast cannot know yet, with --columns NAME=ignore.',
-    'To hold out rows from the whole period, give --group-by none, or a column that groups them.',
-  ];
-  return { topic: groupsTopic, summary: sentences.filter(Boolean).join(' ') };
 }

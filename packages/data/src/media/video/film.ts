@@ -3,6 +3,7 @@
  * bit of that. Its conversion to RGB and its scaling differ between processors, so these are ours
  * (`yuv.ts`).
  */
+import { json } from 'node:stream/consumers';
 import { z } from 'zod';
 import { EmptySource, type Remark, UnusableSource } from '../medium.ts';
 import { inputOf, outputOf } from './ffmpeg.ts';
@@ -100,7 +101,5 @@ async function probe(path: string): Promise<z.infer<typeof probeSchema>> {
     '-of',
     'json',
   ];
-  const chunks: Buffer[] = [];
-  for await (const chunk of outputOf('ffprobe', args, () => {})) chunks.push(chunk);
-  return probeSchema.parse(JSON.parse(Buffer.concat(chunks).toString()));
+  return probeSchema.parse(await json(outputOf('ffprobe', args, () => {})));
 }

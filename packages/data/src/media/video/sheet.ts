@@ -3,6 +3,7 @@
  * column is one animation.
  */
 import type { Extent, RasterImage } from '../../images/formats/format.ts';
+import { cropRaster } from '../../images/pixels.ts';
 import { UnusableSource } from '../medium.ts';
 import { everyStep, type Footage } from './footage.ts';
 
@@ -77,16 +78,8 @@ export function animationsIn(sheet: RasterImage, cell: Extent): Footage[] {
     throw new UnusableSource(
       `its ${sheet.width} x ${sheet.height} pixels do not divide into cells of ${width} x ${height} (--set cell)`,
     );
-  const frameAt = ([left, top]: readonly [number, number]): RasterImage => {
-    const rgba = new Uint8Array(4 * width * height);
-    for (
-      let y = 0, from = 4 * (top * sheet.width + left);
-      y < height;
-      y += 1, from += 4 * sheet.width
-    )
-      rgba.set(sheet.rgba.subarray(from, from + 4 * width), 4 * y * width);
-    return { width, height, rgba };
-  };
+  const frameAt = ([left, top]: readonly [number, number]): RasterImage =>
+    cropRaster(sheet, { left, top, width, height });
   return runsOf(sheet, cell).map((run) => ({
     ...cell,
     length: run.length,
