@@ -45,6 +45,7 @@ const linesOf = (header: string, line: (row: number) => string): string =>
   [header, ...Array.from({ length: 12 }, (_, row) => line(row)), ''].join('\n');
 const points = linesOf('cost,grade,y', (row) => `"4,${100 + row}.50",${row}.5,${row}.25`);
 const commas = linesOf('cost;grade;y', (row) => `4.${100 + row},50 €;${row},5;${row},25`);
+const monthFirst = linesOf('day,y', (row) => `1.${10 + row}.2020,${row}.25`);
 const times = (unit: string): string => join(root, `test/fixtures/tables/times-${unit}.parquet`);
 const featuresAt = (...times: string[]): number[] =>
   times.flatMap((time) => featuresOfDate(Date.parse(`${time}Z`)).map(Math.fround));
@@ -63,6 +64,7 @@ const cases: readonly (readonly [trained: string, asked: string, wanted: number[
   [points, '\ufeff"cost","grade"\n1,2\n'.repeat(2), [1, 1]],
   [points, 'cost,grade\n$,m\n1,2\n3,4\n'.repeat(2), [1, 3, 1, 3]],
   [points, 'cost,grade\n1,2\ngrade,cost\n2,1\n', /second header/],
+  [monthFirst, 'day,other\n01.02.2020,1\n', featuresAt('2020-01-02T00:00')],
   [times('ms'), times('ns'), featuresAt('2024-03-10T01:00', '2024-03-10T03:00')],
   [times('ns'), times('ms'), featuresAt('2024-03-10T01:00')],
 ];

@@ -94,9 +94,14 @@ export function noteDate(
 
 /**
  * Whether some dates could be other days: the column has both orders, or too little tells its order.
- * `trained`: the order of the training rows, if they had one.
+ * `trained`: the order of the training rows, if they had one. `isMonthFirstWithPoints`: as their column
+ * has it.
  */
-export function isOrderInDoubt(evidence: DateEvidence, trained?: DateOrder): boolean {
+export function isOrderInDoubt(
+  evidence: DateEvidence,
+  trained?: DateOrder,
+  isMonthFirstWithPoints = false,
+): boolean {
   const { only, either, eitherCount = 0 } = evidence;
   if (either === undefined) return false;
   if (only.dmy > 0 && only.mdy > 0) return true;
@@ -104,7 +109,9 @@ export function isOrderInDoubt(evidence: DateEvidence, trained?: DateOrder): boo
   const against = trained === undefined ? 0 : only[trained === 'dmy' ? 'mdy' : 'dmy'];
   if (only.dmy + only.mdy > 0) return against > 0 && against <= eitherCount;
   // Hardly anybody writes the month first with points.
-  return orderByMark(either) === 'dmy' ? trained === 'mdy' : trained === undefined;
+  return orderByMark(either) === 'dmy'
+    ? trained === 'mdy' && !isMonthFirstWithPoints
+    : trained === undefined;
 }
 
 /**

@@ -37,6 +37,8 @@ export const columnSchema = z.object({
   isSerial: z.literal(true).optional(),
   /** Absent if no date of the column depends on it. */
   dateOrder: z.enum(['dmy', 'mdy']).optional(),
+  /** Whether dates with points have the month first too. Otherwise that order is in doubt for them. */
+  isMonthFirstWithPoints: z.literal(true).optional(),
   /** Whether each date has the day first if it is written with points, and else the month. */
   isOrderByMark: z.literal(true).optional(),
   /** How synthetic rows write a day, such as `DD.MM.YYYY`. Absent for ISO 8601. */

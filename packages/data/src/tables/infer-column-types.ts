@@ -48,10 +48,12 @@ export function columnOf(
       ? orderByMark(firstOther?.cell ?? '') === 'dmy'
       : dateCounts.dmy > dateCounts.mdy;
   const order = chosen === 'date-dmy' || (chosen !== 'date-mdy' && isDayFirst) ? 'dmy' : 'mdy';
+  const hasPoints = orderByMark(profile.dateEvidence.either ?? firstOther?.cell ?? '') === 'dmy';
   const dayPattern = choices.isGenerated ? dayPatternOf(profile.firstCells, order) : undefined;
   return {
     ...column,
     ...(orderedCount > 0 && { dateOrder: order }),
+    ...(orderedCount > 0 && order === 'mdy' && hasPoints && { isMonthFirstWithPoints: true }),
     ...(dayPattern !== undefined && { dayPattern }),
   };
 }

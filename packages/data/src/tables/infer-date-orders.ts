@@ -44,7 +44,7 @@ export async function withDateOrdersOf(
     if (only === undefined || (either === undefined && only.dmy === only.mdy)) return column;
     const byMark = orderByMark(either ?? '');
     const trained = column.isOrderByMark ? byMark : column.dateOrder;
-    if (isOrderInDoubt(all[at]!, trained))
+    if (isOrderInDoubt(all[at]!, trained, column.isMonthFirstWithPoints))
       refuseData(
         `${table.path}: the column ${quoted(column.name)} holds dates such as ${quoted(either!)}, which could have the day or the month first. Write them as 2021-11-30.`,
       );

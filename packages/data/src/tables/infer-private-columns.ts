@@ -188,6 +188,8 @@ function typeOf(vote: Vote, chosen: ChosenType | undefined): Omit<ColumnSchema, 
       ...(chosen?.startsWith('date-')
         ? { dateOrder: chosen === 'date-dmy' ? 'dmy' : 'mdy' }
         : { isOrderByMark: true }),
+      // The cells may not tell whether they have points, so the option holds for all.
+      ...(chosen === 'date-mdy' && { isMonthFirstWithPoints: true }),
     };
   return {
     type: 'number',

@@ -35,12 +35,12 @@ const lines = (count: number, line: (row: number) => string): string =>
   Array.from({ length: count }, (_, row) => `${line(row)}\n`).join('');
 
 /** The values of `x` that the test split and `predict` read, after training on other cells. */
-async function readers(trained: (row: number) => string, cells: readonly string[]) {
+async function readers(trained: (row: number) => string, cells: readonly string[], more = {}) {
   const path = await folderWith({
     'train.csv': `x;y\n${lines(60, (row) => `${trained(row)};${row}.5`)}`,
     'test.csv': `x;y\n${lines(cells.length, (row) => `${cells[row]};${row % 3}.5`)}`,
   });
-  const { fields, stored } = await loadAsRun({ path, split: 'train', table });
+  const { fields, stored } = await loadAsRun({ path, split: 'train', table, ...more });
   const { name, shape, dtype, names } = fields[0]!;
   const inputs = [{ name, spec: { shape, dtype, names, missing: -1 } } as DataInput];
   const source = sampleSourceFor(inputs, { known: knownTableOf(stored) });
@@ -52,7 +52,7 @@ async function readers(trained: (row: number) => string, cells: readonly string[
   };
   return [
     async () =>
-      valuesOf(await loadDataset({ path, split: 'test', table }), 'x').map((value) =>
+      valuesOf(await loadDataset({ path, split: 'test', table, ...more }), 'x').map((value) =>
         Number.isNaN(value) ? -1 : value,
       ),
     async () => collect((await source.open(join(path, 'test.csv'))).samples),
@@ -135,6 +135,15 @@ describe('the order of day and month', () => {
     const [, , written] = await readers(inIso, ['2021-11-02', '2021-03-25']);
     assert.deepEqual(await mixed!(), await written!());
   });
+
+  for (const isPrivate of [false, true])
+    test(`that --columns gives to dates with points holds for other rows${isPrivate ? ' of a private run' : ''}`, async () => {
+      const withPoints = (row: number): string => `1.${1 + (row % 12)}.2020`;
+      const more = { isPrivate, table: { ...table, columns: 'x=date-mdy' } };
+      const read = async (cell: string) =>
+        Promise.all((await readers(withPoints, [cell], more)).map((each) => each()));
+      assert.deepEqual(await read('01.02.2020'), await read('2020-01-02'));
+    });
 
   test('is not guessed for other rows', async () => {
     const inIso = (row: number): string => `2020-01-${10 + (row % 20)}`;

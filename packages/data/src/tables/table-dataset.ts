@@ -268,10 +268,12 @@ function variantsOfColumns(
   { schema, alsoHashed, totals }: ColumnTableSpec,
   { columns }: TableColumns,
 ): string[] {
-  // Reasons are for people, and how synthetic rows are written changes no sample. A run with
-  // `isUtc` had these samples before it had that key. Parsing puts the keys into one order, however the schema was stored.
+  // Reasons are for people, and neither doubts about other rows nor how synthetic rows are written
+  // change a sample. A run with `isUtc` had these samples before it had that key. Parsing puts the
+  // keys into one order, however the schema was stored.
+  const unhashed = ['why', 'reason', 'separator', 'dayPattern', 'isUtc', 'isMonthFirstWithPoints'];
   const ofSchema = JSON.stringify(tableSchema.parse(schema), (name, value: unknown) =>
-    ['why', 'reason', 'separator', 'dayPattern', 'isUtc'].includes(name) ? undefined : value,
+    unhashed.includes(name) ? undefined : value,
   );
   return [
     ...(alsoHashed === 'units' ? ['without units'] : []),

@@ -507,10 +507,11 @@ def date_order(column, cells):
     against = {"dmy": -lead, "mdy": lead}.get(trained, 0)
     open_cells = {cell for cell, day, month in both if None not in (day, month) and day != month}
     is_outvoted = 0 < against <= sum(cell in open_cells for cell in cells)
-    in_doubt = len(orders) > 1 or is_outvoted if orders else trained == "mdy" if by_mark == "dmy" else trained is None
+    is_unusual = trained == "mdy" and not column.get("isMonthFirstWithPoints")
+    in_doubt = len(orders) > 1 or is_outvoted if orders else is_unusual if by_mark == "dmy" else trained is None
     if either and in_doubt:
         sys.exit(f"The column {column['name']!r} holds dates such as '{either}', which could have the day or the month first."
                  " Write them as 2021-11-30.")
     if lead != 0:
         return "dmy" if lead > 0 else "mdy"
-    return by_mark if by_mark == "dmy" else trained or by_mark
+    return trained or by_mark
