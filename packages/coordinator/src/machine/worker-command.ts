@@ -3,6 +3,7 @@ import { existsSync, readdirSync } from 'node:fs';
 import { type NetworkInterfaceInfo, networkInterfaces } from 'node:os';
 import { basename, join } from 'node:path';
 import { commandFor, hostAndPort, shellWord, splitEndpoint } from '@lockstep/shared';
+import { toArguments } from '../options/advice.ts';
 import type { Options } from '../options/option-table.ts';
 import { shortPath } from '../options/short-path.ts';
 import { keyFilesIn } from './keys/run-keys.ts';
@@ -58,16 +59,9 @@ export function describeRemoteWorker(
   return `${more}To add another machine, ${copied === '' ? 'go to' : `copy ${copied} into`} ${folder}, and run there: npx --yes=false worker ${words}`;
 }
 
-function joinFlags(
-  { backend = 'auto' }: Flags,
-  values: Readonly<Record<string, string | number | undefined>>,
-): string {
-  const all: typeof values = { ...values, backend: backend === 'auto' ? undefined : backend };
-  return Object.entries(all)
-    .flatMap(([name, value]) =>
-      value === undefined ? [] : [`--${name} ${shellWord(String(value))}`],
-    )
-    .join(' ');
+function joinFlags({ backend }: Flags, values: Parameters<typeof toArguments>[0]): string {
+  const words = toArguments({ ...values, backend: backend === 'auto' ? undefined : backend });
+  return words.map((word) => shellWord(word)).join(' ');
 }
 
 /** The endpoints at which a listener is reached. For a wildcard, those of this machine's networks. */

@@ -56,6 +56,15 @@ export function formatFlags(flags: Flags): string {
   return words.join(' ');
 }
 
+/** Writes options as the arguments of a process. Those that are undefined are left out. */
+export function toArguments(
+  values: Readonly<Record<string, string | number | undefined>>,
+): string[] {
+  return Object.entries(values).flatMap(([name, value]) =>
+    value === undefined ? [] : [flagOf(name), String(value)],
+  );
+}
+
 export function formatCommand(commandLine: CommandLine): string {
   return `${commandFor('coordinator')} ${formatFlags(flagsOf(commandLine))}`;
 }

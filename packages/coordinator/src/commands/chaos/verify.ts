@@ -5,6 +5,7 @@ import { mkdtemp } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { exists, LockstepError, removeDirectory } from '@lockstep/shared';
+import { toArguments } from '../../options/advice.ts';
 import { secretName } from '../../storage/run/privacy-secret.ts';
 import { readSummary } from '../../storage/run/run-directory.ts';
 import type { Summary } from '../../storage/run/summary.ts';
@@ -13,17 +14,7 @@ import type { Summary } from '../../storage/run/summary.ts';
  * Flags with which the repeated run does not disturb others on this machine, and writes no more
  * than it must.
  */
-const flags = [
-  '--spawn',
-  '--bind',
-  'tcp://127.0.0.1:0',
-  '--metrics-port',
-  '0',
-  '--grid-every',
-  '0',
-  '--checkpoint-every',
-  '0',
-];
+const flags = { bind: 'tcp://127.0.0.1:0', metricsPort: 0, gridEvery: 0, checkpointEvery: 0 };
 
 /**
  * Trains a run again and returns the SHA-256 of each network's weights. Throws `numerics-mismatch`
@@ -38,20 +29,10 @@ export async function verify(
   try {
     logLine(`Training ${disturbed.steps} steps again, undisturbed.`);
     const again = join(temporary, 'run');
-    const run = [
-      '--config',
-      join(directory, 'config.json'),
-      '--steps',
-      String(disturbed.steps),
-      '--run-dir',
-      again,
-    ];
+    const run = { config: join(directory, 'config.json'), steps: disturbed.steps, runDir: again };
     const secret = join(directory, secretName);
-    const lastLines = await train([
-      ...run,
-      ...((await exists(secret)) ? ['--privacy-secret', secret] : []),
-      ...flags,
-    ]);
+    const privacySecret = (await exists(secret)) ? secret : undefined;
+    const lastLines = await train(['--spawn', ...toArguments({ ...run, privacySecret, ...flags })]);
     const undisturbed = await summaryOf(again, lastLines);
     if (JSON.stringify(undisturbed.weightsSha256) === JSON.stringify(disturbed.weightsSha256))
       return undisturbed.weightsSha256;

@@ -5,6 +5,7 @@
 import { join } from 'node:path';
 import { LockstepError, tasksOnNode } from '@lockstep/shared';
 import { recipeNames } from '@lockstep/models/core';
+import { toArguments } from '../../options/advice.ts';
 import type { Options } from '../../options/option-table.ts';
 
 export const roles = ['coordinator', 'worker'] as const;
@@ -92,14 +93,8 @@ export function gpusOf<T>(
  * the port, and jobs on one node differ in it.
  */
 export function coordinatorDefaults({ hasRole, tasks, jobId }: SlurmTask): string[] {
-  const workers = hasRole ? [] : ['--workers', String(tasks)];
-  return [
-    ...workers,
-    '--bind',
-    `tcp://0.0.0.0:${20_000 + (jobId % 10_000)}`,
-    '--metrics-port',
-    '0',
-  ];
+  const bind = `tcp://0.0.0.0:${20_000 + (jobId % 10_000)}`;
+  return toArguments({ workers: hasRole ? undefined : tasks, bind, metricsPort: 0 });
 }
 
 type SharedOptions = Pick<
@@ -119,11 +114,11 @@ export function workerArguments(
   const servesMetrics = /^(0\.0\.0\.0|::)$/.test(metricsHost);
   // `jit` uses only GPUs that are named.
   const namesGpus = gpus === 1 || (gpus > 1 && backend === 'jit');
-  const flags = {
+  return toArguments({
     connect,
     // A restarted task keeps its name.
     name: `task-${index}`,
-    'log-level': logLevel,
+    logLevel,
     backend,
     // Several GPUs compute as one worker, so that the network carries one copy of the tensors to
     // the node.
@@ -131,14 +126,9 @@ export function workerArguments(
     gpu: namesGpus ? Array.from({ length: gpus }, (_, gpu) => gpu).join() : undefined,
     key: keys === undefined ? undefined : join(keys, 'worker.key'),
     recipe: isBuiltIn ? undefined : recipe,
-    'metrics-host': servesMetrics ? metricsHost : undefined,
-    'metrics-port': servesMetrics ? 0 : undefined,
-    'metrics-token': servesMetrics ? metricsToken : undefined,
-    'mesh-port': options.meshPort,
-    'stop-timeout': options.stopTimeout,
+    ...(servesMetrics && { metricsHost, metricsPort: 0, metricsToken }),
+    meshPort: options.meshPort,
+    stopTimeout: options.stopTimeout,
     threads: options.workerThreads,
-  };
-  return Object.entries(flags).flatMap(([flag, value]) =>
-    value === undefined ? [] : [`--${flag}`, String(value)],
-  );
+  });
 }
