@@ -43,16 +43,6 @@ import { trainedRunTable } from '../trained/trained-run.ts';
 import { printWeights } from './weights.ts';
 import { readSamples, sampleLines } from './samples.ts';
 
-const ownTable = {
-  step: trainedRunTable.step,
-  count: { default: 8, describe: 'Number of samples to show', check: whole(0, 1024) },
-  out: {
-    describe:
-      'Write the images of these samples to this PNG file, and beside it music, sound or video to play',
-    check: filePath,
-  },
-} as const satisfies OptionTable;
-
 /** The options of training that decide how data is read. */
 const shared = [
   'data',
@@ -87,7 +77,13 @@ const inspectTable = {
     describe: "Show the data as this run reads it, and its weights' norms and gradients",
     check: filePath,
   },
-  ...ownTable,
+  step: trainedRunTable.step,
+  count: { default: 8, describe: 'Number of samples to show', check: whole(0, 1024) },
+  out: {
+    describe:
+      'Write the images of these samples to this PNG file, and beside it music, sound or video to play',
+    check: filePath,
+  },
 } as const satisfies OptionTable;
 
 const usage = {
@@ -113,37 +109,20 @@ const print = (line = ''): void => void process.stdout.write(`${printable(line)}
 const log = plainLogger(print);
 
 export async function inspect(argv: readonly string[]): Promise<number> {
-  const {
-    count: typedCount,
-    out: typedOut,
-    step: typedStep,
-    ...typed
-  } = await parseCommandLine(argv, inspectTable, usage);
-  const {
-    count = ownTable.count.default,
-    out,
-    step,
-  } = checkOptionValues(ownTable, {
-    step: typedStep,
-    count: typedCount,
-    out: typedOut,
-  });
+  // Defaults would replace the options of a stored run.
+  const flags = checkOptionValues(inspectTable, await parseCommandLine(argv, inspectTable, usage));
+  const { count = inspectTable.count.default, out, step, ...typed } = flags;
   if (step !== undefined && typed.runDir === undefined)
     throw new LockstepError('usage', '--step names a checkpoint of a run: add --run-dir.');
-  if (typeof typed.runDir === 'string') await refuseScript(typed.runDir);
-  const commandLine = {
-    typed,
-    resume: typed.runDir !== undefined,
-    step: undefined,
-    config: undefined,
-  };
+  if (typed.runDir !== undefined) await refuseScript(typed.runDir);
+  const commandLine = { typed, resume: typed.runDir !== undefined };
   // A run's weights can be shown without its data, unless a flag asks for that.
   const needsData = !commandLine.resume || (typed.data ?? out) !== undefined;
   const origin = await findOrigin(commandLine, needsData ? ['recipe', 'data'] : ['recipe'], true);
   if (commandLine.resume && origin.resumes === undefined)
     throw new LockstepError(
       'usage',
-      `${String(typed.runDir)} holds no run: give the directory of one with --run-dir, or give --data.`,
+      `${typed.runDir} holds no run: give the directory of one with --run-dir, or give --data.`,
     );
   const about = origin.base && readRunMetadata(origin.base.file);
   const resolved = resolveOptions(commandLine, origin.base);

@@ -34,7 +34,7 @@ import { holdsRun } from '../../storage/run/run-directory.ts';
 export interface ModelRequest {
   readonly step?: number | undefined;
   readonly recipe?: string | undefined;
-  /** Where the frozen bases are: `PLACE`, or `NAME=PLACE` for each. */
+  /** Where the frozen bases are: `PLACE`, or `NAME=PLACE` for each. Only a model's folder takes it. */
   readonly base?: readonly string[] | undefined;
 }
 

@@ -18,7 +18,6 @@ import {
   type OptionSyntax,
   text,
   type OptionTable,
-  type ValuesOf,
   whole,
 } from '@lockstep/shared';
 import type { Checkpoint } from '../../storage/checkpoint/header.ts';
@@ -34,7 +33,7 @@ import { resolveInitFrom } from '../../planning/initial-weights/source.ts';
 import { planRun } from '../../planning/plan-run.ts';
 import type { PreparedRun } from '../../planning/plan.ts';
 import { missingRun } from '../find-runs.ts';
-import { findModelFolder } from './model-alone.ts';
+import { findModelFolder, type ModelRequest } from './model-alone.ts';
 
 export interface TrainedRun {
   /** The run directory. */
@@ -99,9 +98,8 @@ export const tileTable = {
   },
 } as const satisfies OptionTable;
 
-export interface TrainedRunRequest extends ValuesOf<typeof trainedRunTable> {
-  /** Only the folder of a model takes it. */
-  readonly base?: readonly string[] | undefined;
+export interface TrainedRunRequest extends ModelRequest {
+  readonly runDir: string | undefined;
   /** How messages write options. By default, as flags. */
   readonly syntax?: OptionSyntax;
   /** Where the data of the run is now, if it has moved. */
@@ -120,8 +118,7 @@ export const withoutEvaluations = {
 
 export async function readTrainedRun(request: TrainedRunRequest, log: Logger): Promise<TrainedRun> {
   const { runDir, step, recipe, data, readsData = false, ignoresData = false } = request;
-  const given = Object.entries({ runDir, recipe, data }).filter(([, value]) => value !== undefined);
-  const commandLine = { typed: Object.fromEntries(given), resume: true, step, config: undefined };
+  const commandLine = { typed: { runDir, recipe, data }, resume: true, step };
   const origin = await findOrigin(commandLine, readsData ? ['recipe', 'data'] : ['recipe'], true);
   if (origin.resumes === undefined) throw await explainNoRun(runDir);
   if (request.base !== undefined)
@@ -176,17 +173,8 @@ async function explainNoRun(path: string | undefined): Promise<LockstepError> {
 }
 
 /** The spec of a run's data, without reading a checkpoint. Undefined if there is none. */
-export async function readDataSpec({
-  runDir,
-  recipe,
-}: TrainedRunRequest): Promise<DatasetSpec | undefined> {
-  const given = Object.entries({ runDir, recipe }).filter(([, value]) => value !== undefined);
-  const commandLine = {
-    typed: Object.fromEntries(given),
-    resume: true,
-    step: undefined,
-    config: undefined,
-  };
-  const { base } = await findOrigin(commandLine, [], true);
+export async function readDataSpec(request: TrainedRunRequest): Promise<DatasetSpec | undefined> {
+  const { runDir, recipe } = request;
+  const { base } = await findOrigin({ typed: { runDir, recipe }, resume: true }, [], true);
   return base && readRunMetadata(base.file).data?.spec;
 }

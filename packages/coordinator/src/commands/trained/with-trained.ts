@@ -77,12 +77,13 @@ export async function readCommandFlags<Table extends OptionTable>(
   };
 }
 
-interface CommandOptions extends ValuesOf<typeof samplingTable>, TrainedRunRequest {
-  /** Whether the command may print samples, so that its log must keep off standard output. */
-  readonly mayPrint?: boolean;
-  /** Whether the command also takes the folder of a model, without its run. */
-  readonly takesModelAlone?: boolean;
-}
+type CommandOptions = ValuesOf<typeof samplingTable> &
+  TrainedRunRequest & {
+    /** Whether the command may print samples, so that its log must keep off standard output. */
+    readonly mayPrint?: boolean;
+    /** Whether the command also takes the folder of a model, without its run. */
+    readonly takesModelAlone?: boolean;
+  };
 
 export interface CommandTask {
   /** Undefined for a recipe that generates nothing. */
@@ -114,8 +115,6 @@ export async function withTrained(
   });
   const signalled = stopSignals(log);
   const inference = createInference({ backend, log, logLevel });
-  const openModel = async (request: TrainedRunRequest): Promise<TrainedModel & StoredRun> =>
-    asModel(await readTrainedRun(request, log), inference);
   const { model, trained } = await readModel(options, inference, log);
   const kind = findOutputKind(model.recipe);
   if (kind?.printsSamples !== true) output = process.stdout;
@@ -124,7 +123,7 @@ export async function withTrained(
     seed,
     log,
     onText: (text) => void process.stdout.write(forOutput(text)),
-    openModel: (runDir) => openModel({ runDir, step: undefined, recipe: undefined }),
+    openModel: async (runDir) => asModel(await readTrainedRun({ runDir }, log), inference),
   };
   const directoryIn = (folder: string, suffix?: string): string => {
     // Other settings must not replace the results of the run's own.

@@ -68,7 +68,7 @@ export interface Situation {
 
 /** The situation of a pool, whose batch and length its script decides. */
 export const withoutPlanner: Situation = {
-  commandLine: { typed: {}, resume: false, step: undefined, config: undefined },
+  commandLine: { typed: {}, resume: false },
   base: undefined,
 };
 
