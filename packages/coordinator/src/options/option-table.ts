@@ -576,3 +576,37 @@ export type Options = ValuesOf<typeof optionTable>;
 export const optionNames = Object.keys(optionTable) as (keyof Options)[];
 /** Options that a resumed run cannot change, or only from its step on (`changes.ts`). */
 export const fixedOptions = Object.keys(fixedTable) as (keyof typeof fixedTable)[];
+
+/** Options that say what the files of the data mean. A run on the same data inherits them. */
+export const readingOptions = [
+  'folders',
+  'splits',
+  'labels',
+  'captions',
+  'fields',
+  'columns',
+  'encoding',
+  'sheet',
+  'decimal',
+] as const;
+
+/**
+ * Options that leave samples out. No flag turns them off, so they are inherited only together with
+ * `--data`: whoever types that gets all of its samples.
+ */
+export const selectingOptions = [
+  'include',
+  'exclude',
+  'skipUnusable',
+  'holdOut',
+  'groupBy',
+] as const;
+
+/** All options that decide which samples `--data` gives, and in which form. */
+export const dataOptions = [
+  ...selectingOptions,
+  ...readingOptions,
+  'tokenizer',
+  'pictureSize',
+  'target',
+] as const;

@@ -26,7 +26,7 @@ import {
   sentenceOf,
   tokenizerOf,
 } from '@lockstep/data/core';
-import { type Options, optionTable } from '../../options/option-table.ts';
+import { dataOptions, type Options, optionTable } from '../../options/option-table.ts';
 import { resolveOptions } from '../../options/resolve-options.ts';
 import { kindOfThisMachine } from '../../planning/placement/expected-devices.ts';
 import { describeClass } from '../../planning/class-sizes.ts';
@@ -44,29 +44,7 @@ import { printWeights } from './weights.ts';
 import { readSamples, sampleLines } from './samples.ts';
 
 /** The options of training that decide how data is read. */
-const shared = [
-  'data',
-  'recipe',
-  'set',
-  'initFrom',
-  'tokenizer',
-  'include',
-  'exclude',
-  'skipUnusable',
-  'folders',
-  'splits',
-  'holdOut',
-  'groupBy',
-  'labels',
-  'captions',
-  'pictureSize',
-  'fields',
-  'target',
-  'columns',
-  'encoding',
-  'sheet',
-  'decimal',
-] as const;
+const shared = ['data', 'recipe', 'set', 'initFrom', ...dataOptions] as const;
 
 const inspectTable = {
   ...(Object.fromEntries(shared.map((name) => [name, optionTable[name]])) as Pick<

@@ -16,7 +16,12 @@ import {
 } from '@lockstep/shared';
 import { bundledMnist } from '@lockstep/data/core';
 import { formatFlags } from '../../options/advice.ts';
-import { type Options, optionTable } from '../../options/option-table.ts';
+import {
+  type Options,
+  optionTable,
+  readingOptions,
+  selectingOptions,
+} from '../../options/option-table.ts';
 import {
   type Base,
   type ConfigFile,
@@ -88,25 +93,6 @@ export async function readEarlierStage(source: InitSource): Promise<EarlierStage
     chosen: [...inherited, ...namesSet(options)],
   };
 }
-
-/** Options that say what the files of the data mean. A run on the same data inherits them. */
-const readingOptions = [
-  'folders',
-  'splits',
-  'labels',
-  'captions',
-  'fields',
-  'columns',
-  'encoding',
-  'sheet',
-  'decimal',
-] as const;
-
-/**
- * Options that leave samples out. No flag turns them off, so they are inherited only together with
- * `--data`: whoever types that gets all of its samples.
- */
-const selectingOptions = ['include', 'exclude', 'skipUnusable', 'holdOut', 'groupBy'] as const;
 
 /**
  * The options of a new run, with the recipe and the data of the earlier one, and how that was read.
