@@ -11,31 +11,21 @@ const origins = [
   'derived',
 ] as const;
 
-/** Where a value of the plan comes from. */
-export interface Provenance {
-  readonly origin: (typeof origins)[number];
+const planValueSchema = z.object({
+  value: z.union([z.string(), z.number(), z.boolean()]),
+  origin: z.enum(origins),
   /** The names of the other values from which it is derived. It changes with no others. */
-  readonly from?: readonly string[] | undefined;
+  from: z.array(z.string()).readonly().optional(),
   /** How it came about, or what it means, in a phrase. */
-  readonly reason?: string | undefined;
-}
-
-export interface PlanValue extends Provenance {
-  readonly value: string | number | boolean;
-}
+  reason: z.string().optional(),
+});
+export type PlanValue = Readonly<z.infer<typeof planValueSchema>>;
+/** Where a value of the plan comes from. */
+export type Provenance = Omit<PlanValue, 'value'>;
 
 /** By the name of the option, or `set.NAME` for a setting of the recipe. */
 export type PlanValues = Readonly<Record<string, PlanValue>>;
-
-export const planValuesSchema: z.ZodType<PlanValues> = z.record(
-  z.string(),
-  z.object({
-    value: z.union([z.string(), z.number(), z.boolean()]),
-    origin: z.enum(origins),
-    from: z.array(z.string()).optional(),
-    reason: z.string().optional(),
-  }),
-);
+export const planValuesSchema = z.record(z.string(), planValueSchema);
 
 export const settingKey = (name: string): string => `set.${name}`;
 

@@ -1,18 +1,9 @@
 /** `about` in config.json: what a run was made with, beside its options. Pure. */
-import { type StoredData, fromStored } from '@lockstep/data/core';
-import {
-  argumentsSchema,
-  type DeviceKind,
-  deviceKinds,
-  type Privacy,
-  privacySchema,
-  type RecipeArguments,
-  type RunBases,
-  runBasesSchema,
-} from '@lockstep/shared';
+import { fromStored } from '@lockstep/data/core';
+import { argumentsSchema, deviceKinds, privacySchema, runBasesSchema } from '@lockstep/shared';
 import { z } from 'zod';
 import type { ConfigFile } from '../options/resolve-options.ts';
-import { type PlanValues, planValuesSchema } from './plan-values.ts';
+import { planValuesSchema } from './plan-values.ts';
 
 const count = z.int().min(0).optional();
 
@@ -34,58 +25,48 @@ const keyFactsSchema = z.object({
 });
 export type KeyFacts = Readonly<z.infer<typeof keyFactsSchema>>;
 
-const facts = [
-  'lockstepVersion',
-  'runId',
-  'recipeHash',
-  'datasetSha256',
-  'initialSha256',
-  'backend',
-  'fingerprint',
-] as const;
+/** A damaged field counts as absent. */
+const field = <Schema extends z.ZodType>(schema: Schema) => schema.optional().catch(undefined);
+const text = field(z.string());
 
-export interface RunMetadata extends Partial<Readonly<Record<(typeof facts)[number], string>>> {
+const metadataSchema = z.object({
+  lockstepVersion: text,
+  runId: text,
+  recipeHash: text,
+  datasetSha256: text,
+  initialSha256: text,
+  backend: text,
+  fingerprint: text,
   /** That of the workers with which it began. */
-  readonly deviceKind?: DeviceKind;
+  deviceKind: field(z.enum(deviceKinds)),
   /** The arguments of the recipe, if that is a function. */
-  readonly given?: RecipeArguments;
+  given: field(argumentsSchema),
   /** The main values of its plan, with their origins. */
-  readonly plan?: PlanValues;
-  /** How the data is read. */
-  readonly data?: StoredData;
+  plan: field(planValuesSchema),
+  /** How the data is read. Throws if that is damaged. */
+  data: z.unknown().transform(fromStored).optional(),
   /** The files of the run's frozen bases, and where they last were. */
-  readonly bases?: RunBases;
+  bases: field(runBasesSchema),
   /** The `fileMarksOf` the run's data. */
-  readonly fileMarks?: readonly string[];
-  readonly privacy?: Privacy;
-  readonly privacyKey?: KeyFacts;
+  fileMarks: field(z.array(z.string()).readonly()),
+  privacy: field(privacySchema),
+  privacyKey: field(keyFactsSchema),
   /** Marks a run that trains with noise, but whose first steps have broken the guarantee. */
-  readonly hasNoEpsilon?: true;
-}
+  hasNoEpsilon: field(z.literal(true)),
+});
+
+export type RunMetadata = {
+  readonly [Name in keyof z.infer<typeof metadataSchema>]?: NonNullable<
+    z.infer<typeof metadataSchema>[Name]
+  >;
+};
 
 /** Reads the metadata in a config.json. Migrated and hand-written files have fewer fields. */
 export function readRunMetadata({ about }: ConfigFile): RunMetadata {
-  const values = (about ?? {}) as Readonly<Record<string, unknown>>;
-  const args = argumentsSchema.safeParse(values['given']);
-  const deviceKind = deviceKinds.find((kind) => kind === values['deviceKind']);
-  const plan = planValuesSchema.safeParse(values['plan']);
-  const bases = runBasesSchema.safeParse(values['bases']);
-  const fileMarks = z.array(z.string()).safeParse(values['fileMarks']);
-  const privacy = privacySchema.safeParse(values['privacy']);
-  const privacyKey = keyFactsSchema.safeParse(values['privacyKey']);
-  return {
-    ...Object.fromEntries(
-      facts.flatMap((name) => (typeof values[name] === 'string' ? [[name, values[name]]] : [])),
-    ),
-    ...(deviceKind && { deviceKind }),
-    ...(args.success ? { given: args.data } : {}),
-    ...(plan.success ? { plan: plan.data } : {}),
-    ...(values['data'] !== undefined && { data: fromStored(values['data']) }),
-    ...(bases.success ? { bases: bases.data } : {}),
-    ...(fileMarks.success ? { fileMarks: fileMarks.data } : {}),
-    ...(values['hasNoEpsilon'] === true && { hasNoEpsilon: true }),
-    ...(privacy.success && privacyKey.success
-      ? { privacy: privacy.data, privacyKey: privacyKey.data }
-      : {}),
-  };
+  const { privacy, privacyKey, ...others } = metadataSchema.safeParse(about).data ?? {};
+  const fields = Object.entries({
+    ...others,
+    ...(privacy && privacyKey && { privacy, privacyKey }),
+  });
+  return Object.fromEntries(fields.filter(([, value]) => value !== undefined));
 }

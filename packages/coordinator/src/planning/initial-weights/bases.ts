@@ -2,8 +2,7 @@
  * Decides which files are the frozen bases of a run, and finds them again when it is resumed. Their
  * weights are never read here.
  */
-import { readFile } from 'node:fs/promises';
-import { dirname, join, resolve } from 'node:path';
+import { dirname, resolve } from 'node:path';
 import {
   describeBase,
   describeResNet,
@@ -18,18 +17,17 @@ import {
   commandFor,
   exists,
   type PretrainedBase,
-  argumentsSchema,
   LockstepError,
   maximumBaseFiles,
-  objectIn,
   type Recipe,
   type RunBase,
   type RunBases,
-  runBasesSchema,
   type Logger,
   sizeText,
 } from '@lockstep/shared';
 import { copyNameOf } from '../../storage/mirror/uploads.ts';
+import { readRunConfig } from '../../storage/run/run-directory.ts';
+import { readRunMetadata, type RunMetadata } from '../run-metadata.ts';
 import type { InitSource } from './source.ts';
 
 /** The inputs that decide the bases of a new run. */
@@ -53,15 +51,13 @@ export async function readPretrainedBase(
   source: InitSource,
   log: Logger,
 ): Promise<PretrainedBase | undefined> {
-  if (source.kind === 'run')
-    return argumentsSchema.safeParse((await aboutRun(source.directory))['given']).data?.base;
+  if (source.kind === 'run') return (await aboutRun(source.directory)).given?.base;
   return readBaseConfig(source.kind === 'adapter' ? source.adapter.base : source.nameOrPath, log);
 }
 
-/** Reads a run's metadata from its config.json, unchecked. */
-async function aboutRun(directory: string): Promise<Readonly<Record<string, unknown>>> {
-  const config = objectIn(await readFile(join(directory, 'config.json'), 'utf8').catch(() => ''));
-  return (config?.['about'] ?? {}) as Readonly<Record<string, unknown>>;
+/** Reads a run's metadata. A bare checkpoint has none. */
+async function aboutRun(directory: string): Promise<RunMetadata> {
+  return readRunMetadata((await readRunConfig(directory).catch(() => undefined)) ?? {});
 }
 
 /**
@@ -167,7 +163,7 @@ function sentenceOn(
 
 async function basesOfRun(source: InitSource | undefined): Promise<RunBases | undefined> {
   if (source?.kind !== 'run' || source.name !== undefined) return undefined;
-  const bases = runBasesSchema.safeParse((await aboutRun(source.directory))['bases']).data;
+  const { bases } = await aboutRun(source.directory);
   return bases && withOwnCopies(bases, source.directory);
 }
 
