@@ -20,26 +20,11 @@ import type { EvaluationLine } from '../../training/arithmetic/evaluation.ts';
 import { openHeldOut } from '../../training/data/held-out.ts';
 import type { EvaluationRequest, WorkerPool } from '../../training/worker-pool.ts';
 import { type LocalPoolOptions, openLocalPool } from './local-pool.ts';
-import { isWorthGpu, openOwnSampling, openSamplingHere, type OwnSampling } from './own-sampling.ts';
+import { isWorthGpu, openOwnSampling, type OwnSampling, suitsOwnSampling } from './own-sampling.ts';
 import { createProgressLog } from './progress-log.ts';
 import type { TrainedRun } from './trained-run.ts';
 
-export interface Inference {
-  generate(run: TrainedRun, request: GenerateRequest): Promise<GenerateResult>;
-  /** Generates with a model that is without its run, from which no worker could be planned. */
-  generateHere(model: StoredRun, request: GenerateRequest): Promise<GenerateResult>;
-  /** Computes the recipe's evaluation of this index, on the first samples of the request's split. */
-  evaluate(
-    run: TrainedRun,
-    evaluation: number,
-    request: PlanRequest,
-    scoring?: Scoring,
-  ): Promise<EvaluationLine>;
-  /** Computes the evaluation `quality` of a checkpoint, as its run does. */
-  scoreQuality(run: TrainedRun): Promise<QualityScores>;
-  /** Ends the worker. Calls that are under way, and later ones, reject. */
-  close(): Promise<void>;
-}
+export type Inference = ReturnType<typeof createInference>;
 
 /** So many texts are written together, and the first shows their progress as it is printed. */
 const fewTexts = 8;
@@ -49,14 +34,19 @@ const progressOf = ({ onToken, count }: GenerateRequest, log: Logger): Parameter
     ? undefined
     : createProgressLog(count, log, systemClock);
 
-export function createInference(
-  options: Omit<LocalPoolOptions, 'onJoin' | 'keepsJitOnCpus'>,
-): Inference {
+export function createInference(options: Omit<LocalPoolOptions, 'onJoin' | 'keepsJitOnCpus'>) {
   const closed = new AbortController();
   let open: { readonly run: TrainedRun; readonly pool: WorkerPool } | undefined;
   let backend = '';
-  const own = new Map<TrainedRun, Promise<OwnSampling | undefined>>();
+  const own = new Map<StoredRun, Promise<OwnSampling>>();
   let hasLeftGpus = false;
+
+  /** Generates in this process, as a model without its run must: no worker could be planned for it. */
+  async function generateHere(model: StoredRun, request: GenerateRequest): Promise<GenerateResult> {
+    const onProgress = progressOf(request, options.log);
+    if (!own.has(model)) own.set(model, openOwnSampling(model, options.backend, closed.signal));
+    return (await own.get(model)!)(request, onProgress);
+  }
 
   /** A model that was trained on CPUs is small enough for them, unless the request `isForGpu`. */
   async function withPool<Result>(
@@ -82,6 +72,7 @@ export function createInference(
     }
   }
 
+  /** Computes the recipe's evaluation of this index, on the first samples of the request's split. */
   async function evaluate(
     run: TrainedRun,
     evaluation: number,
@@ -107,27 +98,26 @@ export function createInference(
   }
 
   return {
-    generateHere: (model, request) =>
-      openSamplingHere(model, options.backend, closed.signal).then((generate) =>
-        generate(request, progressOf(request, options.log)),
-      ),
-    async generate(run, request) {
-      const onProgress = progressOf(request, options.log);
+    generateHere,
+    /** `model`: the `toStoredRun` of `run`. */
+    async generate(
+      run: TrainedRun,
+      model: StoredRun,
+      request: GenerateRequest,
+    ): Promise<GenerateResult> {
       const isForGpu = options.backend === 'auto' && !hasLeftGpus && (await suitsGpu(run, request));
-      if (!isForGpu && request.input?.call !== 'describe' && request.input?.call !== 'predict') {
-        if (!own.has(run)) own.set(run, openOwnSampling(run, options.backend, closed.signal));
-        const generate = await own.get(run);
-        if (generate !== undefined) return generate(request, onProgress);
-      }
-      const values = await withPool(run, isForGpu, (pool) =>
-        pool.infer({ ...request, onProgress }),
-      );
-      return { values, backend };
+      const isSampling = request.input?.call !== 'describe' && request.input?.call !== 'predict';
+      if (!isForGpu && isSampling && suitsOwnSampling(model, options.backend))
+        return generateHere(model, request);
+      const asked = { ...request, onProgress: progressOf(request, options.log) };
+      return { values: await withPool(run, isForGpu, (pool) => pool.infer(asked)), backend };
     },
     evaluate,
-    scoreQuality: async (run) =>
+    /** Computes the evaluation `quality` of a checkpoint, as its run does. */
+    scoreQuality: async (run: TrainedRun): Promise<QualityScores> =>
       (await evaluate(run, qualityIndex(run.prepared.recipe), run.prepared.plan.request)).metrics,
-    async close() {
+    /** Ends the worker. Calls that are under way, and later ones, reject. */
+    async close(): Promise<void> {
       closed.abort();
       await open?.pool.close();
     },

@@ -10,8 +10,6 @@ import {
   type Recipe,
   sampleInput,
 } from '@lockstep/shared';
-import { toStoredRun } from './stored-run.ts';
-import type { TrainedRun } from './trained-run.ts';
 
 export type OwnSampling = (
   request: GenerateRequest,
@@ -22,27 +20,21 @@ export type OwnSampling = (
 const mostWeights = 2 ** 26;
 
 /**
- * Undefined if the model needs a worker. Only that has the recordings of other backends than
- * `jit`, and bases that stay quantized. `closed` ends the requests.
+ * False if the model needs a worker. Only that has the recordings of other backends than `jit`, and
+ * bases that stay quantized.
  */
-export async function openOwnSampling(
-  run: TrainedRun,
-  choice: BackendChoice,
-  closed: AbortSignal,
-): Promise<OwnSampling | undefined> {
-  const stored = toStoredRun(run);
+export function suitsOwnSampling(stored: StoredRun, choice: BackendChoice): boolean {
   const specs: Readonly<Record<string, BaseSpec>> = stored.recipe.bases ?? {};
   const needsBase = Object.keys(stored.settings.bases ?? {}).some(
     (name) => specs[name]?.onlyInTraining !== true,
   );
   const weights = stored.networks.reduce((sum, { manifest }) => sum + manifest.length, 0);
-  if (needsBase || weights > mostWeights) return undefined;
-  const isOnJit = choice === 'jit' || (choice === 'auto' && stored.backend === 'jit');
-  return isOnJit ? openSamplingHere(stored, choice, closed) : undefined;
+  if (needsBase || weights > mostWeights) return false;
+  return choice === 'jit' || (choice === 'auto' && stored.backend === 'jit');
 }
 
 /** Generates in this process, whatever the model. `closed` ends the requests. */
-export async function openSamplingHere(
+export async function openOwnSampling(
   stored: StoredRun,
   choice: BackendChoice,
   closed: AbortSignal,

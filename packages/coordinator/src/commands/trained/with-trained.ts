@@ -159,9 +159,10 @@ async function readModel(
 }
 
 function asModel(run: TrainedRun, inference: Inference): TrainedModel & StoredRun {
+  const stored = toStoredRun(run);
   return {
-    ...toStoredRun(run),
-    generate: (request) => inference.generate(run, request),
+    ...stored,
+    generate: (request) => inference.generate(run, stored, request),
     scoreQuality:
       (run.options.qualityImages ?? 0) === 0 ? undefined : () => inference.scoreQuality(run),
   };
