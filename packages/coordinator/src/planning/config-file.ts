@@ -11,6 +11,7 @@ import { fixedOptions, type Options } from '../options/option-table.ts';
 import { type Base, type ConfigFile, fileOptions } from '../options/resolve-options.ts';
 import type { RunRecord } from '../storage/lifecycle/record.ts';
 import type { PreparedRun, RunPlan } from './plan.ts';
+import type { RunRequest } from './request.ts';
 import { readRunMetadata } from './run-metadata.ts';
 
 /**
@@ -137,16 +138,18 @@ export function changedSources(
  * everything else is the same.
  */
 export function changedNumerics(
-  base: Base,
-  options: Options,
-  prepared: PreparedRun,
-  now: Omit<Numerics, 'deviceKind'> & { readonly initialSha256?: string | undefined },
+  planned: Omit<RunRequest, 'commandLine'> & PreparedRun,
+  now: Omit<Numerics, 'deviceKind'>,
+  initialSha256: string | undefined,
 ): string | undefined {
+  const { origin, options } = planned;
+  const { base } = origin;
+  if (base === undefined) return undefined;
   const { backend, fingerprint } = readRunMetadata(base.file);
   if (fingerprint === undefined || fingerprint === now.fingerprint) return undefined;
   const original = { ...fileOptions(base), plannedSteps: options.plannedSteps };
   const isRepeated = fixedOptions.every((name) => original[name] === options[name]);
-  if (!isRepeated || changedSources(base, prepared, now.initialSha256).length > 0) return undefined;
+  if (!isRepeated || changedSources(base, planned, initialSha256).length > 0) return undefined;
   const cause =
     backend === now.backend
       ? `both use --backend ${backend}, on another device, library or version of Lockstep`

@@ -16,11 +16,17 @@ const optionsOf = (base: Base, typed: Partial<Options> = {}): Options =>
 const about = { recipeHash: 'r', datasetSha256: 'd', backend: 'tensorflow', fingerprint: 'a' };
 const other = { backend: 'wasm', fingerprint: 'b' };
 
+function warningOf(base: Base, typed: Partial<Options> = {}, numerics = other): string | undefined {
+  const origin = { base, resumes: undefined, step: undefined };
+  const planned = { ...prepared, origin, options: optionsOf(base, typed) };
+  return changedNumerics(planned, numerics, undefined);
+}
+
 describe('repeating a run with --config', () => {
   test('warns of different numerics only if the run is otherwise the same', () => {
     const base = baseOf({ seed: 3, about });
     const sentence = (typed: Partial<Options>, numerics = other): string | undefined =>
-      changedNumerics(base, optionsOf(base, typed), prepared, numerics);
+      warningOf(base, typed, numerics);
     assert.match(
       sentence({})!,
       /last bits .*config\.json: it used --backend tensorflow, and this one uses wasm\.$/,
@@ -36,10 +42,7 @@ describe('repeating a run with --config', () => {
 
   test('accepts a file that is valid only together with the command line', () => {
     const base = baseOf({ minWorkers: 4, about });
-    assert.match(
-      changedNumerics(base, optionsOf(base, { workers: 4 }), prepared, other)!,
-      /last bits/,
-    );
+    assert.match(warningOf(base, { workers: 4 })!, /last bits/);
   });
 
   test('warns of a changed recipe or data, unless the file has no hashes', () => {
@@ -61,6 +64,6 @@ describe('repeating a run with --config', () => {
         /^The start \(--init-from\) is not/,
       );
     const old = baseOf({ about: { recipeHash: 'r', datasetSha256: 'd' } });
-    assert.equal(changedNumerics(old, optionsOf(old), prepared, other), undefined);
+    assert.equal(warningOf(old), undefined);
   });
 });

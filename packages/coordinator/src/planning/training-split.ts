@@ -20,7 +20,6 @@ import {
   mediumFormatOf,
   planData,
 } from '@lockstep/data/core';
-import type { Options } from '../options/option-table.ts';
 import { namesSet } from '../options/settings.ts';
 import { type DataFlags, requestOf, tableChoicesOf } from '../training/data/open-data.ts';
 import { describeInherited, type EarlierRun } from './fine-tuning/earlier-run.ts';
@@ -41,31 +40,9 @@ interface SplitRequest {
   readonly draftInputs?: readonly DataInput[] | undefined;
 }
 
-type FilledInFlags = Partial<Pick<Options, 'pictureSize' | 'target' | 'columns'>>;
+export type TrainingSplit = ReturnType<typeof createTrainingSplit>;
 
-export interface TrainingSplit {
-  readonly listings: Listings;
-  /** Opens the data as a recipe gets it that predicts a column, or the class of an image. */
-  open(flags: DataFlags, areImages?: boolean): Promise<Dataset>;
-  /**
-   * Opens it for a recipe function, in the form that an earlier run gave to its data. Returns the
-   * flags that the data or that run has filled in.
-   */
-  openFor(
-    request: SplitRequest,
-    earlier: EarlierRun | undefined,
-  ): Promise<{ readonly dataset: Dataset; readonly filledIn: FilledInFlags }>;
-  /** Whether the data is known to hold no arrays, whose reading depends on the recipe's inputs. */
-  lacksArrays(): boolean;
-  unusable(): NonNullable<Dataset['unusable']>;
-  close(): void;
-}
-
-export function createTrainingSplit(
-  listings: Listings,
-  devices: DeviceKind,
-  log: Logger,
-): TrainingSplit {
+export function createTrainingSplit(listings: Listings, devices: DeviceKind, log: Logger) {
   let dataset: Dataset | undefined;
   let spec: DatasetSpec | undefined;
   const open = async (
@@ -98,13 +75,18 @@ export function createTrainingSplit(
   };
   return {
     listings,
-    open: (flags, areImages) =>
+    /** Opens the data as a recipe gets it that predicts a column, or the class of an image. */
+    open: (flags: DataFlags, areImages = false): Promise<Dataset> =>
       open(
         flags,
         { target: true },
         areImages ? { findsClasses: true, draftInputs: inputsOfImages } : {},
       ),
-    async openFor({ flags, needs, settings, draftInputs }, earlier) {
+    /**
+     * Opens it for a recipe function, in the form that an earlier run gave to its data. Returns the
+     * flags that the data or that run has filled in.
+     */
+    async openFor({ flags, needs, settings, draftInputs }: SplitRequest, earlier?: EarlierRun) {
       const isResized =
         typeof needs.largestSide === 'string' && namesSet(flags).includes(needs.largestSide);
       const before = isResized ? undefined : earlier;
@@ -135,8 +117,9 @@ export function createTrainingSplit(
       close();
       return { dataset: await open({ ...flags, ...filledIn }, needs), filledIn };
     },
+    /** Whether the data is known to hold no arrays, whose reading depends on the recipe's inputs. */
     lacksArrays: () => spec !== undefined && !holdsArrays(spec),
-    unusable: () => dataset?.unusable ?? [],
+    unusable: (): NonNullable<Dataset['unusable']> => dataset?.unusable ?? [],
     close,
   };
 }

@@ -37,16 +37,6 @@ interface Work {
   };
 }
 
-export interface NativeOffer {
-  /**
-   * For what is known before the data is read: a GPU, which decides the run's defaults; a backend
-   * by its name; a pretrained model.
-   */
-  atStart(): Promise<void>;
-  /** For a run whose length is known. */
-  before(work: Work): Promise<void>;
-}
-
 interface OfferOptions {
   readonly log: Pick<Logger, 'info' | 'warn'>;
   /** Absent without a terminal. */
@@ -84,7 +74,7 @@ export function createNativeOffer(
   isNew: boolean,
   { log, confirm, stop }: OfferOptions,
   machine = thisMachine,
-): NativeOffer {
+) {
   const { spawn: spawns, backend, initFrom, steps = Infinity } = options;
   const offered = new Set<NativeKind>();
   const isMissing = async (kind: NativeKind): Promise<boolean> =>
@@ -123,7 +113,11 @@ export function createNativeOffer(
     );
   };
   return {
-    async atStart() {
+    /**
+     * For what is known before the data is read: a GPU, which decides the run's defaults; a backend
+     * by its name; a pretrained model.
+     */
+    async atStart(): Promise<void> {
       if (!spawns || !isNew) return;
       const { library } = traitsOf(backend);
       if (library === 'tensorflow' && (await isMissing(library)))
@@ -138,7 +132,8 @@ export function createNativeOffer(
         );
       if (backend === 'auto' && initFrom !== undefined && steps >= manySteps) await offerForCpu();
     },
-    async before(work) {
+    /** For a run whose length is known. */
+    async before(work: Work): Promise<void> {
       if (spawns && isNew && backend === 'auto' && valuesRead(work) >= manyValues)
         await offerForCpu();
     },

@@ -23,8 +23,8 @@ import {
 } from '../../storage/lifecycle/carry-out.ts';
 import { checkOwnFolders } from '../../storage/lifecycle/descent.ts';
 import { markLinkedFolders, surveyLinkedFolders } from '../../storage/lifecycle/linked-folders.ts';
-import { createRescue, type Rescue } from '../../storage/lifecycle/rescue.ts';
-import { openStores, type Stores } from '../../storage/lifecycle/stores.ts';
+import { createRescue } from '../../storage/lifecycle/rescue.ts';
+import { openStores } from '../../storage/lifecycle/stores.ts';
 import { markHome } from '../../storage/mirror/home.ts';
 import { configName } from '../../storage/run/file-table.ts';
 import {
@@ -48,39 +48,15 @@ import type { PreparedRun } from '../plan.ts';
 import { trustCode } from '../run-code/trust.ts';
 import { readRunMetadata } from '../run-metadata.ts';
 
-export interface OpenRun extends PlannedStart, Stores {
-  readonly directory: RunDirectory;
-  readonly rescue: Rescue;
-  /** Resolves when a coordinator on another host has taken the run directory over: this one must end. */
-  readonly lost: Promise<LockstepError>;
-  /**
-   * To be called once nothing refuses the command any more. Without that, a new run's directory is
-   * removed again, and a resumed run and its mirror stay as they were.
-   */
-  begin(): Promise<void>;
-  /** Replaces the plan before the first step, as for another kind of device. */
-  replan(other: PreparedRun): Promise<void>;
-  /**
-   * Records in config.json which backend computes the run. Call it once the first worker of a run
-   * without a checkpoint of this release is ready.
-   */
-  computesWith(numerics: Numerics): void;
-  /**
-   * Puts back the config.json of another release, if no worker has been admitted. Call it when the
-   * workers refuse the recipe: that release is then the only one that can resume the run.
-   */
-  restoreConfig(): Promise<void>;
-}
+export type OpenRun = Readonly<Awaited<ReturnType<typeof openRun>>>;
 
-interface OpenedDirectory extends Pick<OpenRun, 'directory' | 'lost'> {
+interface OpenedDirectory {
   readonly start: PlannedStart;
+  readonly directory: RunDirectory;
+  readonly lost: Promise<LockstepError>;
 }
 
-export async function openRun(
-  first: PlannedRun,
-  log: Logger,
-  cleanups: Cleanups,
-): Promise<OpenRun> {
+export async function openRun(first: PlannedRun, log: Logger, cleanups: Cleanups) {
   const {
     origin: { resumes },
     options: { keep, keepOlder },
@@ -125,15 +101,26 @@ export async function openRun(
     directory,
     store,
     mirror,
+    /** Resolves when a coordinator on another host has taken the run directory over: this one must end. */
     lost,
     rescue: await createRescue(path, config, mirror),
-    begin: () => (beginning ??= begin()),
-    async replan(other) {
+    /**
+     * To be called once nothing refuses the command any more. Without that, a new run's directory is
+     * removed again, and a resumed run and its mirror stay as they were.
+     */
+    begin: (): Promise<void> => (beginning ??= begin()),
+    /** Replaces the plan before the first step, as for another kind of device. */
+    async replan(other: PreparedRun): Promise<void> {
       planned = { ...planned, ...other };
       if (beginning !== undefined) await directory.writeConfig(config());
     },
-    computesWith(found) {
-      warnOfNumerics(planned, start, found, log);
+    /**
+     * Records in config.json which backend computes the run. Call it once the first worker of a run
+     * without a checkpoint of this release is ready.
+     */
+    computesWith(found: Numerics): void {
+      const change = changedNumerics(planned, found, start.initialSha256);
+      if (change !== undefined) log.warn(change);
       numerics = found;
       // A run that has left its GPUs may choose a second time.
       noting = (
@@ -144,7 +131,11 @@ export async function openRun(
         ),
       );
     },
-    async restoreConfig() {
+    /**
+     * Puts back the config.json of another release, if no worker has been admitted. Call it when the
+     * workers refuse the recipe: that release is then the only one that can resume the run.
+     */
+    async restoreConfig(): Promise<void> {
       if (original !== undefined && numerics === undefined)
         await writeFileAtomically(join(path, configName), original);
     },
@@ -172,7 +163,7 @@ async function lockDirectory(
   path: string,
   log: Logger,
   cleanups: Cleanups,
-): Promise<Pick<OpenRun, 'lost'> & { readonly firstMade: string | undefined }> {
+): Promise<Pick<OpenedDirectory, 'lost'> & { readonly firstMade: string | undefined }> {
   cleanups.defer((await acquireLock('run-directory', path)).release);
   const firstMade = await makeDirectory(path);
   const { release, lost } = await acquireLease(path, { clock: systemClock, warn: log.warn });
@@ -274,19 +265,6 @@ function buildConfig(
     runId,
     initialSha256,
   });
-}
-
-/** Warns of workers that compute other last bits than the stored run's. */
-function warnOfNumerics(
-  planned: PlannedRun,
-  { initialSha256 }: PlannedStart,
-  numerics: Numerics,
-  log: Logger,
-): void {
-  const { base } = planned.origin;
-  if (base === undefined) return;
-  const change = changedNumerics(base, planned.options, planned, { ...numerics, initialSha256 });
-  if (change !== undefined) log.warn(change);
 }
 
 function directoryOptions(
