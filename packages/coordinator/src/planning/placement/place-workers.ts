@@ -16,7 +16,6 @@ import type { Options } from '../../options/option-table.ts';
 import { checkWorkers, defaultWorkers } from '../../options/resolve-options.ts';
 import { shortPath } from '../../options/short-path.ts';
 import { type BackendOrder, expectBackend } from '../../machine/backend-order.ts';
-import type { RunPlan } from '../plan.ts';
 import type { Cores } from '../advice/workers.ts';
 import {
   chooseDevices,
@@ -30,6 +29,7 @@ import {
   type Devices,
   findDevices,
   mayTrainAlone,
+  type ModelSize,
   workersOnCpu,
   planLocalWorkers,
 } from '../../machine/local-workers/plan-local-workers.ts';
@@ -50,15 +50,12 @@ export interface Placement {
   readonly recipeFile: string | undefined;
 }
 
-interface Workload extends Pick<Placement, 'recipeFile'> {
+interface Workload extends Pick<Placement, 'recipeFile'>, Omit<ModelSize, 'weightBytes'> {
   readonly run: RunSettings;
   /** The weights that are known before a worker has built the networks. */
   readonly weights: readonly { readonly byteLength: number }[];
   /** Counts the bytes of a model whose size nothing else tells, which takes a process. */
   readonly weigh?: (() => Promise<number>) | undefined;
-  /** The memory that a worker needs, if the recipe estimates it. */
-  readonly workerBytes?: number | undefined;
-  readonly shardLength?: RunPlan['shardLength'];
   readonly hasLargeBase?: boolean;
   /** Whether the workers train a model whose recipe does not ask for a star. */
   readonly prefersReplica?: boolean;
@@ -72,17 +69,7 @@ interface Workload extends Pick<Placement, 'recipeFile'> {
 /** Throws for options that cannot work. Other runs pass over the GPUs until the clean-up. */
 export async function placeWorkers(
   asked: Options,
-  {
-    recipeFile,
-    run,
-    weights,
-    hasLargeBase,
-    past,
-    device,
-    local: chosen,
-    weigh,
-    ...known
-  }: Workload,
+  { recipeFile, run, weights, hasLargeBase, past, device, weigh, ...known }: Workload,
   log: Logger,
   cleanups: Pick<Cleanups, 'defer'>,
 ): Promise<Placement> {
@@ -91,7 +78,7 @@ export async function placeWorkers(
     const order = orderFor(run, past.checkpoint ?? past.config, past, hasLargeBase);
     return { options: asked, devices, order, recipeFile };
   }
-  const local = chosen ?? (await chooseDevices(asked, past, log));
+  const local = known.local ?? (await chooseDevices(asked, past, log));
   const options = { ...asked, backend: local.backend };
   const order = orderFor(run, local.backend, past, hasLargeBase);
   const weightBytes = weights.reduce((sum, { byteLength }) => sum + byteLength, 0);
@@ -114,15 +101,9 @@ export async function placeWorkers(
   checkWorkers(options, devices.workers);
   planLocalWorkers({ ...options, endpoint: options.bind, recipeFile }, devices);
   const isChosen = (options.workers ?? options.workerThreads) !== undefined;
+  const placed = { options, devices, order, recipeFile };
   if (devices.threads === undefined || isChosen || devices.ifUncompiled !== undefined)
-    return {
-      options,
-      devices,
-      order,
-      recipeFile,
-      mayLeaveGpus: local.mayLeaveGpus,
-      release: claim.release,
-    };
+    return { ...placed, mayLeaveGpus: local.mayLeaveGpus, release: claim.release };
   const cores = {
     count: usableCores(),
     threadsPerWorker: devices.threads,
@@ -132,7 +113,7 @@ export async function placeWorkers(
       options.backend === 'auto' &&
       traitsOf(cpuBackend).runsEverywhere === true,
   };
-  return { options, devices, order, cores, recipeFile };
+  return { ...placed, cores };
 }
 
 /**

@@ -8,18 +8,19 @@ import {
   wildcards,
 } from '@lockstep/shared';
 import type { Options } from '../../options/option-table.ts';
-import { guessWorkerBytes } from '../../machine/local-workers/plan-local-workers.ts';
+import {
+  guessWorkerBytes,
+  type ModelSize,
+} from '../../machine/local-workers/plan-local-workers.ts';
 import { workerCommandFor } from '../../machine/worker-command.ts';
 import type { Plan } from '../../training/core/plan.ts';
 import type { Placement } from './place-workers.ts';
 import { timeoutsOf } from './timeouts.ts';
 
-interface PlannedModel {
+interface PlannedModel extends Omit<ModelSize, 'weightBytes'> {
   readonly recipe: Recipe;
   readonly recipeFile: string | undefined;
   readonly run: RunSettings;
-  readonly workerBytes?: number | undefined;
-  readonly shardLength?: number | undefined;
 }
 
 export function planWorkers(

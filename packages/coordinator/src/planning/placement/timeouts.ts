@@ -11,11 +11,7 @@ const largeBaseBytes = 5e8;
 const timesForLargeBases = 10;
 
 export function timeoutsOf(
-  {
-    joinTimeout,
-    workerTimeout,
-    stopTimeout,
-  }: Pick<Options, 'joinTimeout' | 'workerTimeout' | 'stopTimeout'>,
+  options: Pick<Options, 'joinTimeout' | 'workerTimeout' | 'stopTimeout'>,
   { bases = {} }: Pick<RunSettings, 'bases'>,
 ): Pick<Plan, 'joinTimeoutMs' | 'workerTimeoutMs' | 'stopTimeoutMs'> {
   const baseBytes = Object.values(bases).reduce(
@@ -24,9 +20,9 @@ export function timeoutsOf(
   );
   const factor = baseBytes > largeBaseBytes ? timesForLargeBases : 1;
   return {
-    joinTimeoutMs: factor * joinTimeout * 1000,
-    workerTimeoutMs: factor * workerTimeout * 1000,
+    joinTimeoutMs: factor * options.joinTimeout * 1000,
+    workerTimeoutMs: factor * options.workerTimeout * 1000,
     // The scheduler does not wait longer for a large base.
-    stopTimeoutMs: stopTimeout * 1000,
+    stopTimeoutMs: options.stopTimeout * 1000,
   };
 }
