@@ -70,7 +70,7 @@ function compareSpoiled(from: string | RegExp, to: string): void {
   const script = JSON.parse(
     JSON.stringify(written.script).replace(from, to),
   ) as typeof written.script;
-  compareCopy(tf, model, () => ({ ...written, script }), fields, 8);
+  compareCopy({ tf, model, fields, batchSize: 8 }, () => ({ ...written, script }));
 }
 
 function endingIn(layer: LayersModel['layers'][number]): LayersModel {
@@ -84,7 +84,7 @@ describe('the check of a copy', () => {
     const model = build();
     const weights = weightsOf(model);
     const { numTensors } = tf.memory();
-    checkCopy(tf, model, fields, 8);
+    checkCopy({ tf, model, fields, batchSize: 8 });
     assert.deepEqual(weightsOf(model), weights);
     assert.equal(tf.memory().numTensors, numTensors);
   });
@@ -112,7 +112,7 @@ describe('the check of a copy', () => {
       'model',
     ) as LayersModel;
     const runKernel = t.mock.method(tf.engine(), 'runKernel');
-    checkCopy(tf, model, fields, 8);
+    checkCopy({ tf, model, fields, batchSize: 8 });
     assert.equal(runKernel.mock.callCount(), 0);
   });
 
@@ -126,7 +126,7 @@ describe('the check of a copy', () => {
     }
     const model = endingIn(new Lookup({}));
     assert.ok(writeModel(tf, model).lacksData);
-    checkCopy(tf, model, fields, 8);
+    checkCopy({ tf, model, fields, batchSize: 8 });
     assert.ok(!writeModel(tf, model).lacksData);
   });
 
@@ -141,9 +141,12 @@ describe('the check of a copy', () => {
       return isNegating ? tf.neg(output) : output;
     };
     const model = endingIn(elu);
-    checkCopy(tf, model, fields, 8);
+    checkCopy({ tf, model, fields, batchSize: 8 });
     isNegating = true;
-    assert.throws(() => checkCopy(tf, model, fields, 8), /a term in the layer 'elu.*\(Neg\)/);
+    assert.throws(
+      () => checkCopy({ tf, model, fields, batchSize: 8 }),
+      /a term in the layer 'elu.*\(Neg\)/,
+    );
   });
 
   test('names a change to TensorFlow.js, if the model uses it', (t) => {
@@ -152,7 +155,7 @@ describe('the check of a copy', () => {
         layers: [tf.layers.dense({ inputShape: [3], units: 1, activation }), ...layers],
       });
       model.compile({ optimizer: 'sgd', loss: 'meanSquaredError' });
-      checkCopy(tf, Reflect.get(model, 'model') as LayersModel, fields, 8);
+      checkCopy({ tf, model: Reflect.get(model, 'model') as LayersModel, fields, batchSize: 8 });
     };
     const stock = tf.getGradient('Softplus');
     t.after(() => tf.registerGradient(stock));

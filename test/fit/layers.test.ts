@@ -4,7 +4,7 @@ import { describe, test } from 'node:test';
 import { compileFunction } from 'node:vm';
 import type { LayersModel, SymbolicTensor } from '@tensorflow/tfjs';
 import type { Recipe } from '@lockstep/shared';
-import { recipeText } from '../../packages/coordinator/src/fit/copy/model-recipe.ts';
+import { writeRecipe } from '../../packages/coordinator/src/fit/copy/model-recipe.ts';
 import * as authoring from '../../packages/models/src/recipes/authoring.ts';
 import { buildNetworks } from '../../packages/worker/src/networks/networks.ts';
 import { type LayerCase, layerCases } from '../numerics/layers/cases.ts';
@@ -19,7 +19,7 @@ function modelOf({ shape, apply }: LayerCase): LayersModel {
 async function rebuild(model: LayersModel): Promise<void> {
   model.compile({ optimizer: 'sgd', loss: 'meanSquaredError' });
   const module = { exports: {} as Recipe };
-  compileFunction(recipeText(tf, model, { batchSize: 4, data: {} }), ['module', 'require'])(
+  compileFunction(writeRecipe(tf, model, { batchSize: 4, data: {} }).text, ['module', 'require'])(
     module,
     () => authoring,
   );

@@ -29,8 +29,9 @@ import {
   type WrittenModel,
   writeModel,
 } from '../copy/model-recipe.ts';
+import type { ModelWithBatch } from '../copy/model-source.ts';
 import { refuseChangingState } from './own-state.ts';
-import { type Field, tensorsOf, withoutClassWeights } from '../script/rows.ts';
+import { tensorsOf, withoutClassWeights } from '../script/rows.ts';
 import { refuse } from '../script/script-tf.ts';
 import { type Terms, type Trace, traceLoss } from './trace-loss.ts';
 
@@ -46,13 +47,8 @@ interface Original {
  * during a call, after which the workers' loss is not compared again. Any model is then traced.
  * If the copy could not be checked, returns why.
  */
-export function checkCopy(
-  tf: Tf,
-  model: LayersModel,
-  fields: readonly Field[],
-  batchSize: number,
-  hasChanged = false,
-): string | undefined {
+export function checkCopy(subject: ModelWithBatch, hasChanged = false): string | undefined {
+  const { tf, model, fields } = subject;
   if (!isLibraryCode(Reflect.get(model, 'makeTrainFunction') as object))
     refuse(
       'The model has its own makeTrainFunction, and workers would not call it. Remove it, or write the training as a recipe (docs/guides/own-model.md).',
@@ -71,7 +67,7 @@ export function checkCopy(
     // The first pass may fill a cache, and workers get the model as it is afterwards.
     const compareOnce = (): string | undefined => {
       const before = describeModel(tf, model);
-      whyUnchecked = compareCopy(tf, model, () => writeModel(tf, model), fields, batchSize);
+      whyUnchecked = compareCopy(subject, () => writeModel(tf, model));
       return firstChange(before, describeModel(tf, model));
     };
     const change = compareOnce() && compareOnce();
@@ -85,16 +81,14 @@ export function checkCopy(
  * If the script cannot compute that step, returns why.
  */
 export function compareCopy(
-  tf: Tf,
-  model: LayersModel,
+  subject: ModelWithBatch,
   write: () => WrittenModel,
-  fields: readonly Field[],
-  batchSize: number,
 ): string | undefined {
+  const { tf, model } = subject;
   const written = write();
   let whyUnchecked: string | undefined;
   const needsRoom = tf.tidy(() => {
-    const original = traceScript(tf, model, written, fields, batchSize);
+    const original = traceScript(subject, written);
     try {
       if (typeof original === 'string') whyUnchecked = original;
       else compareWith(tf, model, written, original);
@@ -105,16 +99,13 @@ export function compareCopy(
       return true;
     }
   });
-  return needsRoom ? compareCopy(tf, model, write, fields, batchSize) : whyUnchecked;
+  return needsRoom ? compareCopy(subject, write) : whyUnchecked;
 }
 
 /** Traces the first samples, or a whole batch if the model needs one. If both fail, returns why. */
 function traceScript(
-  tf: Tf,
-  model: LayersModel,
+  { tf, model, fields: given, batchSize }: ModelWithBatch,
   { classes, hasScriptCode }: WrittenModel,
-  given: readonly Field[],
-  batchSize: number,
 ): Original | string {
   const fields = withoutClassWeights(given);
   const available = fields[0]!.values.length / elementCount(fields[0]!.shape);

@@ -3,11 +3,11 @@
  * repeat it, so a counter would stand still, and a coin be tossed once.
  */
 import { watchCalls, weightsInOrder } from '@lockstep/models/core';
-import type { LayersModel, Tf } from '@lockstep/shared';
+import type { Tf } from '@lockstep/shared';
 import { withCompiledKernels } from '@lockstep/tensorflow';
 import { describeModel, firstChange } from '../copy/model-recipe.ts';
+import type { ModelWithBatch } from '../copy/model-source.ts';
 import { distinctLayerProbes, hasBuiltInLosses, lossProbe, runProbe } from '../copy/probes.ts';
-import type { Field } from '../script/rows.ts';
 import { refuse } from '../script/script-tf.ts';
 
 /** Whether `run` draws random numbers, other than through TF.js's operations, which workers seed. */
@@ -17,15 +17,10 @@ function callsRandom(tf: Tf, run: () => void): boolean {
   return hasCalled;
 }
 
-export function refuseOwnState(
-  tf: Tf,
-  model: LayersModel,
-  fields: readonly Field[],
-  batchSize: number,
-): void {
+export function refuseOwnState({ tf, model, fields, batchSize }: ModelWithBatch): void {
   const ofLoss = hasBuiltInLosses(model)
     ? []
-    : [['A loss or a metric', lossProbe(tf, model, fields, 1)] as const];
+    : [['A loss or a metric', lossProbe(tf, model, fields)] as const];
   const ofLayers = distinctLayerProbes(tf, model);
   if (ofLoss.length + ofLayers.length === 0) return;
   const callAll = (): void => {

@@ -246,7 +246,7 @@ export function traceLoss(
     ),
   ];
   try {
-    withFixedNoise(1, () =>
+    withFixedNoise(() =>
       tf.tidy(() => {
         const results = step(batch);
         for (const result of results) tracer.addResult(result);

@@ -32,7 +32,7 @@ export interface WrittenModel
 }
 
 /** The names under which a run knows each of `weightsInOrder`. A script's need not be unique. */
-export function weightNames(model: LayersModel): string[] {
+function weightNames(model: LayersModel): string[] {
   const taken = new Set<string>();
   return weightsInOrder(model).map(({ originalName }, index) => {
     const name = taken.has(originalName) ? `${originalName}_${index}` : originalName;
@@ -42,7 +42,7 @@ export function weightNames(model: LayersModel): string[] {
 }
 
 /** The names under which a run reports the metrics after the loss: the script's, where valid. */
-export function metricNames(model: LayersModel, returnsOutputs = false): string[] {
+function metricNames(model: LayersModel, returnsOutputs: boolean): string[] {
   const end = returnsOutputs ? 1 + countLossMetrics(model) : undefined;
   const names = internalsOf(model).getDedupedMetricsNames().slice(1, end);
   return names.map((name, index) => (/^[A-Za-z]\w{0,63}$/.test(name) ? name : `metric_${index}`));
@@ -159,15 +159,12 @@ const isBuiltIn = (model: LayersModel, hasScriptCode: boolean, returnsOutputs: b
   !allLayers(model).some(hasOwnCode) &&
   (returnsOutputs || !JSON.stringify(model.metrics ?? []).includes('"precision"'));
 
-export const isKnownMean = (tf: Tf, model: LayersModel, returnsOutputs: boolean): boolean =>
-  isBuiltIn(model, writeModel(tf, model, undefined, returnsOutputs).hasScriptCode, returnsOutputs);
-
 /** Writes the recipe file that trains a model on batches of this size and these fields. */
-export function recipeText(
+export function writeRecipe(
   tf: Tf,
   model: LayersModel,
   batch: Pick<CompiledModel, 'batchSize' | 'data' | 'returnsOutputs'>,
-): string {
+): { readonly text: string; readonly facts: CompiledModel } {
   const infers = infersOf(model);
   const { returnsOutputs = false } = batch;
   const { script, code, weights, hasScriptCode } = writeModel(tf, model, undefined, returnsOutputs);
@@ -190,5 +187,5 @@ ${functions.join('\n')}
     refuse(
       `The layers, losses and metrics take more than ${sizeText(scriptRecipe.maximumBytes)} when serialized. Store large tensors that they use as weights of a frozen layer.`,
     );
-  return text;
+  return { text, facts };
 }

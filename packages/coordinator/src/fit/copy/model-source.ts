@@ -1,6 +1,6 @@
 /** What is known of a kind of model: of all that have the same layers, loss, optimizer and fields. */
 import type { LayersModel, Tf } from '@lockstep/shared';
-import { isKnownMean, metricNames, recipeText, weightNames } from './model-recipe.ts';
+import { writeRecipe } from './model-recipe.ts';
 import { type Field, specsOf } from '../script/rows.ts';
 import type { Sharding } from './sharding.ts';
 
@@ -37,15 +37,20 @@ export function findSource(
 ): ModelSource {
   const data = specsOf(fields);
   const key = JSON.stringify([modelKey, data, returnsOutputs]);
-  const source = sources.get(key) ?? {
-    modelKey,
-    recipe: recipeText(tf, model, { batchSize, data, ...(returnsOutputs && { returnsOutputs }) }),
-    weightNames: weightNames(model),
-    metricNames: metricNames(model, returnsOutputs),
-    weightBytes: 4 * model.countParams(),
-    isKnownMean: isKnownMean(tf, model, returnsOutputs),
-    shardings: new Map(),
+  const create = (): ModelSource => {
+    const batch = { batchSize, data, ...(returnsOutputs && { returnsOutputs }) };
+    const { text, facts } = writeRecipe(tf, model, batch);
+    return {
+      modelKey,
+      recipe: text,
+      weightNames: facts.weights.map(({ name }) => name),
+      metricNames: facts.metricNames,
+      weightBytes: 4 * model.countParams(),
+      isKnownMean: facts.isBuiltIn === true,
+      shardings: new Map(),
+    };
   };
+  const source = sources.get(key) ?? create();
   sources.delete(key);
   sources.set(key, source);
   if (sources.size > maximumSources) sources.delete(sources.keys().next().value!);

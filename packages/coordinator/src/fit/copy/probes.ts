@@ -74,19 +74,14 @@ function probeOfTargets(
   };
 }
 
-/** The loss and the metrics for targets of 0 and 1, but `padding` in the last samples. */
-export function lossProbe(
-  tf: Tf,
-  model: LayersModel,
-  fields: readonly Field[],
-  padding: number,
-): Probe {
+/** The loss and the metrics for targets of 0 and 1, which are all 1 in the last samples. */
+export function lossProbe(tf: Tf, model: LayersModel, fields: readonly Field[]): Probe {
   const targets = targetsIn(fields);
   return probeOfTargets(tf, model, targets, (samples) =>
     targets.map(({ shape, dtype }, index) => {
       const padded = Math.floor((3 * samples) / 8);
       const values = tf.round(madeUp(tf, samples - padded, shape, index));
-      return tf.cast(tf.concat([values, tf.mul(tf.ones([padded, ...shape]), padding)]), dtype);
+      return tf.cast(tf.concat([values, tf.ones([padded, ...shape])]), dtype);
     }),
   );
 }
@@ -185,11 +180,11 @@ export function distinctLayerProbes(tf: Tf, model: LayersModel): [Layer, Probe][
   return probes.filter((_, index) => kinds.indexOf(kinds[index]!) === index);
 }
 
-/** Runs a function whose random numbers follow from a seed. TF.js seeds its own with `Math.random`. */
-export function withFixedNoise(seed: number, run: () => void): void {
+/** Runs a function whose random numbers are the same in every call. TF.js seeds its own with `Math.random`. */
+export function withFixedNoise(run: () => void): void {
   // oxlint-disable-next-line no-restricted-properties -- It is replaced, and never called.
   const { random } = Math;
-  const words = sequence(seed, 0, 0, 0);
+  const words = sequence(1, 0, 0, 0);
   Object.assign(Math, { random: () => uniform(words) });
   try {
     run();

@@ -1,5 +1,5 @@
 import { checkOptionValues, LockstepError } from '@lockstep/shared';
-import { optionTable } from '../../options/option-table.ts';
+import { type Options, optionTable } from '../../options/option-table.ts';
 import { suggestOption } from '../../options/suggest-option.ts';
 import type { TrainOptions } from '../../session/run-in-program.ts';
 import { scriptSyntax } from './notices.ts';
@@ -70,13 +70,10 @@ export function checkOptions(options: FitOptions): void {
   for (const name of ownNames)
     if (options[name] !== undefined && typeof options[name] !== 'boolean')
       throw new LockstepError('usage', `lockstep.${name} must be true or false.`);
-  const {
-    log: _log,
-    signal: _signal,
-    resumeOnOtherSamples: _resume,
-    isPerShard: _isPerShard,
-    allowUnchecked: _allowUnchecked,
-    ...values
-  } = options;
-  checkOptionValues(optionTable, values, scriptSyntax.name);
+  checkOptionValues(optionTable, tableOptionsIn(options), scriptSyntax.name);
+}
+
+/** Picks the options that the coordinator's command line has too. */
+export function tableOptionsIn(options: FitOptions): Partial<Options> {
+  return Object.fromEntries(Object.entries(options).filter(([name]) => name in optionTable));
 }

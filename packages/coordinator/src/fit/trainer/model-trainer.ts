@@ -284,8 +284,8 @@ export class ModelTrainer {
       optimizeLater();
     }
     unwatched(() => {
-      refuseOwnState(tf, model, fields, batchSize);
-      this.whyUnchecked = checkCopy(tf, model, fields, batchSize, lastChange !== undefined);
+      refuseOwnState({ tf, model, fields, batchSize });
+      this.whyUnchecked = checkCopy({ tf, model, fields, batchSize }, lastChange !== undefined);
     });
     // The script's layers have been called, and may have filled caches.
     const description = describeModel(tf, model);
