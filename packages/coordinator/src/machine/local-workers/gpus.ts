@@ -163,7 +163,7 @@ export function gpusOfOneModel(
 ): readonly Gpu[] {
   const why = haveEqualBits(options, gpuBackend)
     ? 'other models may be slower. --gpus chooses any of them'
-    : 'other models compute other bits. --gpus chooses others, and --allow-mixed-numerics uses all';
+    : 'other models compute other bits. --gpus chooses others, and a new run with --allow-mixed-numerics uses all';
   const model = gpus[0]?.name;
   const idle = gpus
     .filter(({ name }) => name !== model)

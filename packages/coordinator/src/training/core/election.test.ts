@@ -187,5 +187,22 @@ describe('refusal of a worker with other bits', () => {
     ],
   ] as const)
     test(`has a remedy for another ${field}`, () =>
-      assert.match(printed(describeMismatch(worker, run)), expected));
+      assert.match(printed(describeMismatch(worker, run, create())), expected));
+
+  const adviceIn = (state: State): string =>
+    printed(describeMismatch({ backend: 'wasm' }, cpu, state));
+
+  test('offers mixed numerics only for a new run, since a resume refuses the flag', () => {
+    assert.match(adviceIn(create()), /Or start a new run: --allow-mixed-numerics there/);
+    assert.match(
+      adviceIn(create({}, { hardware: cpu, fingerprint: 'f' })),
+      /Or start a new run, which takes .* --init-from: --allow-mixed-numerics there/,
+    );
+  });
+
+  test('offers no mixed numerics to a run that is audited or private', () => {
+    const privacy = { epsilon: 3, delta: 1e-5, maxGradNorm: 1, noiseMultiplier: 1, samples: 100 };
+    for (const changes of [{ auditRate: 0.1 }, { run: { ...create().plan.run, privacy } }])
+      assert.doesNotMatch(adviceIn(create(changes)), /mixed-numerics/);
+  });
 });

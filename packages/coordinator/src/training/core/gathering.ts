@@ -63,7 +63,7 @@ function elect(state: State, isComplete: boolean): void {
   for (const worker of plan.allowMixedNumerics ? [] : others.flat()) {
     if (worker.isWarned || followers.includes(worker)) continue;
     worker.isWarned = true;
-    const warning = msg`As things stand, worker ${worker.name} will be refused when training starts. ${describeMismatch(worker, best[0]!)}`;
+    const warning = msg`As things stand, worker ${worker.name} will be refused when training starts. ${describeMismatch(worker, best[0]!, state)}`;
     notify(state, worker, printed(warning));
     record(state, { event: 'workers-differ' }, warning);
   }

@@ -346,7 +346,7 @@ function keepIfMatching(state: State, worker: Worker): boolean {
   if (worker.fingerprint === state.fingerprint) return true;
   if (mayFollow(state, worker, run.backend)) askToFollow(state, worker, run.backend);
   else if (state.plan.allowMixedNumerics) return true;
-  else refuseMismatch(state, worker, 'numerics-mismatch', describeMismatch(worker, run));
+  else refuseMismatch(state, worker, 'numerics-mismatch', describeMismatch(worker, run, state));
   return false;
 }
 

@@ -8,6 +8,7 @@ import {
   traitsOf,
   type UserMessage,
 } from '@lockstep/shared';
+import type { Plan } from './plan.ts';
 
 /** What a worker computes with. Of an old run, only the backend may be known. */
 export type Hardware = Pick<Hello, 'backend'> &
@@ -39,11 +40,19 @@ export function describeHardware({ backend, device, instructionSet, version }: H
   return [where, instructionSet, version && `Lockstep ${version}`].filter(Boolean).join(', ');
 }
 
+type RunState = { readonly plan: Plan; readonly isResumed: boolean };
 type Candidate = Hardware & Pick<Hello, 'followsRun'>;
 
 /** Shows both descriptions, and the remedy for the first field in which they differ. */
-export function describeMismatch(worker: Candidate, run: Hardware): UserMessage {
-  return msg`The worker's results differ in their last bits from those of the run. The worker has ${describeHardware(worker)}; the run has ${describeHardware(run)}. ${findRemedy(worker, run)} Or give the coordinator ${option('allowMixedNumerics')}, and give up reproducible results.`;
+export function describeMismatch(worker: Candidate, run: Hardware, state: RunState): UserMessage {
+  return msg`The worker's results differ in their last bits from those of the run. The worker has ${describeHardware(worker)}; the run has ${describeHardware(run)}. ${findRemedy(worker, run)}${adviseMixing(state)}`;
+}
+
+/** Only a new run can allow mixed numerics, and none that is private or audited. */
+function adviseMixing({ plan, isResumed }: RunState): UserMessage | string {
+  if (plan.run.privacy !== undefined || plan.auditRate > 0) return '';
+  const weights = isResumed ? msg`, which takes this one's weights with ${option('initFrom')}` : '';
+  return msg` Or start a new run${weights}: ${option('allowMixedNumerics')} there admits such workers, and gives up reproducible results.`;
 }
 
 function findRemedy(worker: Candidate, run: Hardware): string {
