@@ -260,6 +260,14 @@ describe('a service', { concurrency: 1 }, () => {
     await assert.rejects(loadGenerator(tf, run), { code: 'usage', message: /use loadPredictor/ });
   });
 
+  test('is told to give TensorFlow.js before the directory', async () => {
+    for (const load of [loadGenerator, loadPredictor])
+      await assert.rejects(Reflect.apply(load, undefined, ['runs/mine']) as Promise<unknown>, {
+        code: 'usage',
+        message: /^The first argument must be TensorFlow\.js.*loadTensorFlow\(\)/,
+      });
+  });
+
   test('is told to leave lockstep out of its bundle', async (t) => {
     const project = await projectWith(t, "import { train } from 'lockstep';\nconsole.log(train);");
     const outfile = join(project, 'bundle.mjs');

@@ -36,7 +36,7 @@ export async function loadPredictor(
     reverse?: boolean;
   } = {},
 ): Promise<Predictor> {
-  const run = await readForProgram(runDir, { ...options, ignoresData: true });
+  const run = await readForProgram(tf, runDir, { ...options, ignoresData: true });
   return open(tf, run, options.reverse ?? false).catch(throwToProgram);
 }
 

@@ -31,7 +31,7 @@ export async function loadGenerator(
     settings?: Settings;
   } = {},
 ): Promise<SampleGenerator> {
-  const run = await readForProgram(runDir, options);
+  const run = await readForProgram(tf, runDir, options);
   const kind = run.recipe.generate && (await loadOutputKind(run.recipe));
   if (kind === undefined)
     throw new LockstepError(

@@ -1,6 +1,6 @@
 import type { StoredRun } from '@lockstep/outputs';
 import { programSyntax, throwToProgram } from '@lockstep/outputs/predict';
-import { silentLogger } from '@lockstep/shared';
+import { LockstepError, silentLogger, type Tf } from '@lockstep/shared';
 import { readStoredModel } from './stored-run.ts';
 
 interface LoadOptions {
@@ -11,10 +11,16 @@ interface LoadOptions {
 }
 
 /** Reads a model for `loadGenerator` or `loadPredictor`: nothing is logged, and errors name no flags. */
-export function readForProgram(
+export async function readForProgram(
+  tf: Tf,
   runDir: string,
   { step, recipe, base, ignoresData = false }: LoadOptions,
 ): Promise<StoredRun> {
+  if (typeof (tf as Partial<Tf> | undefined)?.tidy !== 'function')
+    throw new LockstepError(
+      'usage',
+      "The first argument must be TensorFlow.js, and the second the run's directory: (await loadTensorFlow(), 'runs/mine').",
+    );
   const places = typeof base === 'string' ? [base] : base;
   const request = { runDir, step, recipe, base: places, ignoresData, syntax: programSyntax };
   return readStoredModel(request, silentLogger).catch(throwToProgram);
