@@ -12,8 +12,11 @@ import {
   loadTensorFlow,
   readPicture,
 } from '@lockstep/coordinator';
+import { silentLogger } from '@lockstep/shared';
 import { build } from 'esbuild';
 import { PNG } from 'pngjs';
+import { openOwnSampling } from '../../packages/coordinator/src/commands/trained/own-sampling.ts';
+import { readStoredModel } from '../../packages/coordinator/src/commands/trained/stored-run.ts';
 import { root, start, temporaryDirectory } from '../support/harness.ts';
 import { trainBare } from '../support/here.ts';
 import { trainedRun } from './trained-run.ts';
@@ -258,6 +261,17 @@ describe('a service', { concurrency: 1 }, () => {
     assert.deepEqual(held(), before);
     for (const answer of await Promise.all(requests)) assert.deepEqual(answer, wanted);
     await assert.rejects(loadGenerator(tf, run), { code: 'usage', message: /use loadPredictor/ });
+  });
+
+  test('reports the progress of samples in percent, as a worker does', async (t) => {
+    const model = await readStoredModel(
+      { runDir: await train(t, '--recipe', 'gan') },
+      silentLogger,
+    );
+    const generate = await openOwnSampling(model, 'wasm', t.signal);
+    const reported: number[] = [];
+    await generate({ count: 4 }, (percent) => reported.push(percent));
+    assert.equal(reported.at(-1), 100);
   });
 
   test('is told to give TensorFlow.js before the directory', async () => {

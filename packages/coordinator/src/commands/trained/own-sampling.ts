@@ -13,7 +13,7 @@ import {
 
 export type OwnSampling = (
   request: GenerateRequest,
-  onProgress: ((share: number) => void) | undefined,
+  onProgress: ((percent: number) => void) | undefined,
 ) => Promise<GenerateResult>;
 
 /** Building a network here takes several copies of its weights, in the 4 GiB of `wasm`. */
@@ -45,7 +45,7 @@ export async function openOwnSampling(
   const { generate } = openSampling(tf, stored);
   return async (request, logProgress) => {
     async function onProgress(share: number): Promise<void> {
-      logProgress?.(share);
+      logProgress?.(Math.floor(100 * share));
       // Lets the process hear signals.
       await setImmediate();
       closed.throwIfAborted();
