@@ -2,7 +2,7 @@
  * A new run inherits recipe, options and settings from the run or adapter that `--init-from` names,
  * unless flags say otherwise.
  */
-import { isAbsolute, resolve } from 'node:path';
+import { isAbsolute, join, resolve } from 'node:path';
 import { z } from 'zod';
 import {
   defaultsOf,
@@ -22,14 +22,9 @@ import {
   readingOptions,
   selectingOptions,
 } from '../../options/option-table.ts';
-import {
-  type Base,
-  type ConfigFile,
-  fileOptions,
-  isSameRecipe,
-} from '../../options/resolve-options.ts';
+import { type Base, fileOptions, isSameRecipe } from '../../options/resolve-options.ts';
 import { namesSet } from '../../options/settings.ts';
-import { readRunConfig } from '../../storage/run/run-directory.ts';
+import { readBase } from '../../storage/lifecycle/survey.ts';
 import { type RunMetadata, readRunMetadata } from '../run-metadata.ts';
 import { chooseCode } from '../run-code/run-code.ts';
 import type { InitSource } from '../initial-weights/source.ts';
@@ -63,15 +58,11 @@ export interface EarlierStage {
  */
 export async function readEarlierRun(source: InitSource): Promise<EarlierRun | undefined> {
   if (source.kind !== 'run' || source.name !== undefined) return undefined;
-  const path = resolve(source.directory, 'config.json');
-  if (!(await exists(path))) return undefined;
-  const file = (await readRunConfig(source.directory)) as ConfigFile;
-  return {
-    nameOrPath: source.nameOrPath,
-    base: { path, file },
-    options: fileOptions({ path, file }),
-    about: readRunMetadata(file),
-  };
+  const directory = resolve(source.directory);
+  if (!(await exists(join(directory, 'config.json')))) return undefined;
+  const base = await readBase(directory);
+  const { nameOrPath } = source;
+  return { nameOrPath, base, options: fileOptions(base), about: readRunMetadata(base.file) };
 }
 
 export async function readEarlierStage(source: InitSource): Promise<EarlierStage | undefined> {

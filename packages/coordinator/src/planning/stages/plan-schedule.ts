@@ -40,7 +40,7 @@ export function planSchedule(
   { stored }: Pick<PlanContext, 'stored'>,
 ): ExplainedSchedule {
   const phases = planPhases(recipe);
-  const length = planLength(flags, recipe, batch, dataset.expectedCount ?? dataset.count);
+  const length = planLength(flags, recipe, phases, batch, dataset.expectedCount ?? dataset.count);
   const { totalSteps } = length;
   // A change of length moves no evaluation, so that --config repeats them all.
   const { plannedSteps = totalSteps } = flags;
@@ -116,13 +116,6 @@ export function planSchedule(
   return { schedule, epochs: length.epochs, origins };
 }
 
-interface Length {
-  readonly totalSteps: number;
-  readonly defaultSteps: number;
-  readonly epochs: number;
-  readonly origins: Readonly<Record<'steps' | 'epochs', Provenance>>;
-}
-
 /**
  * Another batch size keeps a run's epochs, as in PyTorch. But a recipe with more epochs for its
  * larger batch on GPUs needs a number of updates, so there it keeps the steps.
@@ -130,15 +123,15 @@ interface Length {
 function planLength(
   flags: Flags,
   recipe: Recipe,
+  phases: readonly PlannedPhase[],
   { batchSize, defaultBatchSize, onGpu }: TrainingData['batch'],
   samples: number,
-): Length {
-  const phases = planPhases(recipe);
+) {
   const defaultEpochs = onGpu?.epochs ?? recipe.epochs;
   const defaultSteps = stepsFor(phases, defaultBatchSize, defaultEpochs * samples);
   const perStep = (steps: number): number =>
     Number(meanStepSamples(phases, batchSize, steps).toFixed(2));
-  const origin = onGpu?.epochs === undefined ? 'recipe' : 'recipe on GPUs';
+  const origin: Provenance['origin'] = onGpu?.epochs === undefined ? 'recipe' : 'recipe on GPUs';
   const keepsSteps =
     onGpu?.epochs !== undefined &&
     flags.epochs === undefined &&
@@ -159,7 +152,17 @@ function planLength(
       },
     };
   const epochs = flags.epochs ?? rounded(defaultEpochs);
-  const totalSteps = countSteps(flags.epochs, defaultEpochs, samples, phases, batchSize);
+  const totalSteps = stepsFor(phases, batchSize, (flags.epochs ?? defaultEpochs) * samples);
+  if (totalSteps === 0) {
+    const length =
+      flags.epochs === undefined
+        ? `The data has ${samples} samples, and ${defaultEpochs} epochs of them are`
+        : `--epochs ${epochs} is`;
+    throw new LockstepError(
+      'usage',
+      `${length} less than one step of ${countSamples(phases, batchSize, 1)} images. Lower --batch-size, or give more --epochs or --steps.`,
+    );
+  }
   return {
     totalSteps,
     defaultSteps,
@@ -250,24 +253,4 @@ export function planPhases(recipe: Recipe): PlannedPhase[] {
       ...(sameBatch !== undefined && { sameBatch }),
     };
   });
-}
-
-function countSteps(
-  epochs: number | undefined,
-  defaultEpochs: number,
-  count: number,
-  phases: readonly PlannedPhase[],
-  batchSize: number,
-): number {
-  const steps = stepsFor(phases, batchSize, (epochs ?? defaultEpochs) * count);
-  if (steps > 0) return steps;
-  const length =
-    epochs === undefined
-      ? `The data has ${count} samples, and ${defaultEpochs} epochs of them are`
-      : `--epochs ${epochs} is`;
-  const advice = 'Lower --batch-size, or give more --epochs or --steps.';
-  throw new LockstepError(
-    'usage',
-    `${length} less than one step of ${countSamples(phases, batchSize, 1)} images. ${advice}`,
-  );
 }
