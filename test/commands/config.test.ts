@@ -136,3 +136,17 @@ test('five coordinators started at once get five different run directories', asy
 async function configOf(run: Run): Promise<Config> {
   return JSON.parse(await readFile(join(run.directory, 'config.json'), 'utf8')) as Config;
 }
+
+test('a resume on another backend is refused with a command that works', async (t) => {
+  const first = await startRun(t, { args: [...short, '--spawn', '--backend', 'jit'] });
+  await first.completed();
+  const resume = async (...flags: string[]) => {
+    const args = ['--resume', '--run-dir', first.directory, ...flags];
+    const program = start(t, 'coordinator', args);
+    return { ...(await program.exited), output: program.output() };
+  };
+  const refused = await resume('--steps', '4', '--backend', 'wasm');
+  assert.match(refused.output, /Or start a new run.* Resume with: .* --backend auto$/m);
+  const followed = await resume('--backend', 'auto');
+  assert.equal(followed.code, 0, followed.output);
+});

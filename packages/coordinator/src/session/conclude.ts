@@ -66,7 +66,11 @@ export async function conclude(
       : ending.reason;
   recordEnd({ ...ending, reason });
   if (checkpointError === undefined) await persistently(directory.flush, log.warn);
-  const resumeHint = step === 0 ? '' : ` Resume with: ${resumeCommand(path, ended.placement)}`;
+  // config.json now has the --backend that was refused, and `auto` takes that of the checkpoint.
+  const { spawn, backend } = planned.options;
+  const isRefused = ending.code === 'numerics-mismatch' && spawn && backend !== 'auto';
+  const resuming = `${resumeCommand(path, ended.placement)}${isRefused ? ' --backend auto' : ''}`;
+  const resumeHint = step === 0 ? '' : ` Resume with: ${resuming}`;
   const resumable = (error: unknown): unknown =>
     error instanceof LockstepError && error.code === 'disk'
       ? new LockstepError('disk', `${error.message}${resumeHint}`, { cause: error })
