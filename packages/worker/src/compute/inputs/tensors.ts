@@ -137,6 +137,10 @@ export function readLossAndStats(
   return { loss: stats.weight === 0 ? 0 : loss!, ...stats };
 }
 
+/** False if the recipe may have ignored every sample of the shard, as it does with padding. */
+export const hasCounted = ({ loss, weight }: LossAndStats): boolean =>
+  !Number.isNaN(loss) && weight !== 0;
+
 function zeros(metrics: Stats['metrics']): Stats['metrics'] {
   return Object.fromEntries(Object.keys(metrics).map((name) => [name, 0]));
 }

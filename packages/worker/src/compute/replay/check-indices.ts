@@ -7,7 +7,6 @@ import { locateRound, LockstepError, type Phase, type Tensor } from '@lockstep/s
 import type { PhaseInputs } from '@lockstep/tensorflow';
 import { plainPass } from '../../networks/pass.ts';
 import type { ComputeContext } from '../compute-context.ts';
-import { createDataRows } from '../inputs/rows.ts';
 import type { KernelCall } from '../sample-flow/watch-kernels.ts';
 import { applyAll, callLoss, whereIs } from '../recipe/recipe-functions.ts';
 import { watchOneHots } from '../recipe/watch-one-hots.ts';
@@ -41,8 +40,7 @@ export async function checkIndices(context: ComputeContext, round: Round): Promi
   const calls: OneHot[] = [];
   try {
     for (const shard of round.shards) {
-      const declared = round.random.take(round.round, shard, phase.inputs);
-      const rows = { ...declared, ...createDataRows()(round.fieldsOf(shard)) };
+      const { rows } = round.readRows(shard);
       tf.tidy(() => {
         const inputs = createInputTensors(tf, recipe)(rows, round.sizes[shard]!);
         const others = Object.entries(inputs).filter(([name]) => !needed.has(name));

@@ -26,7 +26,7 @@ import { nameOf } from '../../networks/layer-errors.ts';
 import type { Network } from '../../networks/networks.ts';
 import type { ComputeContext } from '../compute-context.ts';
 import type { ReplayJob } from '../compute-interface.ts';
-import { createDataRows, createDeclaredInputs } from '../inputs/rows.ts';
+import { createDeclaredInputs } from '../inputs/rows.ts';
 import { createRecipeRunner } from '../recipe/recipe-runner.ts';
 import { createJobReader } from '../round/read-job.ts';
 import type { Round } from '../round/round-device.ts';
@@ -89,7 +89,7 @@ export async function replayBatch(
 /** Computes a shard as training does, but on a backend whose compiler only records. */
 async function replayShard(
   { backend, recipe, networks, run, held, runner: training }: ComputeContext,
-  { phase, round, sizes, random, fieldsOf }: Round,
+  { phase, round, sizes, random, readRows }: Round,
   shard: number,
   activity: Activity,
   checkTime: () => void,
@@ -116,8 +116,7 @@ async function replayShard(
   const recorder = { ...backend, compile };
   const runner = createRecipeRunner(recorder, recipe, networks, run.batchSize, { run });
   try {
-    const declared = random.take(round, shard, recipe.phases[phase]!.inputs);
-    const rows = { ...declared, ...createDataRows()(fieldsOf(shard)) };
+    const { rows } = readRows(shard);
     const stats = await runner.gradient(phase, count, weights, rows, random.noiseOf(round, shard));
     await noteActivity(activity, recording);
     // A shard whose samples are all masked out adds nothing, whatever it has computed.

@@ -14,7 +14,7 @@ import {
   type Tf,
 } from '@lockstep/shared';
 import { isFrozen, type PhaseInputs, type PhaseOutputs, type Stages } from '@lockstep/tensorflow';
-import { hasCounted, readOutcome } from './outcomes.ts';
+import { hasCounted, readLossAndStats } from '../inputs/tensors.ts';
 
 /** The results of the whole phase. */
 export interface Reference {
@@ -59,7 +59,7 @@ export function takeReference(tf: Tf, computeWhole: () => PhaseOutputs): Referen
     const { gradient, rest = [], loss, metrics } = computeWhole();
     const metricNames = Object.keys(metrics);
     const scalars = [loss, ...Object.values(metrics)].flatMap((each) => [...each.dataSync()]);
-    if (!hasCounted(readOutcome(0, metricNames, scalars))) return;
+    if (!hasCounted(readLossAndStats(metricNames, scalars))) return;
     const parts = [gradient, ...rest];
     const buckets = bucketsOf(parts.reduce((sum, { size }) => sum + size, 0)).map((bounds) => ({
       bounds,

@@ -1,9 +1,9 @@
 /** Downloads the sums and the losses of a round from a GPU, with as few waits as possible. */
-import type { Tensor } from '@lockstep/shared';
+import { joinRows, startsOf, type Tensor } from '@lockstep/shared';
 import type { Gpu } from '@lockstep/tensorflow';
 import type { Device } from '../gpu/device.ts';
 import type { GradientAnswer, SumMemory } from '../gradient-job.ts';
-import { readOutcome } from './outcomes.ts';
+import { readLossAndStats } from '../inputs/tensors.ts';
 
 export interface Losses {
   readonly shards: readonly number[];
@@ -30,30 +30,23 @@ export function downloadResults(
   memory?: SumMemory,
 ): Results {
   const starts = startsOf(counts);
-  const withOutcomes = (flats: Float32Array[], values: Float32Array | number[]): Results => ({
+  const withOutcomes = (flats: Float32Array[], values: Float32Array): Results => ({
     flats,
-    outcomes: shards.map((shard, at) =>
-      readOutcome(shard, metricNames, values.slice(starts[at], starts[at + 1])),
-    ),
+    outcomes: shards.map((shard, at) => ({
+      shard,
+      ...readLossAndStats(metricNames, values.subarray(starts[at], starts[at]! + counts[at]!)),
+    })),
   });
   const gpu = inputMemory.gpu();
   const offered = sums.map(({ size }, index) => gpu && memory?.(index, size));
   if (gpu === undefined || !offered.every((flat) => flat !== undefined)) {
     const arrays = accelerator.download([...sums, ...tensors]);
-    return withOutcomes(arrays.splice(0, sums.length), join(arrays));
+    return withOutcomes(arrays.splice(0, sums.length), joinRows(arrays));
   }
   sums.map(gpu.flatOf).forEach((sum, index) => gpu.download(offered[index]!, sum));
-  const values = areOnGpu ? queueDownloads(gpu, tensors) : join(accelerator.download(tensors));
+  const values = areOnGpu ? queueDownloads(gpu, tensors) : joinRows(accelerator.download(tensors));
   gpu.wait();
   return withOutcomes(offered, values);
-}
-
-const join = (arrays: readonly Float32Array[]): number[] => arrays.flatMap((each) => [...each]);
-
-/** Where each of these lengths begins, and then where the last ends. */
-function startsOf(counts: readonly number[]): number[] {
-  let end = 0;
-  return [0, ...counts.map((count) => (end += count))];
 }
 
 /**
@@ -61,11 +54,10 @@ function startsOf(counts: readonly number[]): number[] {
  * other.
  */
 function queueDownloads(gpu: Gpu, tensors: readonly Tensor[]): Float32Array {
-  const starts = startsOf(tensors.map(({ size }) => size));
-  const pinned = gpu.staging('losses')(starts.at(-1)!);
-  tensors
-    .map(gpu.flatOf)
-    .forEach((flat, at) => gpu.download(pinned.subarray(starts[at], starts[at + 1]), flat));
+  const pinned = gpu.staging('losses')(tensors.reduce((sum, { size }) => sum + size, 0));
+  let end = 0;
+  for (const flat of tensors.map(gpu.flatOf))
+    gpu.download(pinned.subarray(end, (end += flat.length)), flat);
   return pinned;
 }
 

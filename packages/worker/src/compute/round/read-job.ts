@@ -9,7 +9,12 @@ import {
 } from '@lockstep/shared';
 import type { ComputeContext } from '../compute-context.ts';
 import type { GradientJob } from '../gradient-job.ts';
-import { createDeclaredInputs, cutSamples, type DeclaredInputs } from '../inputs/rows.ts';
+import {
+  createDataRows,
+  createDeclaredInputs,
+  cutSamples,
+  type DeclaredInputs,
+} from '../inputs/rows.ts';
 import { createTableReader } from '../inputs/sample-table.ts';
 import type { Round } from './round-device.ts';
 
@@ -17,7 +22,7 @@ export type ReadJob = (job: GradientJob) => Round;
 
 /** `regular` draws the random inputs of batches that have the run's size. */
 export function createJobReader(
-  { recipe, run, device, clipping }: ComputeContext,
+  { recipe, run, clipping }: ComputeContext,
   regular: DeclaredInputs,
   roundedIn: readonly Rounded[],
 ): ReadJob {
@@ -38,6 +43,12 @@ export function createJobReader(
     const isRegular = poisson === undefined && batchSize === run.batchSize;
     const sizes = shardSizes(batchSize, shardCount);
     const shards = ascending(job.shards);
+    const fieldsOf =
+      tableReader.fieldsOf(job) ??
+      cutSamples(dataByPhase[phase]!, sizes, job.sampled ?? shards, job.samples);
+    const random = isRegular
+      ? regular
+      : createDeclaredInputs(recipe, { seed: poisson?.seed ?? run.seed, batchSize, shardCount });
     return {
       phase,
       round,
@@ -52,16 +63,12 @@ export function createJobReader(
       inBuckets: job.inBuckets,
       takesSparse: job.takesSparse,
       shardDone: job.shardDone,
-      fieldsOf:
-        tableReader.fieldsOf(job) ??
-        cutSamples(dataByPhase[phase]!, sizes, job.sampled ?? shards, job.samples),
-      random: isRegular
-        ? regular
-        : createDeclaredInputs(
-            recipe,
-            { seed: poisson?.seed ?? run.seed, batchSize, shardCount },
-            poisson === undefined ? device?.noise : undefined,
-          ),
+      fieldsOf,
+      random,
+      readRows(shard, dataRows = createDataRows()) {
+        const drawn = random.take(round, shard, recipe.phases[phase]!.inputs);
+        return { rows: { ...drawn, ...dataRows(fieldsOf(shard)) }, drawn: Object.values(drawn) };
+      },
       findNext: () => readNext(job),
     };
   }

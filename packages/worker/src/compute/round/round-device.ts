@@ -1,7 +1,8 @@
 /** A worker's part of a round, and what `round.ts` asks of the device that computes it. Types only. */
+import type { Rows } from '@lockstep/models/core';
 import type { Bounds, Rounded, TreeNode } from '@lockstep/shared';
 import type { GradientJob } from '../gradient-job.ts';
-import type { DeclaredInputs } from '../inputs/rows.ts';
+import type { DataRows, DeclaredInputs } from '../inputs/rows.ts';
 import type { FieldBytes } from '../inputs/tensors.ts';
 
 /** The shards of one job in ascending order, with all that their gradients are computed from. */
@@ -27,8 +28,16 @@ export interface Round extends Pick<
   readonly late: readonly string[];
   readonly fieldsOf: (shard: number) => FieldBytes[];
   readonly random: DeclaredInputs;
+  /** Makes a shard's rows on the host: its samples, in the memory of `dataRows`, and its random inputs. */
+  readonly readRows: (shard: number, dataRows?: DataRows) => ShardRows;
   /** Returns the next round, if that was handed out and its samples are at hand. */
   readonly findNext: () => Round | undefined;
+}
+
+/** A shard's samples and random inputs. `drawn` are those arrays that have to be freed. */
+export interface ShardRows {
+  readonly rows: Rows;
+  readonly drawn: readonly Float32Array[];
 }
 
 /** A round whose inputs are made before its job has come. To be closed in any case. */

@@ -2,7 +2,6 @@
  * The zero-copy passes of a round on `jit`, on either device. Kernels read the weights and the inputs where
  * they lie, and write the gradient where it is needed next. The interfaces call this "in place".
  */
-import type { Rows } from '@lockstep/models/core';
 import { childrenOf, free, shardsUnder, type TreeNode } from '@lockstep/shared';
 import type { InPlacePass, InPlacePhase, Source, WeightSources } from '@lockstep/tensorflow';
 import type { ComputeContext } from '../compute-context.ts';
@@ -27,23 +26,25 @@ type Program = ReturnType<InPlacePhase['compile']>;
 
 export type ZeroCopy = ReturnType<typeof createZeroCopy>;
 
-/** Returns the function that makes a shard's rows on the host, and adds the arrays to be freed to `drawn`. */
-function createRowReader(recipe: ComputeContext['recipe']) {
-  /** A reader of samples for each position in a pass, since each reader reuses its buffers. */
-  const dataRows: DataRows[] = [];
-  return (round: Round, shard: number, position: number, drawn: Float32Array[]): Rows => {
-    const declared = round.random.take(round.round, shard, recipe.phases[round.phase]!.inputs);
-    drawn.push(...Object.values(declared));
-    dataRows[position] ??= createDataRows();
-    return { ...declared, ...dataRows[position](round.fieldsOf(shard)) };
-  };
-}
-
 const keyOf = ({ phase, sizes, late }: Round, shards: readonly number[]): string =>
   `${phase} ${sizes[shards[0]!]} ${shards.length} ${late.join()}`;
 
-export function createZeroCopy({ recipe, runner, held }: ComputeContext, stages: StageCache) {
-  const readRows = createRowReader(recipe);
+/** Whether these shards, a subtree, are computed fastest in one pass. */
+function areOnePass(round: Round, shards: readonly number[], { inPlace }: CompiledPhase): boolean {
+  const { sizes, rounded, isRegular } = round;
+  if (inPlace === undefined) return false;
+  if (shards.length === 1) return true;
+  // `--wire` rounds each gradient and each sum, which a plan for several shards would not do. A
+  // short batch is too rare to be worth a plan.
+  if (rounded.count > 0 || !isRegular) return false;
+  return (
+    shards.every((shard) => sizes[shard] === sizes[shards[0]!]) && inPlace.joins(shards.length)
+  );
+}
+
+export function createZeroCopy({ runner, held }: ComputeContext, stages: StageCache) {
+  /** A reader of samples for each position in a pass, since each reader reuses its buffers. */
+  const dataRows: DataRows[] = [];
   /** The plans for several shards or with an early stage that have been compiled, by `keyOf`. */
   const programs = new Map<string, Program>();
 
@@ -51,21 +52,7 @@ export function createZeroCopy({ recipe, runner, held }: ComputeContext, stages:
     const count = round.sizes[shard]!;
     return (
       runner.findCompiled(round.phase, count) ??
-      runner.compiledFor(round.phase, count, held.tensors(), () => readRows(round, shard, 0, []))
-    );
-  }
-
-  /** Whether these shards, a subtree, are computed fastest in one pass. */
-  function areOnePass(round: Round, shards: readonly number[]): boolean {
-    const { sizes, rounded, isRegular } = round;
-    const { inPlace } = compiledFor(round, shards[0]!);
-    if (inPlace === undefined) return false;
-    if (shards.length === 1) return true;
-    // `--wire` rounds each gradient and each sum, which a plan for several shards would not do. A
-    // short batch is too rare to be worth a plan.
-    if (rounded.count > 0 || !isRegular) return false;
-    return (
-      shards.every((shard) => sizes[shard] === sizes[shards[0]!]) && inPlace.joins(shards.length)
+      runner.compiledFor(round.phase, count, held.tensors(), () => round.readRows(shard).rows)
     );
   }
 
@@ -82,8 +69,9 @@ export function createZeroCopy({ recipe, runner, held }: ComputeContext, stages:
         if (inputsOf !== undefined) return inputsOf(shard);
         const drawNoise = round.random.noiseOf(round.round, shard);
         const ofLayers = noise.map(({ spec }, index) => drawNoise(spec, index));
-        drawn.push(...ofLayers);
-        return withNoise(readRows(round, shard, position, drawn), ofLayers);
+        const own = round.readRows(shard, (dataRows[position] ??= createDataRows()));
+        drawn.push(...ofLayers, ...own.drawn);
+        return withNoise(own.rows, ofLayers);
       }),
     );
     return openShardPass(pass, shards, held, drawn);
@@ -136,7 +124,7 @@ export function createZeroCopy({ recipe, runner, held }: ComputeContext, stages:
       return (shards: readonly number[]): ShardPass | undefined => {
         const awaitsLargerPlan = shards[0]! <= lastRequested;
         if (awaitsLargerPlan && shards.length > 1) return undefined;
-        if (!areOnePass(round, shards)) return undefined;
+        if (!areOnePass(round, shards, compiledFor(round, shards[0]!))) return undefined;
         lastRequested = Math.max(lastRequested, shards.at(-1)!);
         const first = begun;
         begun = undefined;
@@ -153,7 +141,7 @@ export function createZeroCopy({ recipe, runner, held }: ComputeContext, stages:
       while (node !== undefined) {
         const shards = shardsUnder(node, round.sizes.length);
         const program = programs.get(keyOf(round, shards));
-        if (program !== undefined && areOnePass(round, shards))
+        if (program !== undefined && areOnePass(round, shards, compiledFor(round, shards[0]!)))
           return begin(round, shards, program, inputsOf);
         node = node.level === 0 ? undefined : childrenOf(node, round.sizes.length)[0];
       }
