@@ -174,7 +174,6 @@ function computeOf(run: RunSettings): Compute {
     createReplica: async () => replicaOf(run),
     generate: unused,
     evaluate: unused,
-    describe: unused,
     replay: unused,
     fingerprint: async () => '0'.repeat(64),
     dispose: () => {},

@@ -63,9 +63,6 @@ function computeNothing({ shardCount }: RunSettings, length: number): Compute {
     replay: async () => {
       throw new Error('nothing is replayed');
     },
-    describe: async () => {
-      throw new Error('the recipe describes nothing');
-    },
     fingerprint: async () => '0'.repeat(64),
     dispose: () => {},
   };

@@ -74,7 +74,6 @@ function sleeping({ shardCount, wire }: RunSettings, shardMs: number): Compute {
     },
     generate: async ({ count }) => new Float32Array(count * 784),
     evaluate: unused,
-    describe: unused,
     replay: unused,
     fingerprint: async () => '0'.repeat(64),
     dispose: () => {},

@@ -253,7 +253,10 @@ describe('accelerator', () => {
           found.push(...(await compute.generate({ count: 2, ...writing })));
         if (recipe.describe !== undefined)
           found.push(
-            ...(await compute.describe({ samples: new Uint8Array(2 * 784).fill(99), count: 2 })),
+            ...(await compute.generate({
+              count: 2,
+              input: { call: 'describe', samples: new Uint8Array(2 * 784).fill(99) },
+            })),
           );
         results.push(found);
         compute.dispose();

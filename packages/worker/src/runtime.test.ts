@@ -57,7 +57,6 @@ function computeOnes(length: number, note: (what: string) => void): Compute {
     generate: () => assert.fail('no images are asked for'),
     evaluate: () => assert.fail('nothing is evaluated'),
     replay: () => assert.fail('nothing is replayed'),
-    describe: () => assert.fail('nothing is described'),
     fingerprint: async () => 'b'.repeat(64),
     dispose: () => {},
   };

@@ -22,13 +22,6 @@ export interface GenerateJob extends GenerateRequest {
   readonly onProgress?: ((share: number) => Promise<void>) | undefined;
 }
 
-export interface DescribeJob extends Pick<GenerateJob, 'onProgress'> {
-  /** Samples of the input that `describe` reads, as bytes of an array [count, ...shape]. */
-  readonly samples: Uint8Array;
-  readonly count: number;
-  readonly averages?: Averages;
-}
-
 export interface EvaluationJob extends ShardsJob {
   readonly evaluation: number;
   readonly rows: NonNullable<Work['rows']>;
@@ -91,7 +84,7 @@ export interface Compute {
   workAhead?(job: Pick<GradientJob, 'round' | 'shards'>): void;
   /**
    * Generates images, or tokens of texts. Each full grid of a set has the same bits, however many
-   * samples are requested after it.
+   * samples are requested after it. With an `input`, it calls the recipe's function of that name.
    */
   generate(job: GenerateJob): Promise<Float32Array>;
   /**
@@ -99,11 +92,6 @@ export interface Compute {
    * order.
    */
   evaluate(job: EvaluationJob): Promise<EvaluatedShard[]>;
-  /**
-   * Computes, for each sample, its features, then the probability of each class. Only for a recipe
-   * with `describe`.
-   */
-  describe(job: DescribeJob): Promise<Float32Array>;
   /**
    * Computes the hash that shows whether workers compute equal bits. `warn` is called with what a
    * person should know of the recipe.

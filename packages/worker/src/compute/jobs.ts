@@ -374,10 +374,9 @@ function generate(tools: Tools, order: Order): Promise<Float32Array> {
   const { compute, run, emit } = tools;
   const { samples, averages } = order.tensors;
   const request = fromGenerateFields(order, samples);
-  const { count, input, writing } = request;
+  const { input, writing } = request;
   if (input?.call === 'edit') return compute.generate({ ...request, averages });
   const onProgress = run.generatesOnly ? progressReporter(tools, order) : undefined;
-  if (input?.call === 'describe') return compute.describe({ samples, count, averages, onProgress });
   const sendToken = (token: number, index: number): void =>
     emit({ type: 'token', ...splitFence(order).fence, index, token });
   const onToken = writing?.streams === true ? sendToken : undefined;

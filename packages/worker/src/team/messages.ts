@@ -23,7 +23,7 @@ import {
   type Split,
   type Work,
 } from '@lockstep/shared';
-import type { DescribeJob, EvaluationJob, ReplayJob } from '../compute/compute-interface.ts';
+import type { EvaluationJob, ReplayJob } from '../compute/compute-interface.ts';
 import type { ReplicaCheck, Update, NetworkUpdate } from '../compute/replica-interface.ts';
 import type { GradientAnswer, GradientJob } from '../compute/gradient-job.ts';
 import type { Run } from '../core/events.ts';
@@ -35,8 +35,7 @@ export type Task =
   | ({ readonly task: 'gradient' } & JobSettings<GradientJob>)
   | ({ readonly task: 'evaluate' } & JobSettings<EvaluationJob>)
   | ({ readonly task: 'replay' } & JobSettings<ReplayJob>)
-  | ({ readonly task: 'generate' } & GenerateFields)
-  | ({ readonly task: 'describe' } & JobSettings<DescribeJob>);
+  | ({ readonly task: 'generate' } & GenerateFields);
 
 /** Which arrays are sent with a job, and in what order (`tensorsOf`). */
 export type PayloadLayout = Pick<

@@ -183,8 +183,6 @@ function createTeamCompute(team: PreparedTeam): Compute {
       const { averages = {}, input } = request;
       return byOne(task, { averages, ...(input && { samples: input.samples }) });
     },
-    describe: ({ averages = {}, samples, count }) =>
-      byOne({ task: 'describe', count }, { averages, samples }),
     async fingerprint(warn) {
       if (remark !== undefined) warn?.(remark);
       return fingerprint;

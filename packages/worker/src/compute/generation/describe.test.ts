@@ -73,9 +73,13 @@ describe('image features for scoring', () => {
     const { compute, weights } = await ready(recipe);
     const count = 503;
     const samples = Uint8Array.from({ length: count * 3 }, (_, index) => (index * 89) % 256);
-    const found = await compute.describe({ samples, count });
+    const found = await compute.generate({ count, input: { call: 'describe', samples } });
     const tensors = compute.tensorCount();
-    assert.deepEqual(await compute.describe({ samples, count }), found, 'the same bits twice');
+    assert.deepEqual(
+      await compute.generate({ count, input: { call: 'describe', samples } }),
+      found,
+      'the same bits twice',
+    );
     assert.equal(compute.tensorCount(), tensors);
     assert.equal(found.length, count * 6);
     const of = (name: string): number[] => {
@@ -113,7 +117,7 @@ describe('image features for scoring', () => {
   test('rejects outputs of the wrong shape', async () => {
     const { compute } = await ready({ ...recipe, describe: { ...recipe.describe!, features: 3 } });
     await assert.rejects(
-      compute.describe({ samples: new Uint8Array(6), count: 2 }),
+      compute.generate({ count: 2, input: { call: 'describe', samples: new Uint8Array(6) } }),
       (error) =>
         error instanceof LockstepError &&
         error.code === 'recipe-invalid' &&

@@ -107,41 +107,40 @@ export function createLogits({
  */
 const describedPortion = 250;
 
-export function createDescribe({
-  backend: { tf },
-  recipe,
-  runner,
-  held,
-}: ComputeContext): Compute['describe'] {
-  return ({ samples, count, averages, onProgress }) =>
-    held.run('describe', averages, async (weights) => {
-      const { input: name, features, classes } = recipe.describe!;
-      const input = dataInputs(recipe).find((each) => each.name === name)!;
-      const all = new Float32Array(count * (features + classes));
-      for (let start = 0; start < count; start += describedPortion) {
-        const rows = Math.min(describedPortion, count - start);
-        const values = dataRows(
-          input,
-          samples.subarray(start * input.rowBytes, (start + rows) * input.rowBytes),
-        );
-        const inputs = () => ({ [name]: tf.tensor(values, [rows, ...input.spec.shape]) });
-        const { described } = await runner.infer(
-          `describe ${rows}`,
-          weights,
-          inputs,
-          (networks, given) => ({
-            described: describedBy(
-              recipe,
-              { tf, networks, ...given } as unknown as DescribeContext<string, string>,
-              rows,
-            ),
-          }),
-        );
-        all.set(described!, start * (features + classes));
-        await onProgress?.((start + rows) / count);
-      }
-      return all;
-    });
+/** Computes, for each sample of the job's input, its features, then the probability of each class. */
+export function describeSamples(
+  { backend: { tf }, recipe, runner, held }: ComputeContext,
+  { input: described, count, averages, onProgress }: GenerateJob,
+): Promise<Float32Array> {
+  const { samples } = described!;
+  return held.run('describe', averages, async (weights) => {
+    const { input: name, features, classes } = recipe.describe!;
+    const input = dataInputs(recipe).find((each) => each.name === name)!;
+    const all = new Float32Array(count * (features + classes));
+    for (let start = 0; start < count; start += describedPortion) {
+      const rows = Math.min(describedPortion, count - start);
+      const values = dataRows(
+        input,
+        samples.subarray(start * input.rowBytes, (start + rows) * input.rowBytes),
+      );
+      const inputs = () => ({ [name]: tf.tensor(values, [rows, ...input.spec.shape]) });
+      const { found } = await runner.infer(
+        `describe ${rows}`,
+        weights,
+        inputs,
+        (networks, given) => ({
+          found: describedBy(
+            recipe,
+            { tf, networks, ...given } as unknown as DescribeContext<string, string>,
+            rows,
+          ),
+        }),
+      );
+      all.set(found!, start * (features + classes));
+      await onProgress?.((start + rows) / count);
+    }
+    return all;
+  });
 }
 
 function describedBy(
