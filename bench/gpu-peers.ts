@@ -137,7 +137,6 @@ function replicaOf(run: RunSettings): Replica {
       const copies = { reduce: () => void (added += 1), write: nothing, copied: async () => {} };
       return {
         outcomes,
-        copiedBytes: undefined,
         sums: {
           ...shape,
           ...copies,

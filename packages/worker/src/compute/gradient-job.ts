@@ -56,6 +56,8 @@ export interface GradientAnswer {
   readonly overlap?: Overlap | undefined;
 }
 
+export type Costs = Pick<GradientAnswer, 'copied' | 'compileSeconds'>;
+
 /** A `GradientAnswer` whose sums stay on the GPU. The caller disposes them. */
 export interface KeptAnswer extends Omit<GradientAnswer, 'flats'> {
   readonly tensors: Tensor[];

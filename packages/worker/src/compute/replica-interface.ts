@@ -11,7 +11,7 @@ import type {
   UpdatedNetwork,
 } from '@lockstep/shared';
 import type { Sums } from '../mesh/sums.ts';
-import type { GradientAnswer, GradientJob } from './gradient-job.ts';
+import type { Costs, GradientJob } from './gradient-job.ts';
 
 /** Describes a lent network: its optimizer, and the names of the optimizer's slots. */
 export type LentNetwork = Omit<Loan['networks'][number], 'scalars'>;
@@ -44,14 +44,13 @@ export interface Update extends ApplyOptions {
  */
 export type NetworkUpdate = UpdatedNetwork & { readonly weightNorm?: number | undefined };
 
-export interface ReplicaRound extends Pick<GradientAnswer, 'compileSeconds'> {
+export interface ReplicaRound extends Costs {
   readonly outcomes: readonly ShardOutcome[];
   /**
    * Absent only if a team is the loan's sole member, and its processes have already all-reduced
    * among themselves.
    */
   readonly sums?: Sums;
-  readonly copiedBytes: GradientAnswer['copied'];
   /**
    * Applies the total that `sums` holds by now. Undefined if it is not finite: nothing has changed
    * then.

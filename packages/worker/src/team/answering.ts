@@ -20,11 +20,9 @@ import { createMesh, type Mesh } from '../mesh/mesh.ts';
 import { tensorsOf } from '../wire/inbound.ts';
 import { createSharing, type MemorySharing } from '../wire/sharing.ts';
 import { createLoader } from './loader.ts';
-import { type Answers, flatsOf, type TeamRequest } from './messages.ts';
+import { type Answers, flatsOf, type RequestOfKind, type TeamRequest } from './messages.ts';
 import { createReplicaAnswering } from './replica-answering.ts';
 import { keepVariants } from '../compute/variants.ts';
-
-type RequestOfKind<Kind extends TeamRequest['ask']> = Extract<TeamRequest, { ask: Kind }>;
 
 /**
  * Creates the function that answers a worker's requests, one after the other. It rejects with a

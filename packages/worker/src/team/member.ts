@@ -16,17 +16,18 @@ import {
   type Replay,
   movedLength,
   type RegionOffer,
+  type Packed,
 } from '@lockstep/shared';
 import type { GradientAnswer } from '../compute/gradient-job.ts';
 import type { Run } from '../core/events.ts';
 import {
+  type Ask,
   type PayloadLayout,
   flatsOf,
   type BackendFacts,
   type ComputeFacts,
   type TeamRequest,
   type Task,
-  type Tensors,
 } from './messages.ts';
 import { ProcessEnded, type TeamProcess } from './team-process.ts';
 
@@ -83,15 +84,7 @@ export interface MemberOptions {
 }
 
 /** One life of a process, which may hold a replica of the model. */
-export interface Holder {
-  /** The name by which the other processes know it. Nobody else does. */
-  readonly peer: string;
-  readonly ask: TeamProcess['ask'];
-  readonly pack: (flats: readonly KeyedFlat[]) => Tensors;
-  readonly unpack: (tensors: Tensors) => Float32Array[];
-  readonly isAlive: () => boolean;
-  readonly kill: () => void;
-}
+export type Holder = ReturnType<Member['holder']>;
 
 export type Member = ReturnType<typeof createMember>;
 
@@ -100,6 +93,7 @@ const maximumFruitless = 3;
 
 interface Life {
   readonly process: TeamProcess;
+  /** The name by which the other processes know it. Nobody else does. */
   readonly peer: string;
   /** Weights that the process has: their version (`Weights.number`) by network. */
   readonly holds: Map<string, number>;
@@ -121,6 +115,23 @@ function lifeOf(process: TeamProcess): Life {
 export function createMember(options: MemberOptions) {
   const { current, ...lives } = createLives(options);
   const carrier = () => options.carriers.of(String(options.index));
+  function holderOf(life: Life) {
+    const ask: Ask = async (question) => {
+      const answer = await life.process
+        .ask(question)
+        .catch((error: unknown) => endIfBroken(life, error));
+      life.hasComputed ||= question.ask === 'round' || question.ask === 'compute';
+      return answer;
+    };
+    return {
+      peer: life.peer,
+      ask,
+      pack: (flats: readonly KeyedFlat[]): Packed => atOnce(carrier().pack(flats)),
+      unpack: (tensors: Packed) => flatsOf(carrier(), tensors),
+      isAlive: () => current() === life,
+      kill: life.process.kill,
+    };
+  }
   return {
     ...lives,
     isReady: () => current() !== undefined,
@@ -136,31 +147,18 @@ export function createMember(options: MemberOptions) {
         ([network, { number }]) => life.holds.get(network) !== number,
       );
       const { cargo, flats } = cargoOf(missing, life.holds, inputs);
-      const { payload, frames, ...found } = await life.process
-        .ask<'compute'>({ ask: 'compute', task, cargo, ...atOnce(carrier().pack(flats)) })
-        .catch((error: unknown) => endIfBroken(life, error));
+      const { ask, pack, unpack } = holderOf(life);
+      const { payload, frames, ...found } = await ask({
+        ask: 'compute',
+        task,
+        cargo,
+        ...pack(flats),
+      });
       for (const [network, { number }] of missing) life.holds.set(network, number);
-      life.hasComputed = true;
-      return { ...found, flats: flatsOf(carrier(), { payload, frames }) };
+      return { ...found, flats: unpack({ payload, frames }) };
     },
     /** The process as it lives now. To be called only while it is ready. */
-    holder(): Holder {
-      const life = current()!;
-      return {
-        peer: life.peer,
-        async ask<Kind extends TeamRequest['ask']>(question: Extract<TeamRequest, { ask: Kind }>) {
-          const answer = await life.process
-            .ask<Kind>(question)
-            .catch((error: unknown) => endIfBroken(life, error));
-          life.hasComputed ||= question.ask === 'round';
-          return answer;
-        },
-        pack: (flats) => atOnce(carrier().pack(flats)),
-        unpack: (tensors) => flatsOf(carrier(), tensors),
-        isAlive: () => current() === life,
-        kill: life.process.kill,
-      };
-    },
+    holder: () => holderOf(current()!),
     kill: (): void => current()?.process.kill(),
   };
 }
@@ -184,7 +182,7 @@ function createLives({ index, load, recipeFile, start, carriers, log }: MemberOp
     const begun = lifeOf(start());
     life = begun;
     void begun.process.ended.then((how) => follow(begun, how));
-    const loaded = await begun.process.ask<'load'>(request);
+    const loaded = await begun.process.ask(request);
     region = carriers.greet(peer, loaded.region);
     return loaded;
   }
@@ -192,7 +190,7 @@ function createLives({ index, load, recipeFile, start, carriers, log }: MemberOp
   async function prepare(run: Run): Promise<ComputeFacts> {
     isReady = false;
     life.holds.clear();
-    const prepared = await life.process.ask<'prepare'>({ ask: 'prepare', run, recipeFile, region });
+    const prepared = await life.process.ask({ ask: 'prepare', run, recipeFile, region });
     carriers.settle(peer, prepared.carrier);
     last = { run, fingerprint: prepared.fingerprint };
     isReady = true;
@@ -237,7 +235,7 @@ function createLives({ index, load, recipeFile, start, carriers, log }: MemberOp
     async load(backend: BackendChoice, isOnGpu: boolean): Promise<BackendFacts> {
       await restarted;
       const other = { ...load, backend, gpu: isOnGpu ? load.gpu : undefined };
-      const loaded = await explainEnd(name, life.process.ask<'load'>(other));
+      const loaded = await explainEnd(name, life.process.ask(other));
       request = other;
       return loaded;
     },

@@ -15,7 +15,7 @@ import {
   type Loan,
   type Manifests,
   type ModelSegment,
-  type Payload,
+  type Packed,
   type Reason,
   type RegionOffer,
   type Replay,
@@ -25,7 +25,7 @@ import {
 } from '@lockstep/shared';
 import type { EvaluationJob, ReplayJob } from '../compute/compute-interface.ts';
 import type { ReplicaCheck, Update, NetworkUpdate } from '../compute/replica-interface.ts';
-import type { GradientAnswer, GradientJob } from '../compute/gradient-job.ts';
+import type { Costs, GradientAnswer, GradientJob } from '../compute/gradient-job.ts';
 import type { Run } from '../core/events.ts';
 import type { LoadedFacts } from './loader.ts';
 
@@ -43,11 +43,6 @@ export type PayloadLayout = Pick<
   'sends' | 'versions' | 'states' | 'averages' | 'sampleBytes'
 >;
 
-export interface Tensors {
-  readonly payload: Payload;
-  readonly frames: readonly Uint8Array[];
-}
-
 export type TeamRequest =
   | { readonly ask: 'load'; readonly backend: BackendChoice; readonly gpu: string | undefined }
   | {
@@ -58,14 +53,16 @@ export type TeamRequest =
     }
   /** Prove that batches may be split. Such a process is no member of a team, and gets no other request. */
   | { readonly ask: 'prove'; readonly run: Run; readonly recipeFile: string | undefined }
-  | ({ readonly ask: 'compute'; readonly task: Task; readonly cargo: PayloadLayout } & Tensors)
+  | ({ readonly ask: 'compute'; readonly task: Task; readonly cargo: PayloadLayout } & Packed)
   | ReplicaQuestion;
+
+export type RequestOfKind<Kind extends TeamRequest['ask']> = Extract<TeamRequest, { ask: Kind }>;
 
 /** The requests to the processes of a team during a loan (`team-replica.ts`). */
 export type ReplicaQuestion =
   /** Create a replica. `peer`: the name by which the other processes know this one. */
   | ({ readonly ask: 'borrow'; readonly peer: string } & Pick<Loan, 'networks'>)
-  | ({ readonly ask: 'write'; readonly segment: ModelSegment } & Tensors)
+  | ({ readonly ask: 'write'; readonly segment: ModelSegment } & Packed)
   /** Begin a loan. With several `members`, which are processes, they add up among themselves. */
   | { readonly ask: 'resume'; readonly loan: Loan }
   | ({
@@ -73,13 +70,13 @@ export type ReplicaQuestion =
       readonly job: JobSettings<GradientJob>;
       readonly sampleBytes: number;
       readonly addsUp: boolean;
-    } & Tensors)
+    } & Packed)
   /** Complete this range of a round that is computed in buckets, and give it of each sum. */
   | { readonly ask: 'bucket'; readonly bounds: Bounds }
   /**
    * Apply the total: the one in this array, or without one, that which the processes have added up.
    */
-  | ({ readonly ask: 'update'; readonly update: Update } & Tensors)
+  | ({ readonly ask: 'update'; readonly update: Update } & Packed)
   | { readonly ask: 'checksum'; readonly segments: readonly ModelSegment[] }
   | { readonly ask: 'read'; readonly segment: ModelSegment };
 
@@ -108,7 +105,7 @@ export interface Answers {
    * images or descriptions.
    */
   readonly compute: Omit<GradientAnswer, 'flats' | 'pending'> &
-    Tensors & { readonly replay?: Replay };
+    Packed & { readonly replay?: Replay };
   readonly borrow: { readonly contact: Contact };
   /** `isBroken`: another process sent nothing. */
   readonly resume: { readonly isBroken: boolean };
@@ -120,11 +117,11 @@ export interface Answers {
     readonly isBroken: boolean;
     readonly order?: readonly Bounds[];
   };
-  readonly bucket: Tensors;
+  readonly bucket: Packed;
   readonly update: { readonly updated: readonly NetworkUpdate[] | undefined };
   readonly write: object;
   readonly checksum: { readonly checksum: number | undefined };
-  readonly read: Tensors;
+  readonly read: Packed;
 }
 
 /** Answer of a process, or its error. `code` is undefined for a bug. */
@@ -132,7 +129,24 @@ export type Reply =
   | { readonly answer: Answers[TeamRequest['ask']] }
   | { readonly failed: string; readonly code: ErrorCode | undefined };
 
-export function flatsOf(carrier: Carrier, { payload, frames }: Tensors): Float32Array[] {
+/** Sends a request to a process, and resolves with its answer. */
+export type Ask = <Kind extends TeamRequest['ask']>(
+  question: TeamRequest & { readonly ask: Kind },
+) => Promise<Answers[Kind]>;
+
+/** Adds up the bytes that processes have copied. They compile side by side, so one's time counts. */
+export function joinCosts(answers: readonly Costs[]): Costs {
+  const total = (way: 'toDevice' | 'fromDevice'): number =>
+    answers.reduce((sum, { copied }) => sum + (copied?.[way] ?? 0), 0);
+  const copied = { toDevice: total('toDevice'), fromDevice: total('fromDevice') };
+  const compileSeconds = answers.find((each) => each.compileSeconds)?.compileSeconds;
+  return {
+    ...(answers.some((each) => each.copied) && { copied }),
+    ...(compileSeconds && { compileSeconds }),
+  };
+}
+
+export function flatsOf(carrier: Carrier, { payload, frames }: Packed): Float32Array[] {
   const pieces = frames.map((frame) => [frame]);
   const flats = atOnce(carrier.unpack(payload, pieces));
   if (flats === undefined || flats === 'damaged')

@@ -2,7 +2,14 @@
  * How a process of a team takes part in its worker's loan: it keeps a replica of its own
  * (`team-replica.ts`).
  */
-import { atOnce, type Bounds, type Clock, overlaps, type RunSettings } from '@lockstep/shared';
+import {
+  atOnce,
+  type Bounds,
+  type Clock,
+  overlaps,
+  type RunSettings,
+  type Packed,
+} from '@lockstep/shared';
 import type { Compute } from '../compute/compute-interface.ts';
 import { checksumOfReplica, createReplica } from '../compute/replica/create-replica.ts';
 import type { Replica, ReplicaRound } from '../compute/replica-interface.ts';
@@ -15,9 +22,7 @@ import type { Mesh } from '../mesh/mesh.ts';
 import { createExchangeTimeout } from '../mesh/exchange-timeout.ts';
 import { tensorsOf } from '../wire/inbound.ts';
 import type { MemorySharing } from '../wire/sharing.ts';
-import { type Answers, flatsOf, type ReplicaQuestion, type Tensors } from './messages.ts';
-
-type RequestOfKind<Kind> = Extract<ReplicaQuestion, { ask: Kind }>;
+import { type Answers, flatsOf, type ReplicaQuestion, type RequestOfKind } from './messages.ts';
 
 export interface ReplicaMeans {
   readonly sharing: MemorySharing;
@@ -50,12 +55,12 @@ export function createReplicaAnswering({ sharing, openMesh, clock, warn }: Repli
     const shards = isIdle ? job.sampled!.slice(0, 1) : job.shards;
     const inBuckets = addsUp ? exchange.hasBuckets(job.phase) : job.inBuckets === true;
     round = await replica!.gradient({ ...job, shards, samples, inBuckets });
-    const { outcomes, copiedBytes, compileSeconds } = round;
+    const { outcomes, copied, compileSeconds } = round;
     const sums = round.sums!;
     const bare = { isBroken: false, ...packed(sharing, 'sum', []) };
     if (isIdle) return { ...bare, nodes: [], outcomes: [] };
     const own = { nodes: [...sums.nodes], outcomes: [...outcomes], overlap: sums.overlap };
-    const answer = { ...bare, ...own, compileSeconds, ...(copiedBytes && { copied: copiedBytes }) };
+    const answer = { ...bare, ...own, compileSeconds, copied };
     if (addsUp)
       return {
         ...answer,
@@ -162,7 +167,7 @@ function createSumReader() {
   };
 }
 
-function packed(sharing: MemorySharing, name: string, flats: readonly Float32Array[]): Tensors {
+function packed(sharing: MemorySharing, name: string, flats: readonly Float32Array[]): Packed {
   // A version of NaN equals none that shared memory holds, and a new view has no checksum
   // remembered.
   return atOnce(

@@ -6,7 +6,7 @@ import { fork } from 'node:child_process';
 import { extname } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { killFirst, LockstepError, watchMemoryKills } from '@lockstep/shared';
-import type { Answers, TeamRequest, Reply } from './messages.ts';
+import type { Ask, Reply } from './messages.ts';
 
 /** Error of a request to a process that ended before it answered. */
 export class ProcessEnded extends Error {}
@@ -16,9 +16,7 @@ export interface TeamProcess {
    * Sends a request. Answers come in the order of requests. Rejects with `ProcessEnded`, or with
    * the process's own LockstepError.
    */
-  ask<Kind extends TeamRequest['ask']>(
-    question: Extract<TeamRequest, { ask: Kind }>,
-  ): Promise<Answers[Kind]>;
+  readonly ask: Ask;
   /**
    * Resolves when the process has ended, with the signal or exit code: 'SIGKILL', 'exit code 5'.
    */
@@ -73,13 +71,13 @@ export function startTeamProcess(launcher: readonly string[]): TeamProcess {
     });
   });
   return {
-    async ask<Kind extends TeamRequest['ask']>(question: Extract<TeamRequest, { ask: Kind }>) {
+    async ask(question) {
       if (how !== undefined) throw new ProcessEnded(how);
       const replied = new Promise<Reply>((settle, fail) => asked.push({ settle, fail }));
       // A message that is lost is noticed when the process ends.
       child.send(question, () => {});
       const reply = await replied;
-      if ('answer' in reply) return reply.answer as Answers[Kind];
+      if ('answer' in reply) return reply.answer as never;
       throw reply.code === undefined
         ? new Error(reply.failed)
         : new LockstepError(reply.code, reply.failed);

@@ -16,6 +16,7 @@ import {
   type Rounded,
   roundedInSlice,
   type Threads,
+  type Packed,
 } from '@lockstep/shared';
 import { createScratch, sumsOnHost } from '../compute/replica/host-sums.ts';
 import {
@@ -28,7 +29,7 @@ import type { GradientAnswer } from '../compute/gradient-job.ts';
 import { ascending } from '../compute/round/read-job.ts';
 import { MissingSlices } from '../mesh/inbox.ts';
 import { type Holder, samplesFlat } from './member.ts';
-import type { Answers, Tensors } from './messages.ts';
+import { type Answers, joinCosts } from './messages.ts';
 
 export interface Team {
   /** The processes that can compute now. */
@@ -68,7 +69,7 @@ export async function createTeamReplica(
   const holders = await atMost();
   const networks = lent.map((network) => ({ ...network, scalars: {} }));
   const question = { ask: 'borrow', networks } as const;
-  const borrowed = await together(holders, ({ ask, peer }) => ask<'borrow'>({ ...question, peer }));
+  const borrowed = await together(holders, ({ ask, peer }) => ask({ ...question, peer }));
   const scratch = createScratch();
   const addUp = createAdding(team, holders);
   /** Whether the processes add up among themselves, in the loan under way. */
@@ -91,7 +92,7 @@ export async function createTeamReplica(
       const terms = { ...loan, members: addsUp ? members : [], sharesMemory: true } as const;
       return isWhole(
         await together(holders, ({ ask, peer }) =>
-          ask<'resume'>({ ask: 'resume', loan: { ...terms, peer } }),
+          ask({ ask: 'resume', loan: { ...terms, peer } }),
         ),
       );
     },
@@ -101,7 +102,7 @@ export async function createTeamReplica(
       const flats = samples.length === 0 ? [] : [samplesFlat(samples, -(version += 1))];
       const asked = { ask: 'round', sampleBytes: samples.length, addsUp } as const;
       const answers = await together(holders, ({ ask, pack }, index) =>
-        ask<'round'>({
+        ask({
           ...asked,
           // The processes all-reduce dense sums, also if their team is a loan's only member.
           job: { ...job, shards: shares[index]!, sampled, takesSparse: false },
@@ -113,15 +114,9 @@ export async function createTeamReplica(
       shards.forEach(() => shardDone?.());
       const rounded = team.rounded[job.phase]!;
       const own = addsUp ? undefined : addUp(whole, rounded);
-      const copied = (way: 'toDevice' | 'fromDevice'): number =>
-        whole.reduce((sum, each) => sum + (each.copied?.[way] ?? 0), 0);
       return {
         outcomes: addsUp ? whole[0]!.outcomes : whole.flatMap(({ outcomes }) => outcomes),
-        compileSeconds: whole.find((each) => each.compileSeconds !== undefined)?.compileSeconds,
-        copiedBytes: whole[0]!.copied && {
-          toDevice: copied('toDevice'),
-          fromDevice: copied('fromDevice'),
-        },
+        ...joinCosts(whole),
         ...(own && { sums: sumsOnHost(own, rounded, shardCount, scratch) }),
         update: (update) => updateAll(team, holders, update, own?.flats[0]),
         close() {},
@@ -142,23 +137,17 @@ function createSegmentAccess(
   return {
     async write(segment, values) {
       const flats = keyed('model segment', [values]);
-      await together(holders, ({ ask, pack }) =>
-        ask<'write'>({ ask: 'write', segment, ...pack(flats) }),
-      );
+      await together(holders, ({ ask, pack }) => ask({ ask: 'write', segment, ...pack(flats) }));
     },
     async checksum(segments) {
-      const answers = await together(holders, ({ ask }) =>
-        ask<'checksum'>({ ask: 'checksum', segments }),
-      );
+      const answers = await together(holders, ({ ask }) => ask({ ask: 'checksum', segments }));
       const [checksum, other] = new Set(answers.flatMap((each) => each?.checksum ?? []));
       if (other !== undefined) throw new ReplicasDiffer();
       return checksum;
     },
     async read(segment) {
       for (const holder of holders) {
-        const [found] = await together([holder], ({ ask }) =>
-          ask<'read'>({ ask: 'read', segment }),
-        );
+        const [found] = await together([holder], ({ ask }) => ask({ ask: 'read', segment }));
         if (found !== undefined) return holder.unpack(found)[0]!;
       }
       throw new LockstepError(
@@ -190,7 +179,7 @@ function createAdding({ shardCount, threads, together }: Team, holders: readonly
       busy.flatMap(({ outcomes }) => outcomes.map(({ shard }) => shard)),
       shardCount,
     );
-    const added = (tensors: readonly Tensors[], part: Rounded): Float32Array[] => {
+    const added = (tensors: readonly Packed[], part: Rounded): Float32Array[] => {
       const sum = createTreeSum(shardCount, createFlatPool(0), part, threads);
       for (const [at, answer] of busy.entries()) {
         const flats = answer.holder.unpack(tensors[at]!);
@@ -211,7 +200,7 @@ function createAdding({ shardCount, threads, together }: Team, holders: readonly
       const bounds = waiting.shift()!;
       const buckets = await together(
         busy.map(({ holder }) => holder),
-        ({ ask }) => ask<'bucket'>({ ask: 'bucket', bounds }),
+        ({ ask }) => ask({ ask: 'bucket', bounds }),
       );
       if (!buckets.every((bucket) => bucket !== undefined)) throw new MissingSlices([]);
       for (const [index, sum] of added(buckets, roundedInSlice(bounds, rounded)).entries())
@@ -234,7 +223,7 @@ async function updateAll(
 ) {
   const flats = keyed('total', total === undefined ? [] : [total]);
   const updates = await together(holders, ({ ask, pack }) =>
-    ask<'update'>({ ask: 'update', update, ...pack(flats) }),
+    ask({ ask: 'update', update, ...pack(flats) }),
   );
   const [first, ...others] = updates.flatMap((each) => each ?? []);
   if (first === undefined) throw new MissingSlices([]);

@@ -18,18 +18,17 @@ import {
   LockstepError,
   type Logger,
   notRounded,
-  type ShardOutcome,
   type Threads,
   toGenerateFields,
   threadsBeside,
   type Timer,
 } from '@lockstep/shared';
 import { ascending } from '../compute/round/read-job.ts';
-import type { GradientAnswer } from '../compute/gradient-job.ts';
+import type { GradientAnswer, ShardsJob } from '../compute/gradient-job.ts';
 import type { Compute } from '../compute/compute-interface.ts';
 import type { Run } from '../core/events.ts';
 import type { Devices } from './devices.ts';
-import type { ComputeFacts, Task } from './messages.ts';
+import { type ComputeFacts, joinCosts, type Task } from './messages.ts';
 import { createMember, type Inputs, type Member, nextWeights, type Weights } from './member.ts';
 import { ProcessEnded, type TeamProcess } from './team-process.ts';
 import { createTeamReplica, type Team } from './team-replica.ts';
@@ -110,7 +109,7 @@ interface PreparedTeam extends Pick<TeamOptions, 'clock' | 'log'> {
 }
 
 function createTeamCompute(team: PreparedTeam): Compute {
-  const { run, prepared, members, nextNumber, log } = team;
+  const { prepared, members, nextNumber, log } = team;
   const { manifests, longestGradient, rounded, fingerprint, remark } = prepared;
   const weights = new Map<string, Weights>();
   let hasWarned = false;
@@ -120,12 +119,6 @@ function createTeamCompute(team: PreparedTeam): Compute {
     averages,
     number: nextNumber(),
   });
-  const byOne = async (task: Task, partial: Partial<Inputs>): Promise<Float32Array> => {
-    const inputs = inputsOf(partial);
-    const { flats } = await askAny(members, (member) => member.compute(task, inputs));
-    // The flat lies in the memory of the process, which writes there again.
-    return flats[0]!.slice();
-  };
   return {
     manifests,
     longestGradient,
@@ -138,37 +131,20 @@ function createTeamCompute(team: PreparedTeam): Compute {
         nextWeights(weights.get(network), manifests[network]!, { version, flat, state, number }),
       );
     },
-    async gradient({ shards, samples, shardDone, ...job }) {
+    async gradient({ samples, shardDone, ...job }) {
+      const { shards } = job;
       if (!hasWarned && shards.length < members.length)
         log.warn(
           `Only ${shards.length} of this worker's ${members.length} processes have a shard to compute. To use all of them, start a new run with a higher coordinator --shards.`,
         );
       hasWarned = true;
-      const inputs = inputsOf({ samples });
-      const sampled = ascending(shards);
-      const ask = (member: Member, share: readonly number[]) =>
-        // A team adds the sums of its processes as dense arrays.
-        member.compute(
-          { task: 'gradient', ...job, shards: share, sampled, takesSparse: false },
-          inputs,
-        );
-      const answer = await computeShards(team, shards, run.shardCount, ask, rounded[job.phase]);
-      shards.forEach(() => shardDone?.());
-      return answer;
+      // A team adds the sums of its processes as dense arrays.
+      const task = { task: 'gradient', ...job, takesSparse: false } as const;
+      return computeShards(team, task, inputsOf({ samples }), shardDone);
     },
-    async evaluate({ shards, samples, averages = {}, shardDone, ...job }) {
+    async evaluate({ samples, averages = {}, shardDone, ...job }) {
       const inputs = inputsOf({ samples, averages });
-      const sampled = ascending(shards);
-      const ask = (member: Member, share: readonly number[]) =>
-        member.compute({ task: 'evaluate', ...job, shards: share, sampled }, inputs);
-      const { outcomes } = await computeShards(
-        team,
-        shards,
-        evaluationShardSizes(job.rows, run).length,
-        ask,
-      );
-      shards.forEach(() => shardDone?.());
-      return outcomes;
+      return (await computeShards(team, { task: 'evaluate', ...job }, inputs, shardDone)).outcomes;
     },
     async replay({ samples, ...job }) {
       const [member] = await readyMembers(members);
@@ -177,11 +153,14 @@ function createTeamCompute(team: PreparedTeam): Compute {
         (await asking.catch(undefinedIfEnded))?.replay ?? failedReplay('its process has ended')
       );
     },
-    generate(request) {
+    async generate(request) {
       // A team sends no tokens ahead of its answer.
       const task = { task: 'generate', ...toGenerateFields(request) } as const;
       const { averages = {}, input } = request;
-      return byOne(task, { averages, ...(input && { samples: input.samples }) });
+      const inputs = inputsOf({ averages, ...(input && { samples: input.samples }) });
+      const { flats } = await askAny(members, task, inputs);
+      // The flat lies in the memory of the process, which writes there again.
+      return flats[0]!.slice();
     },
     async fingerprint(warn) {
       if (remark !== undefined) warn?.(remark);
@@ -219,53 +198,46 @@ function replicasOf(
   };
 }
 
-/** Has a process compute its share of a job's shards. */
-type Ask = (member: Member, share: readonly number[]) => Promise<GradientAnswer>;
-
 /**
- * Has the processes compute a job's shards, and combines their answers. If a process ends, the
+ * Distributes a job's shards over the processes, and combines their answers. If a process ends, the
  * others compute its share.
  */
 async function computeShards(
-  { members, threads, clock }: PreparedTeam,
-  shards: readonly number[],
-  shardCount: number,
-  ask: Ask,
-  rounded = notRounded,
+  { run, prepared, members, threads, clock }: PreparedTeam,
+  task: Extract<Task, { task: 'gradient' | 'evaluate' }>,
+  inputs: Inputs,
+  shardDone: ShardsJob['shardDone'],
 ): Promise<GradientAnswer> {
+  const isGradient = task.task === 'gradient';
+  const shardCount = isGradient ? run.shardCount : evaluationShardSizes(task.rows, run).length;
+  const rounded = isGradient ? prepared.rounded[task.phase] : notRounded;
   const sum = createTreeSum(shardCount, createFlatPool(0), rounded, threads);
-  const outcomes: ShardOutcome[] = [];
-  let copied: GradientAnswer['copied'];
-  let compileSeconds: number | undefined;
-  const take = (found: GradientAnswer): void => {
-    outcomes.push(...found.outcomes);
-    copied = sumOf(copied, found.copied);
-    compileSeconds ??= found.compileSeconds;
-    for (const [index, node] of found.nodes.entries()) atOnce(sum.add(node, found.flats[index]!));
-  };
-  for (let left = shards; left.length > 0;) {
-    left = await deal(await readyMembers(members), clock, left, shardCount, ask, take);
+  const sampled = ascending(task.shards);
+  const answers: GradientAnswer[] = [];
+  for (let left = task.shards; left.length > 0;) {
+    const ready = await readyMembers(members);
+    const shares = assignShards(left, Array<number>(ready.length).fill(1), shardCount);
+    const asked = ready
+      .map((member, index) => ({ ...member, shards: shares[index]! }))
+      .filter(({ shards }) => shards.length > 0);
+    const found = await together(asked, clock, async ({ compute, shards }) => {
+      const answer = await compute({ ...task, shards, sampled }, inputs);
+      for (const [index, node] of answer.nodes.entries())
+        atOnce(sum.add(node, answer.flats[index]!));
+      return answer;
+    });
+    answers.push(...found.filter((answer) => answer !== undefined));
+    left = asked.flatMap(({ shards }, index) => (found[index] === undefined ? shards : []));
     // Sums lie in the memory of the processes, which write there again.
     atOnce(sum.detach());
   }
+  task.shards.forEach(() => shardDone?.());
   const sums = sum.sums();
   return {
     nodes: sums.map(({ node }) => node),
     flats: sums.map(({ flat }) => flat),
-    outcomes: outcomes.toSorted((left, right) => left.shard - right.shard),
-    ...(copied === undefined ? {} : { copied }),
-    ...(compileSeconds && { compileSeconds }),
-  };
-}
-
-function sumOf(
-  copied: GradientAnswer['copied'],
-  more: GradientAnswer['copied'],
-): GradientAnswer['copied'] {
-  if (copied === undefined || more === undefined) return copied ?? more;
-  return {
-    toDevice: copied.toDevice + more.toDevice,
-    fromDevice: copied.fromDevice + more.fromDevice,
+    outcomes: answers.flatMap(({ outcomes }) => outcomes).toSorted((a, b) => a.shard - b.shard),
+    ...joinCosts(answers),
   };
 }
 
@@ -299,36 +271,15 @@ async function together<Process extends Pick<Member, 'kill'>, Answer>(
   return Promise.all(processes.map(askOne)).finally(() => timeout?.cancel());
 }
 
-/**
- * Distributes shards over the processes, and takes their answers. Returns the shards of processes
- * that ended before they answered.
- */
-async function deal(
-  members: readonly Member[],
-  clock: Clock,
-  shards: readonly number[],
-  shardCount: number,
-  ask: Ask,
-  take: (found: GradientAnswer) => void,
-): Promise<readonly number[]> {
-  const all = assignShards(shards, Array<number>(members.length).fill(1), shardCount);
-  const shares = all.filter((share) => share.length > 0);
-  const asked = members.filter((_, index) => all[index]!.length > 0);
-  const done = await together(
-    asked,
-    clock,
-    async (member, index) => (take(await ask(member, shares[index]!)), true),
-  );
-  return shares.filter((_, index) => done[index] === undefined).flat();
-}
-
 /** Has one process of the team compute a job, and another one if that ends. */
 async function askAny(
   members: readonly Member[],
-  ask: (member: Member) => Promise<GradientAnswer>,
+  task: Task,
+  inputs: Inputs,
 ): Promise<GradientAnswer> {
   const [member] = await readyMembers(members);
-  return (await ask(member!).catch(undefinedIfEnded)) ?? askAny(members, ask);
+  const answer = await member!.compute(task, inputs).catch(undefinedIfEnded);
+  return answer ?? askAny(members, task, inputs);
 }
 
 /**

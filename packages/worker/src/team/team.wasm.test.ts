@@ -70,14 +70,14 @@ function play(
     let kill!: (how: string) => void;
     const ended = new Promise<string>((resolve) => (kill = resolve));
     return {
-      async ask<Kind extends TeamRequest['ask']>(question: Extract<TeamRequest, { ask: Kind }>) {
+      async ask(question) {
         const met = meets(question, index);
         if (met instanceof LockstepError) throw met;
         if (met === 'end') kill('SIGKILL');
         if (met !== undefined) throw new ProcessEnded(await ended);
         // A copy, as a real process gets: it frees the frames of a message.
         const found = await answer(structuredClone(question));
-        return (found === undefined ? found : change(found, index)) as Answers[Kind];
+        return (found === undefined ? found : change(found, index)) as never;
       },
       ended,
       kill: () => kill('SIGKILL'),

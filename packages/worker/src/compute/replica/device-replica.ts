@@ -66,13 +66,10 @@ export function createDeviceReplica(
       return true;
     },
     async gradient(job) {
-      const { nodes, tensors, outcomes, rounded, copied, compileSeconds, pending, overlap } =
-        await gradient(job);
+      const { nodes, tensors, rounded, pending, overlap, ...answer } = await gradient(job);
       const flats = guarded(() => tensors.map(gpu.flatOf));
       return {
-        outcomes,
-        copiedBytes: copied,
-        compileSeconds,
+        ...answer,
         sums: {
           ...sumsOnDevice(gpu, { nodes, flats, rounded, shardCount: run.shardCount }, scratch),
           pending,

@@ -88,7 +88,7 @@ export async function createHostReplica(
       );
       return {
         outcomes: answer.outcomes,
-        copiedBytes: answer.copied,
+        copied: answer.copied,
         compileSeconds: answer.compileSeconds,
         sums: sumsOnHost(answer, compute.rounded[job.phase]!, run.shardCount, scratch),
         update: (how) => paused(update(answer.flats[0]!, how)),

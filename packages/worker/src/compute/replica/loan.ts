@@ -212,7 +212,7 @@ async function trainRound(
     const endMs = clock.nowMs();
     observer.spent('load', (endMs - exchangedMs) / 1000);
     observer.answered('gradient');
-    if (own.copiedBytes !== undefined) observer.copied(own.copiedBytes);
+    if (own.copied !== undefined) observer.copied(own.copied);
     const times = timesOf(exchange, {
       received: next.receivedMs,
       started: startMs,
