@@ -21,7 +21,6 @@ import {
   version,
 } from '@lockstep/shared';
 import { obtainBases } from '@lockstep/models/core';
-import { GpuFailed } from './backend/build-on-gpu.ts';
 import { createJobs, type JobsOptions } from './compute/jobs.ts';
 import type { Effect, Event, Run } from './core/events.ts';
 import { createState, nextDeadlineMs, type Options, type State } from './core/state.ts';
@@ -78,7 +77,7 @@ export async function runWorker(options: RuntimeOptions): Promise<Outcome> {
     emit,
     answerMemory: answers.memoryFor,
     beginTransfer: transfers.begin,
-    ...watchGpu(options, emit, (run) => withBases(run, basePieces, log)),
+    createCompute: async (run) => options.createCompute(await withBases(run, basePieces, log)),
   });
   const ignore = (reason: string): void => log.warn(`Ignored ${reason} from the coordinator.`);
   const receiver = {
@@ -190,11 +189,7 @@ function connectionEvents(
  * those that it lacks.
  */
 async function withBases(run: Run, { read }: BasePieces, log: Logger): Promise<Run> {
-  if (run.bases === undefined) return run;
-  return {
-    ...run,
-    bases: await obtainBases(run.bases, read, log),
-  };
+  return run.bases === undefined ? run : { ...run, bases: await obtainBases(run.bases, read, log) };
 }
 
 /**
@@ -235,26 +230,4 @@ function helloOf({ identity, sharing }: RuntimeOptions, gpuFault: string | undef
   const onCpu = gpuFault !== undefined && { ...others, device: 'CPU', gpuFault };
   const region = sharing.offer;
   return { type: 'hello', version, ...(onCpu || identity), ...(region && { region }) };
-}
-
-/** Builds the networks of a run, once it is `complete`, and tells the core if the worker's GPU cannot. */
-function watchGpu(
-  { createCompute, onFailure }: RuntimeOptions,
-  emit: (event: Event) => void,
-  complete: (run: Run) => Promise<Run>,
-): Pick<JobsOptions, 'createCompute' | 'onFailure'> {
-  let isHandled = false;
-  return {
-    createCompute: async (run) =>
-      createCompute(await complete(run)).catch((error: unknown) => {
-        isHandled = error instanceof GpuFailed;
-        if (isHandled) emit({ type: 'gpu-failed', reason: (error as Error).message, run });
-        throw error;
-      }),
-    onFailure() {
-      // A worker that started itself again would forget that it has left its GPU.
-      if (!isHandled) onFailure?.();
-      isHandled = false;
-    },
-  };
 }

@@ -2,10 +2,8 @@
 import { LockstepError, needsGpu } from '@lockstep/shared';
 import { adviseCuda, findCuda } from '@lockstep/tensorflow';
 import type { Compute } from '../compute/compute-interface.ts';
+import { GpuFailed } from '../compute/failing-as.ts';
 import type { Identity, Run } from '../core/events.ts';
-
-/** The failure of a GPU that nobody has named: its worker goes on with the CPU. */
-export class GpuFailed extends LockstepError {}
 
 interface Builder {
   readonly identify: () => Identity;

@@ -9,6 +9,9 @@ import { explainMissingIndex, isOfLayer } from '../networks/layer-errors.ts';
 import { findMissingIndex } from '../networks/table-lookups.ts';
 import { isOfRecipeFunction, type Networks } from './recipe/recipe-functions.ts';
 
+/** The failure of a GPU that nobody has named: its worker goes on with the CPU. */
+export class GpuFailed extends LockstepError {}
+
 /** The facts that error messages need. */
 export interface ErrorContext {
   readonly backend: Backend;

@@ -31,6 +31,7 @@ import { createMeshPort } from '../mesh/port.ts';
 import type { Observer } from '../metrics/observer.ts';
 import type { Compute } from './compute-interface.ts';
 import { describeNetworks } from './checks/describe-networks.ts';
+import { GpuFailed } from './failing-as.ts';
 import { createKeptReplica, type KeptReplica } from './replica/kept-replica.ts';
 import { type ActiveLoan, createLoan, type LoanTools } from './replica/loan.ts';
 import { type ModelTransfer, ReplicasDiffer } from './replica-interface.ts';
@@ -203,6 +204,9 @@ function createQueue({ log, emit, onFailure }: Pick<JobsOptions, 'log' | 'emit' 
   let queue: Promise<void> = Promise.resolve();
   return (job: () => Promise<void>, run?: Run): void => {
     queue = queue.then(job).catch((error: unknown) => {
+      // No `onFailure`: a worker that started itself again would forget that it has left its GPU.
+      if (error instanceof GpuFailed)
+        return emit({ type: 'gpu-failed', reason: error.message, run: run! });
       if (!(error instanceof LockstepError)) log.error(stackOf(error));
       onFailure?.();
       emit({ ...failure(error), ...(run === undefined ? {} : { run }) });
