@@ -422,9 +422,9 @@ export const plantedBugs: readonly PlantedBug[] = [
   },
   {
     name: 'a round that is handed out ahead takes the samples of the first one',
-    file: 'packages/worker/src/core/ahead.ts',
-    find: 'round: message.round + 1,',
-    replace: 'round: message.round + 1, samplePosition: _,',
+    file: 'packages/worker/src/core/step.ts',
+    find: '{ ...start, ...next,',
+    replace: '{ ...start, ...next, samplePosition: undefined,',
     world: 1,
   },
   {

@@ -4,6 +4,7 @@ import {
   type Fence,
   isErrorCode,
   isRunError,
+  type Leave,
   maximumSentence,
   needsGpu,
   type Notice,
@@ -319,14 +320,13 @@ function sendLeave(
   parts?: Reason['parts'],
 ): Effect[] {
   if (state.stage !== 'member' && state.stage !== 'preparing') return [];
-  const message = {
-    type: 'leave',
-    ...state.fence!,
-    code: code ?? 'stopped',
-    reason: reason.slice(0, maximumSentence),
-    ...(parts && { parts }),
-  } as const;
-  return [{ do: 'send', message }];
+  return [
+    { do: 'send', message: { ...leaveMessage(state, reason, code), ...(parts && { parts }) } },
+  ];
+}
+
+export function leaveMessage({ fence }: State, reason: string, code: ErrorCode = 'stopped'): Leave {
+  return { type: 'leave', ...fence!, code, reason: reason.slice(0, maximumSentence) };
 }
 
 export function exit(state: State, reason: string, code?: ErrorCode): Effect[] {

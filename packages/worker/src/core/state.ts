@@ -51,7 +51,7 @@ export interface State {
   /**
    * The last round of a star that the worker was given, with those that are handed out after it.
    */
-  handedOut: Pick<Order, 'round' | 'phase' | 'shards' | 'ahead'> | undefined;
+  handedOut: Pick<Order, 'round' | 'shards' | 'ahead'> | undefined;
   /**
    * The worker's loan, and the round that its replica has reached. Cleared by the next WORK other
    * than a `return`.

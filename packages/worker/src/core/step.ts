@@ -2,8 +2,7 @@
  * The worker's core: one event in, effects out. No sockets, timers or tensors; time comes in as
  * `nowMs`.
  */
-import { maximumSentence, splitFence } from '@lockstep/shared';
-import { nextRoundOf } from './ahead.ts';
+import { splitFence } from '@lockstep/shared';
 import type { Answer, Effect, Event, Order, StartOrder } from './events.ts';
 import { inLoan, takeLoan } from './loan.ts';
 import {
@@ -13,6 +12,7 @@ import {
   isCurrent,
   join,
   leave,
+  leaveMessage,
   lose,
   noteObstacle,
   seek,
@@ -88,8 +88,8 @@ function takeWork(state: State, order: Order): Effect[] {
   // result that the coordinator may still be reading.
   if (!isCurrent(state, order) || workId <= state.newestWorkId) return [];
   state.newestWorkId = workId;
-  const { round, phase, shards, ahead } = order;
-  state.handedOut = ahead && { round, phase, shards, ahead };
+  const { round, shards, ahead } = order;
+  state.handedOut = ahead && { round, shards, ahead };
   // A replica that has reached this round already has the right weights. If `--wire` has rounded
   // them, the coordinator sends them anyway.
   if (state.loan?.round === order.round)
@@ -116,13 +116,14 @@ function takeWork(state: State, order: Order): Effect[] {
 function takeStart(state: State, start: StartOrder): Effect[] {
   const { workId, sends: networks } = start;
   if (!isCurrent(state, start) || workId <= state.newestWorkId) return [];
-  const next = state.handedOut && nextRoundOf(state.handedOut);
-  if (next?.round !== start.round)
+  const { handedOut } = state;
+  const [next, ...ahead] = handedOut?.ahead ?? [];
+  if (next === undefined || start.round !== handedOut!.round + 1)
     return [
       { do: 'send', message: { type: 'need', ...splitFence(start).fence, workId, networks } },
     ];
   const asWork = { type: 'work', task: 'gradient', isStarted: true } as const;
-  return takeWork(state, { ...start, ...next, ...asWork });
+  return takeWork(state, { ...start, ...next, shards: handedOut!.shards, ahead, ...asWork });
 }
 
 /**
@@ -155,19 +156,12 @@ function stop(
   { reason, code }: Extract<Event, { type: 'stop' }>,
   nowMs: number,
 ): Effect[] {
-  const { stage, computing, loan, fence } = state;
+  const { stage, computing, loan } = state;
   if (stage !== 'member' || (computing === undefined && loan === undefined))
     return leave(state, reason, code);
   state.stopping = { reason, code, deadlineMs: nowMs + state.options.stopTimeoutMs };
   if (loan === undefined) return [];
-  const message = {
-    type: 'leave',
-    ...fence!,
-    code: code ?? 'stopped',
-    reason: reason.slice(0, maximumSentence),
-    hasLoan: true,
-  } as const;
-  return [{ do: 'send', message }];
+  return [{ do: 'send', message: { ...leaveMessage(state, reason, code), hasLoan: true } }];
 }
 
 /**
