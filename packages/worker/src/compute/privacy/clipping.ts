@@ -12,13 +12,13 @@ import {
   type Phase,
   type ShardOutcome,
   squaredNorm,
-  stepName,
   updatedNetworks,
 } from '@lockstep/shared';
 import type { Backend, PhaseFunction, PhaseInputs } from '@lockstep/tensorflow';
 import { type ForwardPass, plainPass } from '../../networks/pass.ts';
 import type { RecipeRunner } from '../recipe/recipe-runner.ts';
 import { fixedRows } from '../inputs/fixed-rows.ts';
+import { selectRows, selectValues } from '../inputs/select-rows.ts';
 import { type DrawNoise, findNoise, type LayerNoise, noiseInputs } from '../recipe/phase-pass.ts';
 import {
   applyAll,
@@ -276,27 +276,11 @@ function createTotal(length: number, count: number) {
 /** The noise is drawn once for the whole shard, so a sample has the same in any micro-batch. */
 function createSampleSelector(count: number, rows: Rows, drawNoise: DrawNoise): SelectSamples {
   const drawn: Float32Array[] = [];
-  return (samples) => {
-    const selectFrom = <Values extends Float32Array | Int32Array>(values: Values): Values => {
-      const length = values.length / count;
-      const taken = new (values instanceof Int32Array ? Int32Array : Float32Array)(
-        samples.length * length,
-      );
-      samples.forEach((sample, place) =>
-        taken.set(values.subarray(sample * length, (sample + 1) * length), place * length),
-      );
-      return taken as Values;
-    };
-    return {
-      rows: Object.fromEntries(
-        Object.entries(rows).map(([name, values]) => [
-          name,
-          name === stepName ? values : selectFrom(values),
-        ]),
-      ),
-      drawNoise: (spec, index) => selectFrom((drawn[index] ??= drawNoise(spec, index))),
-    };
-  };
+  return (samples) => ({
+    rows: selectRows(rows, count, samples),
+    drawNoise: (spec, index) =>
+      selectValues((drawn[index] ??= drawNoise(spec, index)), count, samples),
+  });
 }
 
 /** Throws `recipe-invalid` if a phase would change a network by anything but its gradient. */

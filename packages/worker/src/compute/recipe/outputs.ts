@@ -6,6 +6,7 @@ import { createInputTensors, type Rows } from '@lockstep/models/core';
 import { type Apply, LockstepError, type ShardOutcome, type Tensor } from '@lockstep/shared';
 import { type Backend, compileInference } from '@lockstep/tensorflow';
 import { inferencePass } from '../../networks/pass.ts';
+import { selectRows } from '../inputs/select-rows.ts';
 import { readAll } from '../inputs/tensors.ts';
 import type { createInference } from './inference.ts';
 import { applyAll, type Model, type WeightsByNetwork } from './recipe-functions.ts';
@@ -55,10 +56,13 @@ export function createOutputs(
         );
 
   async function inFullBatch(count: number, rows: Rows): Promise<Float32Array[]> {
+    // The batch is filled by repeating its samples: zeros might lead to an index that is out of range.
+    const repeated = (): number[] => Array.from({ length: batchSize }, (_, place) => place % count);
+    const batch = count === batchSize ? rows : selectRows(rows, count, repeated());
     const found = await inference.run(
       'outputs',
       current,
-      () => tensors(repeated(rows, count, batchSize), batchSize),
+      () => tensors(batch, batchSize),
       (applied, inputs) => Object.fromEntries(call(applied, inputs).entries()),
       true,
     );
@@ -75,17 +79,4 @@ export function createOutputs(
     },
     dispose: (): void => compiled?.dispose(),
   };
-}
-
-/** Fills a batch by repeating its samples: zeros might lead to an index that is out of range. */
-function repeated(rows: Rows, count: number, batchSize: number): Rows {
-  if (count === batchSize) return rows;
-  const fill = (values: Rows[string]): Rows[string] => {
-    const Values = values instanceof Int32Array ? Int32Array : Float32Array;
-    const all = new Values((values.length / count) * batchSize);
-    for (let start = 0; start < all.length; start += values.length)
-      all.set(values.subarray(0, all.length - start), start);
-    return all;
-  };
-  return Object.fromEntries(Object.entries(rows).map(([name, values]) => [name, fill(values)]));
 }

@@ -6,14 +6,9 @@
  * not influence one another.
  */
 import type { Rows } from '@lockstep/models/core';
-import {
-  type DataInput,
-  dataInputsOf,
-  elementCount,
-  type Recipe,
-  stepName,
-} from '@lockstep/shared';
+import { type DataInput, dataInputsOf, elementCount, type Recipe } from '@lockstep/shared';
 import type { Backend } from '@lockstep/tensorflow';
+import { concatRows, halvesOf } from '../inputs/select-rows.ts';
 import type { Stats } from '../inputs/tensors.ts';
 import { fixedRows, fixedSamples, unitSamples } from '../inputs/fixed-rows.ts';
 
@@ -53,10 +48,8 @@ export async function areMeansOfShards(
   try {
     const { metrics, weight } = await meansOf(2 * count, whole);
     if (weight === 0 || !Object.values(metrics).every(Number.isFinite)) return true;
-    const parts = [
-      await meansOf(count, part(whole, 0, count)),
-      await meansOf(count, part(whole, count, count)),
-    ];
+    const [first, second] = halvesOf(whole);
+    const parts = [await meansOf(count, first), await meansOf(count, second)];
     return Object.entries(metrics).every(([name, value]) => {
       const largest = Math.max(
         Math.abs(value),
@@ -81,9 +74,9 @@ export async function findFunctionsOfMeans(
   meansOf: MeansOf,
 ): Promise<string[]> {
   const whole = fixedRows(unscaled(recipe), inputs, 2 * count, (input) => halfPadded(input, count));
-  const [a, b] = [part(whole, 0, count), part(whole, count, count)];
+  const [a, b] = halvesOf(whole);
   const all: Stats[] = [];
-  for (const rows of [whole, joined(b, a), joined(a, a), joined(b, b)]) {
+  for (const rows of [whole, concatRows(b, a), concatRows(a, a), concatRows(b, b)]) {
     // The recipe may refuse a batch that is all padding.
     const stats = await meansOf(2 * count, rows).catch(() => undefined);
     if (stats === undefined) return [];
@@ -123,7 +116,7 @@ export async function countNothing(
   try {
     // An embedding refuses negative numbers.
     const { others, metrics } = await measure(fixedSamples).catch(() => measure(unitSamples));
-    const together = await meansOf(2 * half + count, joined(others, rows));
+    const together = await meansOf(2 * half + count, concatRows(others, rows));
     return Object.entries(metrics).every(
       ([name, value]) => Math.abs(together.metrics[name]! - value) <= tolerance * Math.abs(value),
     );
@@ -161,37 +154,6 @@ function halfPadded(
     new Int32Array(samples.buffer, samples.byteOffset, 1)[0] = (classes ?? 0) - 1;
   }
   return samples;
-}
-
-function part(rows: Rows, start: number, count: number): Rows {
-  return Object.fromEntries(
-    Object.entries(rows).map(([name, values]) => {
-      const length = values.length / (2 * count);
-      return [
-        name,
-        name === stepName ? values : values.subarray(start * length, (start + count) * length),
-      ];
-    }),
-  );
-}
-
-function joined(left: Rows, right: Rows): Rows {
-  const join = (name: string, values: Rows[string]): Rows[string] => {
-    const more = right[name]!;
-    const all =
-      values instanceof Int32Array
-        ? new Int32Array(values.length + more.length)
-        : new Float32Array(values.length + more.length);
-    all.set(values);
-    all.set(more, values.length);
-    return all;
-  };
-  return Object.fromEntries(
-    Object.entries(left).map(([name, values]) => [
-      name,
-      name === stepName ? values : join(name, values),
-    ]),
-  );
 }
 
 function meanOf(parts: readonly Stats[], name: string): number {
