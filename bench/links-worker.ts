@@ -20,7 +20,7 @@ import type { Compute } from '../packages/worker/src/compute/compute-interface.t
 import { openListener } from '../packages/worker/src/mesh/listener.ts';
 import { createMesh } from '../packages/worker/src/mesh/mesh.ts';
 import { runWorker } from '../packages/worker/src/runtime.ts';
-import { noSharing } from '../packages/worker/src/wire/sharing.ts';
+import { noSharing } from '../packages/worker/src/wire/testing.ts';
 
 function manifestOf(length: number): Manifest {
   const initializer = { kind: 'uniform', min: -0.1, max: 0.1 } as const;

@@ -24,7 +24,7 @@ import { createJobs } from './compute/jobs.ts';
 import type { Mesh } from './mesh/mesh.ts';
 import { noObserver } from './metrics/observer.ts';
 import { runWorker } from './runtime.ts';
-import { noSharing } from './wire/sharing.ts';
+import { noSharing } from './wire/testing.ts';
 
 const run: RunSettings = {
   recipe: { name: 'r', hash: 'a'.repeat(64) },

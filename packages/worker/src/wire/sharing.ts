@@ -8,7 +8,6 @@ import {
   carrierBetween,
   createRegion,
   type Frames,
-  inlineCarrier,
   type Mailbox,
   openMailbox,
   openRegion,
@@ -102,16 +101,3 @@ function tableIn(
   }
   return { count, rows };
 }
-
-/** Stands for shared memory in a worker that has none: tensors travel in messages. */
-export const noSharing: MemorySharing = {
-  offer: undefined,
-  open: () => {},
-  table: () => undefined,
-  listen: () => {},
-  hasMailbox: () => false,
-  post: () => false,
-  carrier: () => inlineCarrier,
-  memoryFor: () => undefined,
-  close: () => {},
-};
