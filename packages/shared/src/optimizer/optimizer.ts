@@ -7,6 +7,7 @@ import { prepareUpdate, type UpdateKernel } from '../numbers/kernels/updates.ts'
 import type { UpdateTask } from '../numbers/share.ts';
 import { LockstepError } from '../program/errors.ts';
 import type { OptimizerKind, OptimizerSpec, Schedule } from '../recipe/optimizers.ts';
+import { averageShareAt } from './ema.ts';
 import { createPlateau, type Plateau } from './plateau.ts';
 import { scheduleFactor } from './schedule.ts';
 
@@ -71,8 +72,11 @@ export interface Update {
   complete(): void;
 }
 
-/** The arithmetic that distinguishes one kind of optimizer (such as Adam) from another. */
+/** The state and the arithmetic that distinguish one kind of optimizer (such as Adam) from another. */
 export interface Rule {
+  /** The state at the start, which updates change. */
+  readonly slots: OptimizerState['slots'];
+  readonly scalars?: Record<string, number>;
   /**
    * Chooses the kernel of the next update, and its parameters. `rate`: the learning rate, in
    * float64.
@@ -93,16 +97,13 @@ export function clipScale(norm: number, limit: number | undefined): number {
 }
 
 /**
- * Creates an optimizer from the arithmetic of its kind. `slots` and `scalars` are the state at
- * the start, which updates change.
+ * Creates an optimizer from the arithmetic of its kind. `average`: if `spec` asks for one, a copy of
+ * the weights, which it starts from.
  */
-export function optimizerFrom(
-  spec: OptimizerSpec,
-  slots: Readonly<Record<string, Float32Array>>,
-  scalars: Record<string, number>,
-  rule: Rule,
-): Optimizer {
+export function optimizerFrom(spec: OptimizerSpec, rule: Rule, average?: Float32Array): Optimizer {
   const { kind, schedule, reduceOnPlateau, clipValue: limit } = spec;
+  const { scalars = {} } = rule;
+  const slots = { ...rule.slots, ...(average && { average }) };
   const settings = { ...spec };
   const plateau = reduceOnPlateau && createPlateau(reduceOnPlateau, scalars);
   const rateAt = (step: number): number =>
@@ -121,9 +122,22 @@ export function optimizerFrom(
     complete,
     ...(schedule === undefined && plateau === undefined ? {} : { rateAt }),
     ...(plateau === undefined ? {} : { plateau }),
+    ...(average && { average }),
     begin(weights, gradient, { scale = 1, step = 0 } = {}) {
-      const flats = [weights, gradient, ...Object.values(slots)] as const;
-      return updateBy({ do: 'update', flats, ...rule.step(scale, rateAt(step)), limit }, complete);
+      const task: UpdateTask = {
+        do: 'update',
+        flats: [weights, gradient, ...Object.values(slots)],
+        ...rule.step(scale, rateAt(step)),
+        limit,
+        ...(spec.average && { averageShare: averageShareAt(spec.average, step) }),
+      };
+      let part: Update['part'] | undefined;
+      // An update that a GPU carries out needs no code here.
+      return {
+        part: (start, end) => (part ??= prepareUpdate(task, task.flats))(start, end),
+        task,
+        complete,
+      };
     },
     state: () => ({ slots, scalars: { ...scalars } }),
     restore(saved) {
@@ -134,17 +148,7 @@ export function optimizerFrom(
   };
 }
 
-export function updateBy(task: UpdateTask, complete: () => void): Update {
-  let part: Update['part'] | undefined;
-  // An update that a GPU carries out needs no code here.
-  return {
-    part: (start, end) => (part ??= prepareUpdate(task, task.flats))(start, end),
-    task,
-    complete,
-  };
-}
-
-export function refuseState(kind: string, what: string): never {
+function refuseState(kind: string, what: string): never {
   throw new LockstepError(
     'resume-invalid',
     `The checkpoint's optimizer state does not match this run's optimizer "${kind}": ${what}. Resume with the run's own recipe, or start a new run.`,
@@ -154,6 +158,8 @@ export function refuseState(kind: string, what: string): never {
 function checkState(kind: string, own: OptimizerState, saved: OptimizerState): void {
   const names = (record: Readonly<Record<string, unknown>>): string =>
     Object.keys(record).toSorted().join(', ') || 'none';
+  if ('average' in own.slots && saved.slots['average'] === undefined)
+    refuseState(kind, 'it has no moving average (EMA) of the weights');
   for (const part of ['slots', 'scalars'] as const)
     if (names(own[part]) !== names(saved[part]))
       refuseState(kind, `it holds the ${part} ${names(saved[part])}, expected ${names(own[part])}`);

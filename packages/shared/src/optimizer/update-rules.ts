@@ -8,12 +8,11 @@ import { createArenaFor } from '../numbers/kernels/workspace.ts';
 import type { Chunked } from '../numbers/chunked.ts';
 import { copyInParts } from '../numbers/share.ts';
 import type { OptimizerKind, OptimizerSpec } from '../recipe/optimizers.ts';
-import { averaging } from './ema.ts';
 import { type Optimizer, optimizerFrom, type Rule } from './optimizer.ts';
 
 type SpecOf<Kind extends OptimizerKind> = Extract<OptimizerSpec, { kind: Kind }>;
 
-type Create<Spec> = (spec: Spec, weights: Float32Array) => Optimizer;
+type Create<Spec> = (spec: Spec, weights: Float32Array) => Rule;
 
 const updateRules: { readonly [Kind in OptimizerKind]: Create<SpecOf<Kind>> } = {
   adam,
@@ -38,10 +37,8 @@ export function* createOptimizer(
     learningRateOverride === undefined ? spec : { ...spec, learningRate: learningRateOverride };
   // Each function takes the spec of its own kind, which TypeScript cannot know here.
   const create = updateRules[resolved.kind] as Create<OptimizerSpec>;
-  const optimizer = create(resolved, weights);
-  return resolved.average === undefined
-    ? optimizer
-    : averaging(optimizer, resolved.average, yield* copyInParts(weights));
+  const rule = create(resolved, weights);
+  return optimizerFrom(resolved, rule, resolved.average && (yield* copyInParts(weights)));
 }
 
 const f = Math.fround;
@@ -66,7 +63,7 @@ function stateFor(
  *
  * TF.js's `cpu` backend gives the same bits. State: slots `m`, `v`; scalars `accBeta1`, `accBeta2`.
  */
-function adam(spec: SpecOf<'adam'>, weights: Float32Array): Optimizer {
+function adam(spec: SpecOf<'adam'>, weights: Float32Array): Rule {
   return adamWith(spec, weights, () => 1);
 }
 
@@ -75,7 +72,7 @@ function adam(spec: SpecOf<'adam'>, weights: Float32Array): Optimizer {
  * Adam, with every weight multiplied by keep = f(1 - rate * weightDecay) as well. `rate` includes
  * the schedule, as in PyTorch and Keras, so that decay stops where learning does.
  */
-function adamw(spec: SpecOf<'adamw'>, weights: Float32Array): Optimizer {
+function adamw(spec: SpecOf<'adamw'>, weights: Float32Array): Rule {
   const { weightDecay = 0.01 } = spec;
   return adamWith(spec, weights, (rate) => f(1 - rate * weightDecay));
 }
@@ -84,7 +81,7 @@ function adamWith(
   spec: SpecOf<'adam' | 'adamw'>,
   weights: Float32Array,
   keepAt: (rate: number) => number,
-): Optimizer {
+): Rule {
   const { beta1 = 0.9, beta2 = 0.999, epsilon = 1e-7 } = spec;
   const b1 = f(beta1);
   const b2 = f(beta2);
@@ -92,7 +89,9 @@ function adamWith(
   const c2 = f(1 - beta2);
   const e = f(epsilon);
   const scalars = { accBeta1: b1, accBeta2: b2 };
-  return optimizerFrom(spec, stateFor(weights, ['m', 'v']), scalars, {
+  return {
+    slots: stateFor(weights, ['m', 'v']),
+    scalars,
     step(scale, rate) {
       const r1 = f(1 - scalars.accBeta1);
       const r2 = f(1 - scalars.accBeta2);
@@ -105,7 +104,7 @@ function adamWith(
       scalars.accBeta1 = f(scalars.accBeta1 * b1);
       scalars.accBeta2 = f(scalars.accBeta2 * b2);
     },
-  });
+  };
 }
 
 /**
@@ -114,14 +113,16 @@ function adamWith(
  *
  * State: slots `m`, `u`; scalar `accBeta1`.
  */
-function adamax(spec: SpecOf<'adamax'>, weights: Float32Array): Optimizer {
+function adamax(spec: SpecOf<'adamax'>, weights: Float32Array): Rule {
   const { beta1 = 0.9, beta2 = 0.999, epsilon = 1e-7 } = spec;
   const b1 = f(beta1);
   const b2 = f(beta2);
   const c1 = f(1 - beta1);
   const e = f(epsilon);
   const scalars = { accBeta1: b1 };
-  return optimizerFrom(spec, stateFor(weights, ['m', 'u']), scalars, {
+  return {
+    slots: stateFor(weights, ['m', 'u']),
+    scalars,
     step: (scale, rate) => ({
       kernel: 'adamax',
       constants: [scale, b1, b2, c1, e, -f(f(rate) / f(1 - scalars.accBeta1))],
@@ -129,7 +130,7 @@ function adamax(spec: SpecOf<'adamax'>, weights: Float32Array): Optimizer {
     complete() {
       scalars.accBeta1 = f(scalars.accBeta1 * b1);
     },
-  });
+  };
 }
 
 /**
@@ -140,7 +141,7 @@ function adamax(spec: SpecOf<'adamax'>, weights: Float32Array): Optimizer {
  *
  * State: slot `v`, which starts at `initialAccumulatorValue`; no scalars.
  */
-function adagrad(spec: SpecOf<'adagrad'>, weights: Float32Array): Optimizer {
+function adagrad(spec: SpecOf<'adagrad'>, weights: Float32Array): Rule {
   const { initialAccumulatorValue = 0.1, epsilon = 1e-7 } = spec;
   const slots = stateFor(weights, ['v']);
   slots['v']!.fill(initialAccumulatorValue);
@@ -148,7 +149,7 @@ function adagrad(spec: SpecOf<'adagrad'>, weights: Float32Array): Optimizer {
     kernel: 'rmsprop',
     constants: [scale, 1, 1, f(epsilon), f(rate)],
   });
-  return optimizerFrom(spec, slots, {}, { step });
+  return { slots, step };
 }
 
 /**
@@ -157,13 +158,13 @@ function adagrad(spec: SpecOf<'adagrad'>, weights: Float32Array): Optimizer {
  *
  * State: slots `v`, `u`; no scalars.
  */
-function adadelta(spec: SpecOf<'adadelta'>, weights: Float32Array): Optimizer {
+function adadelta(spec: SpecOf<'adadelta'>, weights: Float32Array): Rule {
   const { rho = 0.95, epsilon = 1e-7 } = spec;
   const step: Rule['step'] = (scale, rate) => ({
     kernel: 'adadelta',
     constants: [scale, f(rho), f(1 - rho), f(epsilon), -f(rate)],
   });
-  return optimizerFrom(spec, stateFor(weights, ['v', 'u']), {}, { step });
+  return { slots: stateFor(weights, ['v', 'u']), step };
 }
 
 /**
@@ -173,7 +174,7 @@ function adadelta(spec: SpecOf<'adadelta'>, weights: Float32Array): Optimizer {
  *
  * State: slot `v`, and `velocity` with momentum; no scalars.
  */
-function rmsprop(spec: SpecOf<'rmsprop'>, weights: Float32Array): Optimizer {
+function rmsprop(spec: SpecOf<'rmsprop'>, weights: Float32Array): Rule {
   const { decay = 0.9, momentum = 0, epsilon = 1e-7 } = spec;
   const d = f(decay);
   const c = f(1 - decay);
@@ -184,7 +185,7 @@ function rmsprop(spec: SpecOf<'rmsprop'>, weights: Float32Array): Optimizer {
     mu === 0
       ? { kernel: 'rmsprop', constants: [scale, d, c, e, f(rate)] }
       : { kernel: 'rmspropWithMomentum', constants: [scale, d, c, e, mu, f(rate)] };
-  return optimizerFrom(spec, slots, {}, { step });
+  return { slots, step };
 }
 
 /**
@@ -193,7 +194,7 @@ function rmsprop(spec: SpecOf<'rmsprop'>, weights: Float32Array): Optimizer {
  *
  * State: slot `velocity` with momentum, nothing without; no scalars.
  */
-function sgd(spec: SpecOf<'sgd'>, weights: Float32Array): Optimizer {
+function sgd(spec: SpecOf<'sgd'>, weights: Float32Array): Rule {
   const { momentum = 0, nesterov = false } = spec;
   const kernel = nesterov ? 'descendWithNesterov' : 'descendWithMomentum';
   const mu = f(momentum);
@@ -202,5 +203,5 @@ function sgd(spec: SpecOf<'sgd'>, weights: Float32Array): Optimizer {
     mu === 0
       ? { kernel: 'descend', constants: [scale, -f(rate)] }
       : { kernel, constants: [scale, mu, -f(rate)] };
-  return optimizerFrom(spec, slots, {}, { step });
+  return { slots, step };
 }
