@@ -1,6 +1,5 @@
 /** Options that both programs have: a coordinator passes them on to the workers that it starts. */
-import { LockstepError } from './errors.ts';
-import { real } from './option-table.ts';
+import { real, refuseValue } from './option-table.ts';
 
 /** The first and the last port of `--mesh-port`, which is one port or FIRST-LAST. */
 export function portRange(ports: string): readonly [first: number, last: number] {
@@ -12,10 +11,7 @@ function checkPorts(flag: string, value: unknown): string {
   const text = String(value);
   const [first, last] = portRange(text);
   if (/^\d+(-\d+)?$/.test(text) && first >= 1 && first <= last && last <= 65_535) return text;
-  throw new LockstepError(
-    'usage',
-    `${flag} takes a port from 1 to 65535, or a range such as 5600-5615, not '${text}'.`,
-  );
+  return refuseValue(flag, 'a port from 1 to 65535, or a range such as 5600-5615', value);
 }
 
 export const meshPort = {

@@ -70,6 +70,14 @@ export function defaultsOf<Table extends OptionTable>(table: Table): ValuesOf<Ta
   return Object.fromEntries(defaults) as ValuesOf<Table>;
 }
 
+/** Throws `usage` for a value that a flag does not take. `meaning`: what it takes. */
+export function refuseValue(flag: string, meaning: string, value: unknown): never {
+  throw new LockstepError(
+    'usage',
+    `${flag} takes ${meaning}, not '${withoutPassword(String(value))}'.`,
+  );
+}
+
 const within = (minimum: number, maximum: number, isWhole: boolean) =>
   Object.assign(
     (flag: string, value: unknown): number => {
@@ -133,10 +141,7 @@ const stepsOr = <Other>(
         return steps;
       const other = read(value);
       if (other !== undefined) return other;
-      throw new LockstepError(
-        'usage',
-        `${flag} takes a number of steps up to ${maximumSteps}, or ${meaning}, not '${withoutPassword(String(value))}'.`,
-      );
+      return refuseValue(flag, `a number of steps up to ${maximumSteps}, or ${meaning}`, value);
     },
     { placeholder: `N|${placeholder}` },
   );
@@ -154,10 +159,7 @@ export const choice = <T extends string>(choices: readonly T[]) =>
     (flag: string, value: unknown): T => {
       const found = choices.find((each) => each === value);
       if (found !== undefined) return found;
-      throw new LockstepError(
-        'usage',
-        `${flag} takes one of ${choices.join(', ')}, not '${withoutPassword(String(value))}'.`,
-      );
+      return refuseValue(flag, `one of ${choices.join(', ')}`, value);
     },
     { placeholder: choices.join('|') },
   );
@@ -218,10 +220,7 @@ export const matching =
   (pattern: RegExp, meaning: string) =>
   (flag: string, value: unknown): string => {
     if (typeof value === 'string' && pattern.test(value)) return value;
-    throw new LockstepError(
-      'usage',
-      `${flag} takes ${meaning}, not '${withoutPassword(String(value))}'.`,
-    );
+    return refuseValue(flag, meaning, value);
   };
 
 /**
@@ -235,10 +234,7 @@ export const address = Object.assign(
     if (tcp !== null && Number(tcp[2]) <= 65535) return typed;
     // The kernel's limit on unix socket paths is 108 bytes with the closing zero.
     if (/^ipc:\/\/.+/.test(typed) && Buffer.byteLength(typed) - 'ipc://'.length < 108) return typed;
-    throw new LockstepError(
-      'usage',
-      `${flag} takes tcp://HOST:PORT or ipc://PATH (a path under 108 bytes), not '${withoutPassword(typed)}'.`,
-    );
+    return refuseValue(flag, 'tcp://HOST:PORT or ipc://PATH (a path under 108 bytes)', value);
   },
   { placeholder: 'ADDRESS' },
 );

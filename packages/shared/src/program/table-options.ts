@@ -1,14 +1,14 @@
 /** Options on how tables and texts are read, which the coordinator and a worker with --data both take. */
 import { isEncoding } from './decode-text.ts';
-import { LockstepError } from './errors.ts';
-import { choice, matching, type OptionTable, text } from './option-table.ts';
+import { choice, matching, type OptionTable, refuseValue, text } from './option-table.ts';
 
 function encodingName(flag: string, value: unknown): string {
   const name = text(flag, value);
   if (isEncoding(name)) return name;
-  throw new LockstepError(
-    'usage',
-    `${flag} takes the name of an encoding, such as utf-8, windows-1252, windows-1250, windows-1251, cp932, gbk or utf-16le, not '${name}'.`,
+  return refuseValue(
+    flag,
+    'the name of an encoding, such as utf-8, windows-1252, windows-1250, windows-1251, cp932, gbk or utf-16le',
+    value,
   );
 }
 
