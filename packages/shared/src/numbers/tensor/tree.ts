@@ -70,27 +70,6 @@ export function childrenOf(node: TreeNode, shardCount: number): TreeNode[] {
   return right.index < nodesOnLevel(shardCount, level) ? [left, right] : [left];
 }
 
-/**
- * Adds what `ofShard` gives for the shards under a node, left half first: so at most one sum for
- * each level is alive. `ofSubtree` may give the sum of several shards at once, or undefined.
- */
-export async function foldTree<Sum>(
-  node: TreeNode,
-  shardCount: number,
-  ofShard: (shard: number) => Promise<Sum> | Sum,
-  add: (left: Sum, right: Sum) => Sum,
-  ofSubtree?: (node: TreeNode) => Sum | undefined,
-): Promise<Sum> {
-  if (node.level === 0) return ofShard(node.index);
-  const whole = ofSubtree?.(node);
-  if (whole !== undefined) return whole;
-  const fold = (child: TreeNode): Promise<Sum> =>
-    foldTree(child, shardCount, ofShard, add, ofSubtree);
-  const [left, right] = childrenOf(node, shardCount);
-  const sum = await fold(left!);
-  return right === undefined ? sum : add(sum, await fold(right));
-}
-
 /** Adds sums of subtrees that cover every shard once, as the tree has it. */
 export function foldSums<Sum>(
   parts: readonly { readonly node: TreeNode; readonly flat: Sum }[],

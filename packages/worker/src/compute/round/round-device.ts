@@ -54,7 +54,7 @@ export interface RoundDevice<Flat> {
   /** Computes a shard's gradient, rounded for `--wire`. The device keeps the loss and the metrics. */
   readonly gradient: (shard: number) => Flat | Promise<Flat>;
   /** Computes the sum of a subtree's shards in one pass, with the same bits. Undefined where it does not. */
-  readonly sumAtOnce?: (shards: readonly number[]) => Flat | undefined;
+  readonly sumAtOnce: (shards: readonly number[]) => Flat | undefined;
   /** Adds and rounds exactly as `sumInto` does. Neither argument may be used afterwards. */
   readonly add: (left: Flat, right: Flat) => Flat;
   /**

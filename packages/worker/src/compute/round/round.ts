@@ -8,7 +8,7 @@
  * in zero-copy passes (`zero-copy.ts`). There and on any GPU, a round may have been begun early
  * (`ahead.ts`).
  */
-import { childrenOf, foldTree, type Rounded, shardsUnder, type TreeNode } from '@lockstep/shared';
+import { childrenOf, type Rounded, shardsUnder, type TreeNode } from '@lockstep/shared';
 import { gpuFailure } from '@lockstep/tensorflow';
 import type { ComputeContext } from '../compute-context.ts';
 import type { GradientAnswer, GradientJob, KeptAnswer, SumMemory } from '../gradient-job.ts';
@@ -50,16 +50,22 @@ async function sumShards<Flat>(
     shardDone?.();
     return gradient;
   };
-  const computeSubtree = (node: TreeNode): Flat | undefined => {
+  /** The left half comes first, so at most one sum for each level is alive. */
+  async function sumUnder(node: TreeNode): Promise<Flat> {
+    if (node.level === 0) return computeShard(node.index);
     const under = shardsUnder(node, sizes.length);
-    const sum = device.sumAtOnce?.(under);
-    if (sum !== undefined) under.forEach(() => shardDone?.());
-    return sum;
-  };
+    const whole = device.sumAtOnce(under);
+    if (whole !== undefined) {
+      under.forEach(() => shardDone?.());
+      return whole;
+    }
+    const [left, right] = childrenOf(node, sizes.length);
+    const sum = await sumUnder(left!);
+    return right === undefined ? sum : device.add(sum, await sumUnder(right));
+  }
   const sumEach = async (subtrees: readonly TreeNode[]): Promise<Flat[]> => {
     const sums: Flat[] = [];
-    for (const node of subtrees)
-      sums.push(await foldTree(node, sizes.length, computeShard, device.add, computeSubtree));
+    for (const node of subtrees) sums.push(await sumUnder(node));
     return sums;
   };
   if (!inBuckets) return { sums: await sumEach(nodes), pending: undefined };
