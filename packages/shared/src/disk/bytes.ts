@@ -5,9 +5,9 @@
 
 /**
  * The bytes of an array of weights. They share its memory: do not change the weights before the
- * bytes are used.
+ * bytes are used. They are a Buffer, since ZeroMQ may misjudge the length of other typed arrays.
  */
-export function littleEndianBytes(flat: Float32Array): Uint8Array {
+export function littleEndianBytes(flat: Float32Array): Buffer {
   return Buffer.from(flat.buffer, flat.byteOffset, flat.byteLength);
 }
 

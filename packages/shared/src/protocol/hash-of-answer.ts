@@ -15,11 +15,7 @@ export function* hashOfAnswer(
   const hash = createHash('sha256');
   for (const flat of flats) {
     if (!Number.isFinite(yield* squaredNormInParts(flat))) hash.update('not finite');
-    else
-      yield* inParts(flat.length, (start, end) => {
-        const { buffer, byteOffset, byteLength } = flat.subarray(start, end);
-        hash.update(new Uint8Array(buffer, byteOffset, byteLength));
-      });
+    else yield* inParts(flat.length, (start, end) => hash.update(flat.subarray(start, end)));
   }
   return hash.update(JSON.stringify(outcomes)).digest('hex');
 }

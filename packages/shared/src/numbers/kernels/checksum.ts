@@ -21,7 +21,8 @@ export function createChecksum() {
   const rest = new Uint8Array(laneBytes);
   let restBytes = 0;
   return {
-    add(bytes: Uint8Array): void {
+    add(values: ArrayBufferView): void {
+      const bytes = bytesOf(values);
       const start = restBytes === 0 ? 0 : Math.min(laneBytes - restBytes, bytes.length);
       rest.set(bytes.subarray(0, start), restBytes);
       restBytes += start;
@@ -82,7 +83,7 @@ export function* copyWithChecksum(target: Float32Array, source: Float32Array): C
   known.set(target, sum.value());
 }
 
-function bytesOf({ buffer, byteOffset, byteLength }: Float32Array): Uint8Array {
+function bytesOf({ buffer, byteOffset, byteLength }: ArrayBufferView): Uint8Array {
   return new Uint8Array(buffer, byteOffset, byteLength);
 }
 

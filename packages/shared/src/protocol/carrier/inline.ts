@@ -3,6 +3,7 @@
  * the header. Rounded elements take fewer bytes. Each frame has a checksum, since TCP's lets one of
  * 65,536 damaged packets pass (docs/decisions/protocol.md).
  */
+import { littleEndianBytes } from '../../disk/bytes.ts';
 import { checksum, checksumOf, createChecksum } from '../../numbers/kernels/checksum.ts';
 import { packedBytes, packFlat, unpackFlat } from '../../numbers/kernels/rounding.ts';
 import type { Chunked } from '../../numbers/chunked.ts';
@@ -46,7 +47,7 @@ export const inlineCarrier: Carrier = {
       } else {
         const flat = snapshot === undefined ? live : yield* snapshot();
         checksums.push(yield* checksumOf(flat));
-        frames.push(bytesOf(flat));
+        frames.push(littleEndianBytes(flat));
       }
     }
     const payload = {
@@ -86,19 +87,12 @@ export const inlineCarrier: Carrier = {
 };
 
 /**
- * Views an array's bytes as a Buffer, since ZeroMQ may misjudge the length of other typed arrays.
- */
-function bytesOf(flat: Float32Array): Buffer {
-  return Buffer.from(flat.buffer, flat.byteOffset, flat.byteLength);
-}
-
-/**
  * The part of `flat` to which the `index`-th received frame is copied: its end, since rounded
  * elements arrive as fewer bytes.
  */
 export function packedPart(payload: Payload, flat: Float32Array, index: number): Buffer {
   const rounded = (payload.carrier === 'inline' && payload.rounded?.[index]) || notRounded;
-  return bytesOf(flat).subarray(flat.byteLength - packedBytes(flat.length, rounded));
+  return littleEndianBytes(flat).subarray(flat.byteLength - packedBytes(flat.length, rounded));
 }
 
 /** Checks and unpacks arrays whose bytes have been copied to where `packedPart` says. */

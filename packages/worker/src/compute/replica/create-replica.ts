@@ -36,9 +36,6 @@ export async function checksumOfReplica(
 ): Promise<number | undefined> {
   if (replica.checksum !== undefined) return replica.checksum(segments);
   const checksum = createChecksum();
-  for (const segment of segments) {
-    const { buffer, byteOffset, byteLength } = await replica.read(segment);
-    checksum.add(new Uint8Array(buffer, byteOffset, byteLength));
-  }
+  for (const segment of segments) checksum.add(await replica.read(segment));
   return checksum.value();
 }

@@ -110,11 +110,7 @@ function computeChecksum(
     const from = Math.max(0, start - offset);
     const count = Math.min(part.size, end - offset) - from;
     offset += part.size;
-    if (count <= 0) continue;
-    tf.tidy(() => {
-      const { buffer, byteOffset, byteLength } = tf.slice(part, from, count).dataSync();
-      checksum.add(new Uint8Array(buffer, byteOffset, byteLength));
-    });
+    if (count > 0) tf.tidy(() => checksum.add(tf.slice(part, from, count).dataSync()));
   }
   return checksum.value();
 }
