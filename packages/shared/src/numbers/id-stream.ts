@@ -4,23 +4,13 @@
  */
 import { permutation, sequence, streams } from './rng.ts';
 
-interface IdStream {
-  /** The ids of the `count` samples that the run reads from `position` on, in its order. */
-  idsAt(position: number, count: number): Uint32Array;
-  /**
-   * A random number for each sample of the batch that begins at `position`. It chooses among the
-   * captions of an image.
-   */
-  randomAt(position: number, count: number): Uint32Array;
-}
-
 /**
  * The number of epochs whose order of samples is kept in memory: enough for a batch across the end
  * of an epoch.
  */
 const cachedEpochs = 2;
 
-export function createIdStream(seed: number, size: number): IdStream {
+export function createIdStream(seed: number, size: number) {
   if (!Number.isSafeInteger(size) || size < 1)
     throw new Error(
       `Cannot shuffle a data set of ${size} samples: the size must be a positive integer`,
@@ -37,7 +27,8 @@ export function createIdStream(seed: number, size: number): IdStream {
   };
 
   return {
-    idsAt(position, count) {
+    /** The ids of the `count` samples that the run reads from `position` on, in its order. */
+    idsAt(position: number, count: number): Uint32Array {
       if (!Number.isSafeInteger(position) || position < 0)
         throw new Error(
           `The position in the sample order must be a non-negative integer, not ${position}`,
@@ -54,7 +45,11 @@ export function createIdStream(seed: number, size: number): IdStream {
       }
       return ids;
     },
-    randomAt: (position, count) =>
+    /**
+     * A random number for each sample of the batch that begins at `position`. It chooses among the
+     * captions of an image.
+     */
+    randomAt: (position: number, count: number): Uint32Array =>
       Uint32Array.from(
         { length: count },
         sequence(seed, streams.captions, Math.floor(position / 2 ** 32), position % 2 ** 32),

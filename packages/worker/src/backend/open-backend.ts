@@ -2,7 +2,6 @@
 import {
   type BackendChoice,
   findLauncher,
-  type Hello,
   type Logger,
   type Recipe,
   LockstepError,
@@ -35,31 +34,11 @@ import { buildOnGpu } from './build-on-gpu.ts';
 import { followRun, leavesJit, type Switchable } from './follow-run.ts';
 import { findOwnGpu } from './own-gpu.ts';
 
-export interface WorkerBackend {
-  /** What computes now. With `--backend auto`, that may change with the run. */
-  readonly identify: () => Identity;
-  /** The fields of HELLO that no run changes. */
-  readonly traits: Pick<Hello, 'processes' | 'followsRun'>;
-  /** Whether it has taken a GPU that nobody has named, and so may go on without. */
-  readonly isGpuOptional: boolean;
-  /** That of a backend in this process. */
-  readonly pinsOnlyWritable: boolean;
-  /**
-   * SHA-256 of the data from which this worker reads samples itself, as it is read for the latest
-   * run; undefined without --data.
-   */
-  readonly dataSha256: () => string | undefined;
-  /** `checkLoaded` is called with the run's backend, before that computes. */
-  createCompute(run: Run, checkLoaded: (backend: string) => void): Promise<Compute>;
-  /** Ends the processes of a team, which would outlast a restart of this program. */
-  readonly close: (() => Promise<unknown>) | undefined;
-}
-
 /**
  * Loads what computes for a worker. Throws `backend-unavailable`, `gpu-unavailable` or
  * `data-invalid`.
  */
-export async function openBackend(workerOptions: Options, log: Logger): Promise<WorkerBackend> {
+export async function openBackend(workerOptions: Options, log: Logger) {
   const takesMachine = workerOptions.processes === 0;
   const processes = takesMachine
     ? await processesFor(workerOptions, process.env, log)
@@ -97,13 +76,23 @@ export async function openBackend(workerOptions: Options, log: Logger): Promise<
   const gpu = loaded.isOnGpu && (workerOptions.gpu === undefined ? 'found' : 'named');
   const isGpuOptional = follows && gpu === 'found';
   return {
+    /** What computes now. With `--backend auto`, that may change with the run. */
     identify,
-    traits: { ...(processes > 1 && { processes }), ...(follows && { followsRun: true }) },
+    /** The fields of HELLO that no run changes. */
+    traits: { ...(processes > 1 && { processes }), ...(follows && { followsRun: follows }) },
+    /** Whether it has taken a GPU that nobody has named, and so may go on without. */
     isGpuOptional,
+    /** That of a backend in this process. */
     pinsOnlyWritable: processes === 1 && loaded.pinsOnlyWritable,
+    /**
+     * SHA-256 of the data from which this worker reads samples itself, as it is read for the latest
+     * run; undefined without --data.
+     */
     dataSha256: () => own?.sha256,
+    /** Ends the processes of a team, which would outlast a restart of this program. */
     close: 'close' in opened ? opened.close : undefined,
-    async createCompute(wanted, checkLoaded) {
+    /** `checkLoaded` is called with the run's backend, before that computes. */
+    async createCompute(wanted: Run, checkLoaded: (backend: string) => void): Promise<Compute> {
       const { backends: _, gpuBackends: __, ...run } = wanted;
       const recipe = await loadRecipe(run);
       own = await data?.openOwnData(request!, run, recipe, log);

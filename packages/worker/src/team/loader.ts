@@ -21,24 +21,17 @@ export interface LoadedFacts {
   readonly skipped: readonly Skipped[];
 }
 
-export interface Loader {
-  /** As `loadBackend`. After a failure, the former backend stays. */
-  load(choice: BackendChoice, gpu: string | undefined, tried?: BackendLists): Promise<LoadedFacts>;
-  readonly backend: () => Backend;
-  /** The NVIDIA GPU of that backend, as `load` takes it. */
-  readonly gpu: () => string | undefined;
-}
-
 export function createLoader(
   findGpus: () => Promise<GpuListing> = ownLoaders.findGpus,
   load: typeof loadBackend = loadBackend,
-): Loader {
+) {
   // Opening a GPU hides the others from the process, so a second listing would number it anew.
   let listing: Promise<GpuListing> | undefined;
   const loaders = { ...ownLoaders, findGpus: () => (listing ??= findGpus()) };
   let loaded: LoadedBackend;
   return {
-    async load(choice, wanted, tried) {
+    /** As `loadBackend`. After a failure, the former backend stays. */
+    async load(choice: BackendChoice, wanted?: string, tried?: BackendLists): Promise<LoadedFacts> {
       loaded = await load(choice, wanted, loaders, tried);
       const { backend, gpu, skipped } = loaded;
       const { name, device, card, instructionSet, remark, pinsOnlyWritable = false } = backend;
@@ -54,7 +47,8 @@ export function createLoader(
         skipped,
       };
     },
-    backend: () => loaded.backend,
+    backend: (): Backend => loaded.backend,
+    /** The NVIDIA GPU of that backend, as `load` takes it. */
     gpu: () => loaded.gpu?.index.toString(),
   };
 }

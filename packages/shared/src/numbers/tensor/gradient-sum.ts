@@ -18,25 +18,18 @@ import {
 import { createTreeSum } from './tree-sum.ts';
 import { foldSums, type TreeNode } from './tree.ts';
 
-export interface GradientSum {
-  /** As `TreeSum.add`. A gradient may be sparse only if sums are not rounded. */
-  readonly add: (node: TreeNode, gradient: Gradient) => Chunked<void>;
-  readonly detach: () => Chunked<void>;
-  /** Completes the sum. To be called once, after all shards have been added. */
-  readonly total: () => Chunked<Gradient>;
-}
-
 /** The arguments are those of `createTreeSum`. */
 export function createGradientSum(
   shardCount: number,
   pool: FlatPool,
   rounded?: Rounded,
   threads?: Threads,
-): GradientSum {
+) {
   const dense = createTreeSum(shardCount, pool, rounded, threads);
   const waiting: { readonly node: TreeNode; readonly flat: SparseFlat }[] = [];
   return {
-    *add(node, gradient) {
+    /** As `TreeSum.add`. A gradient may be sparse only if sums are not rounded. */
+    *add(node: TreeNode, gradient: Gradient): Chunked<void> {
       if (!isSparse(gradient)) return yield* dense.add(node, gradient);
       // The gradient may lie in a worker's memory, or take up one of the pool's long arrays.
       const copy = emptySparse(gradient.ranges, gradient.length);
@@ -45,7 +38,8 @@ export function createGradientSum(
       waiting.push({ node, flat: copy });
     },
     detach: dense.detach,
-    *total() {
+    /** Completes the sum. To be called once, after all shards have been added. */
+    *total(): Chunked<Gradient> {
       if (dense.sums().length === 0) return foldSums(waiting, shardCount, addSparse);
       for (const { node, flat } of waiting) {
         yield* dense.add(node, writeDense(pool.take(flat.length), flat));

@@ -35,24 +35,7 @@ export interface ClippedSum extends Omit<ShardOutcome, 'shard' | 'weight'> {
   readonly flat: Float32Array;
 }
 
-export interface Clipping {
-  /** Whether a phase is private: it reads data. */
-  covers(phase: number): boolean;
-  /**
-   * Computes the sum for `count` samples. A sample with a non-finite gradient is left out, since
-   * ending the run would reveal its presence.
-   */
-  readonly sum: (
-    phase: number,
-    count: number,
-    weights: WeightsByNetwork,
-    rows: Rows,
-    drawNoise: DrawNoise,
-  ) => Promise<ClippedSum>;
-  /** Sentences on the phases so far that compute one sample at a time, and why. */
-  remarks(): string[];
-  dispose(): void;
-}
+export type Clipping = ReturnType<typeof createClipping>;
 
 interface Tools extends Pick<Model, 'recipe' | 'networks'> {
   readonly backend: Backend;
@@ -94,12 +77,7 @@ export function microBatchSize(batchSize: number, shardCount: number): number {
  * Creates the per-sample gradient clipping of a private run. `size`: the samples in a micro-batch;
  * with 1, each is computed by itself. `batchSize`: what `runner` divides gradients by.
  */
-export function createClipping(
-  tools: Tools,
-  maxGradNorm: number,
-  batchSize: number,
-  size: number,
-): Clipping {
+export function createClipping(tools: Tools, maxGradNorm: number, batchSize: number, size: number) {
   const { backend, recipe, networks } = tools;
   const { tf } = backend;
   const model = { tf, recipe, networks };
@@ -138,8 +116,15 @@ export function createClipping(
   }
 
   return {
-    covers: (phase) => dataInputsOf(recipe, recipe.phases[phase]!).length > 0,
-    async sum(phase, count, weights, rows, drawNoise) {
+    /** Whether a phase is private: it reads data. */
+    covers: (phase: number): boolean => dataInputsOf(recipe, recipe.phases[phase]!).length > 0,
+    /**
+     * Computes the sum for `count` samples. A sample with a non-finite gradient is left out, since
+     * ending the run would reveal its presence.
+     */
+    async sum(
+      ...[phase, count, weights, rows, drawNoise]: Parameters<RecipeRunner['gradient']>
+    ): Promise<ClippedSum> {
       if (!strategies.has(phase))
         tf.tidy(() => void strategies.set(phase, chooseStrategy(phase, weights)));
       const strategy = strategies.get(phase)!;
@@ -166,6 +151,7 @@ export function createClipping(
       }
       return total.result;
     },
+    /** Sentences on the phases so far that compute one sample at a time, and why. */
     remarks: () => remarks,
     dispose: () => strategies.forEach((strategy) => strategy.close?.()),
   };
