@@ -48,7 +48,7 @@ export async function verify(
 type RunOutcome = Pick<Summary, 'steps' | 'weightsSha256'>;
 
 async function summaryOf(directory: string, log = ''): Promise<RunOutcome> {
-  const summary = (await readSummary(directory)) as Partial<RunOutcome> | undefined;
+  const summary = await readSummary(directory);
   if (summary?.steps !== undefined && summary.weightsSha256 !== undefined)
     return summary as RunOutcome;
   throw new LockstepError(
