@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { join } from 'node:path';
 import { describe, test } from 'node:test';
 import type { StageData } from '@lockstep/data/core';
-import { mayHaveLearned } from './learned-samples.ts';
+import { describeStage, mayHaveLearned, type RunData } from './learned-samples.ts';
 
 const own: StageData = {
   source: '',
@@ -49,4 +49,14 @@ describe('mayHaveLearned', () => {
     assert.equal(after({ ...elsewhere, fileMarks: ['t'] }), true);
     assert.equal(after({ trainingPart: 'all' }), true);
   });
+});
+
+test("a table's groups are split by the same rule whether or not the spelling of its dates is noted", () => {
+  const ruleWith = (date: object): string | undefined => {
+    const columns = [{ name: 'patient' }, { name: 'day', dateOrder: 'mdy', ...date }];
+    const spec = { files: {}, reader: { kind: 'table', groupColumn: 0, schema: { columns } } };
+    return describeStage({ ...own, samples: 320, data: { spec } } as unknown as RunData).splitRule;
+  };
+  assert.equal(ruleWith({ isMonthFirstWithPoints: true }), ruleWith({}));
+  assert.notEqual(ruleWith({ dateOrder: 'dmy' }), ruleWith({}));
 });

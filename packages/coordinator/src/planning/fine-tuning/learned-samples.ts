@@ -19,7 +19,11 @@ export interface RunData extends Pick<StageData, 'source' | 'place' | 'fileMarks
 /** How a run gets its test split: as a share of the training data, or from files of its own. */
 export type TestSplit = 'share' | { readonly fileMarks: readonly string[] };
 
-const hashOf = (value: unknown): string => sha256(JSON.stringify(value)).slice(0, 16);
+/** The spelling of dates changes no split, and runs up to 0.20.0 have not noted it. */
+const withoutSpelling = (name: string, value: unknown): unknown =>
+  name === 'isMonthFirstWithPoints' ? undefined : value;
+const hashOf = (value: unknown): string =>
+  sha256(JSON.stringify(value, withoutSpelling)).slice(0, 16);
 
 export function describeStage({ samples, data, ...facts }: RunData): StageData {
   const spec = data?.spec;
