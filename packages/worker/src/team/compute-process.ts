@@ -1,5 +1,5 @@
 /** The program of each process of a team: answers its worker's requests over Node's IPC channel. */
-import { createLogger, LockstepError, stackOf } from '@lockstep/shared';
+import { createLogger, LockstepError, stackOf, toReason } from '@lockstep/shared';
 import { compileUpdates } from '@lockstep/tensorflow';
 import { createAnswering } from './answering.ts';
 import type { TeamRequest, Reply } from './messages.ts';
@@ -19,7 +19,7 @@ process.on('message', (question: TeamRequest) => {
     (error: unknown) => {
       const isOurs = error instanceof LockstepError;
       send({
-        failed: isOurs ? error.message : stackOf(error),
+        failed: toReason(isOurs ? error.structured : stackOf(error)),
         code: isOurs ? error.code : undefined,
       });
     },

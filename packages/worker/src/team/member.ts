@@ -15,8 +15,10 @@ import {
   type Manifest,
   type Replay,
   movedLength,
+  msg,
   type RegionOffer,
   type Packed,
+  type UserMessage,
 } from '@lockstep/shared';
 import type { GradientAnswer } from '../compute/gradient-job.ts';
 import type { Run } from '../core/events.ts';
@@ -202,15 +204,15 @@ function createLives({ index, load, recipeFile, start, carriers, log }: MemberOp
     if (!isReady) return;
     isReady = false;
     fruitless = hasComputed ? 0 : fruitless + 1;
-    const reason = failure?.message ?? `${name} has ended (${how}).`;
-    log.warn(`${reason} The worker's other processes take over its shards.`);
+    const reason = failure?.structured ?? `${name} has ended (${how}).`;
+    log.warn(msg`${reason} The worker's other processes take over its shards.`);
     restarted = startAgain(last!, reason);
     restarted.catch(({ message }: Error) => log.error(`${message} ${name} is not started again.`));
   }
 
   async function startAgain(
     { run, fingerprint }: NonNullable<typeof last>,
-    reason: string,
+    reason: UserMessage | string,
   ): Promise<void> {
     if (fruitless >= maximumFruitless) throw new LockstepError('compute-failed', reason);
     try {

@@ -127,7 +127,7 @@ export interface Answers {
 /** Answer of a process, or its error. `code` is undefined for a bug. */
 export type Reply =
   | { readonly answer: Answers[TeamRequest['ask']] }
-  | { readonly failed: string; readonly code: ErrorCode | undefined };
+  | { readonly failed: Reason; readonly code: ErrorCode | undefined };
 
 /** Sends a request to a process, and resolves with its answer. */
 export type Ask = <Kind extends TeamRequest['ask']>(

@@ -5,7 +5,7 @@
 import { fork } from 'node:child_process';
 import { extname } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { killFirst, LockstepError, watchMemoryKills } from '@lockstep/shared';
+import { fromReason, killFirst, LockstepError, watchMemoryKills } from '@lockstep/shared';
 import type { Ask, Reply } from './messages.ts';
 
 /** Error of a request to a process that ended before it answered. */
@@ -79,8 +79,8 @@ export function startTeamProcess(launcher: readonly string[]): TeamProcess {
       const reply = await replied;
       if ('answer' in reply) return reply.answer as never;
       throw reply.code === undefined
-        ? new Error(reply.failed)
-        : new LockstepError(reply.code, reply.failed);
+        ? new Error(reply.failed.reason)
+        : new LockstepError(reply.code, fromReason(reply.failed));
     },
     ended,
     kill: () => void child.kill('SIGKILL'),

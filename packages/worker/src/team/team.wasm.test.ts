@@ -10,6 +10,8 @@ import {
   type Clock,
   initialFlat,
   LockstepError,
+  msg,
+  option,
   plainLogger,
   streams,
   systemClock,
@@ -25,7 +27,7 @@ import type { Run } from '../core/events.ts';
 import { createAnswering } from './answering.ts';
 import type { Answers, TeamRequest } from './messages.ts';
 import { openTeam } from './team.ts';
-import { ProcessEnded, type TeamProcess } from './team-process.ts';
+import { ProcessEnded, startTeamProcess, type TeamProcess } from './team-process.ts';
 
 const { name, device, tf } = await loadWasm();
 const backend: Backend = { name, device, tf, compile: (eager) => eager };
@@ -132,12 +134,12 @@ describe('a multi-process worker', () => {
   });
 
   test('gives up on a process after three failures, and reports why none can compute', async () => {
-    const failure = new LockstepError('compute-failed', 'The GPU has no memory left.');
+    const failure = new LockstepError('compute-failed', msg`Use more ${option('shards')}.`);
     const { open, logged } = play(({ ask }) => (ask === 'compute' ? failure : undefined));
     const team = withWeights(await (await open(2)).createCompute(run));
     await assert.rejects(
       team.gradient({ phase: 1, round: 0, shards: [0, 1], samples: new Uint8Array() }),
-      { message: failure.message },
+      { message: failure.message, structured: failure.structured },
     );
     assert.equal(
       logged.filter(
@@ -158,6 +160,18 @@ describe('a multi-process worker', () => {
     await assert.rejects(
       team.createCompute({ ...run, recipe: { ...run.recipe, hash: 'another' } }),
       { code: 'recipe-mismatch' },
+    );
+  });
+
+  test("passes on the options that a real process's error names", async (t) => {
+    const { ask, kill } = startTeamProcess([]);
+    t.after(kill);
+    await ask({ ask: 'load', backend: 'wasm', gpu: undefined });
+    const refused = { ...run, precision: 'bf16' } as const;
+    await assert.rejects(
+      ask({ ask: 'prepare', run: refused, recipeFile, region: undefined }),
+      ({ structured }: LockstepError) =>
+        structured.parts.some((part) => typeof part !== 'string' && 'options' in part),
     );
   });
 
