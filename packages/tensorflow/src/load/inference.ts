@@ -130,7 +130,13 @@ export function compileInference(
       const key = Object.entries(inputs)
         .map(([name, { dtype, shape }]) => `${name} ${dtype} ${shape.slice(1).join()}`)
         .join(';');
-      const traced = traces.get(key, () => traceOrExplain(inputs));
+      let results: ReturnType<BatchFunction> | undefined;
+      const traced = traces.get(key, () => {
+        const made = traceOrExplain(inputs);
+        // A function that fails eagerly too is traced again: it may have lacked a network.
+        if (typeof made === 'string') results = eager(inputs);
+        return made;
+      });
       if (typeof traced === 'object') {
         const [count] = Object.values(inputs)[0]!.shape;
         if (mayBranch && !onWasm(tf, () => traced.holdsFor(count, listWeights())))
@@ -145,10 +151,7 @@ export function compileInference(
         traces.drop(key);
         return eager(inputs);
       }
-      // A function that fails eagerly too is traced again: it may have lacked a network.
-      traces.drop(key);
-      const results = eager(inputs);
-      traces.get(key, () => traced);
+      results ??= eager(inputs);
       refuseIfCompilingIsRequired(traced);
       return results;
     },

@@ -162,6 +162,17 @@ describe('compileInference', { skip: whyNoJit() ?? false }, () => {
     assert.throws(() => wrong(tf.ones([2, 2])), /Size\(4\) must match/);
   });
 
+  test('a wrong input pushes no trace out of a full cache', async (t) => {
+    const tf = await start(t);
+    let calls = 0;
+    const run = compile(t, tf, ({ x }) => ((calls += 1), [tf.squeeze(x!, [1])]));
+    for (let width = 1; width <= 8; width += 1) run(tf.ones([3, 1, width]));
+    assert.throws(() => run(tf.ones([3, 2, 1])), /squeeze/);
+    calls = 0;
+    run(tf.ones([3, 1, 1]));
+    assert.equal(calls, 0);
+  });
+
   test('forgets the oldest shape, and leaves no tensor', async (t) => {
     const tf = await start(t);
     const before = [tf.memory().numTensors, tf.backend().numDataIds()];
