@@ -19,7 +19,7 @@ export interface RunData extends Pick<StageData, 'source' | 'place' | 'fileMarks
 /** How a run gets its test split: as a share of the training data, or from files of its own. */
 export type TestSplit = 'share' | { readonly fileMarks: readonly string[] };
 
-/** The spelling of dates changes no split, and runs up to 0.20.0 have not noted it. */
+/** The spelling of dates changes no split, and the rules that earlier runs stored lack it. */
 const withoutSpelling = (name: string, value: unknown): unknown =>
   name === 'isMonthFirstWithPoints' ? undefined : value;
 const hashOf = (value: unknown): string =>

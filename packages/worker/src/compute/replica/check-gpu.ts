@@ -22,8 +22,12 @@ import type { DeviceFlat, Gpu } from '@lockstep/tensorflow';
 import { hardNumbers } from '../checks/check-sums.ts';
 import { allocateNetwork, changingFlats, updateOnDevice } from './device-model.ts';
 
-/** Together they use every operation of a sweep, both kinds of clipping, and the moving average. */
+/**
+ * The first is what most recipes have. The others use every operation of a sweep, both kinds of
+ * clipping, and the moving average.
+ */
 const checkedOptimizers: readonly OptimizerSpec[] = [
+  { kind: 'adam', learningRate: 1e-3 },
   { kind: 'adamw', learningRate: 1e-3, clipNorm: 1, average: { decay: 0.9 } },
   { kind: 'rmsprop', learningRate: 1e-3, clipValue: 1 },
 ];
