@@ -1,15 +1,16 @@
 import type { Tensor, Tf } from '@lockstep/shared';
-import { chain, type Features } from '../../layers/chain.ts';
+import { chain, type Features, type Layer } from '../../layers/chain.ts';
 
 /** Short forms of the layers that networks of diffusion models are made of. */
 export function layersOf({ layers }: Tf) {
   return {
     add: (name: string, ...terms: Features[]) => layers.add({ name }).apply(terms) as Features,
-    dense: (name: string, units: number, kernelInitializer = 'glorotNormal') =>
+    dense: (name: string, units: number, kernelInitializer = 'glorotNormal'): Layer =>
       layers.dense({ name, units, kernelInitializer }),
-    norm: (name: string) => layers.layerNormalization({ name }),
-    swish: (name: string) => layers.activation({ name, activation: 'swish' }),
-    reshape: (name: string, ...targetShape: number[]) => layers.reshape({ name, targetShape }),
+    norm: (name: string): Layer => layers.layerNormalization({ name }),
+    swish: (name: string): Layer => layers.activation({ name, activation: 'swish' }),
+    reshape: (name: string, ...targetShape: number[]): Layer =>
+      layers.reshape({ name, targetShape }),
   };
 }
 
