@@ -8,6 +8,7 @@ import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
 import { type AddressInfo, createServer } from 'node:net';
 import { test, type TestContext } from 'node:test';
+import { longOnly } from '../support/form.ts';
 import {
   afterwards,
   endless,
@@ -57,7 +58,7 @@ const sum = (values: readonly number[]): number => values.reduce((all, each) => 
 
 test(
   'replicas match the parameter server through a join, slow link, kill and partition',
-  { skip: needsDelays || skipWithoutPrometheus },
+  { skip: needsDelays || skipWithoutPrometheus || longOnly },
   async (t) => {
     const hosts = await startHosts(t, 4, network);
     const [first, second, third, fourth] = hosts as [Host, Host, Host, Host];

@@ -5,7 +5,7 @@ import { simulate } from '../simulation/simulate.ts';
 import { isLong } from '../support/form.ts';
 import { seed as firstSeed } from '../support/seed.ts';
 
-const worlds = isLong ? 2000 : 150;
+const worlds = isLong ? 2000 : 60;
 const worldsOfTest = 50;
 
 describe('simulated worlds', () => {

@@ -9,6 +9,7 @@ import { test } from 'node:test';
 import { buildRelease, previousRelease } from '../compatibility/releases.ts';
 import { assertEqualWithinRounding } from '../compatibility/rounding.ts';
 import { copyProject, linkPackages, replaceCompiler } from '../support/clean-copy.ts';
+import { longOnly } from '../support/form.ts';
 import {
   endless,
   eventually,
@@ -23,7 +24,7 @@ import { eventsNamed, stepsDone } from '../support/scenarios.ts';
 const timeoutMs = 600_000;
 const version = '99.0.0';
 
-test('an upgrade by the steps of the manual', async (t) => {
+test('an upgrade by the steps of the manual', { skip: longOnly }, async (t) => {
   const bin = await buildRelease(t, previousRelease);
   if (bin === undefined) return;
   const clone = join(await temporaryDirectory(t), 'a link');

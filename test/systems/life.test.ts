@@ -69,7 +69,8 @@ describe('other operating systems', () => {
   for (const [name, system] of Object.entries(systems)) {
     test(
       `on ${name}, a run survives kills with the same bits, and is sampled and exported`,
-      { skip: system.skip },
+      // Under Wine, this takes minutes.
+      { skip: system.skip || (system === windows && longOnly) },
       async (t) => {
         const { cwd, coordinator } = await projectOn(t, system);
         const here = ['--run-dir', 'le run'];

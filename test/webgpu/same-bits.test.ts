@@ -4,6 +4,7 @@
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { longOnly } from '../support/form.ts';
 import { type Run, startRun } from '../support/harness.ts';
 import { webgpu } from './adapter.ts';
 
@@ -17,7 +18,7 @@ const common =
   );
 const timeoutMs = 5 * 60_000;
 
-test('the same seed gives the same weights on WebGPU', async (t) => {
+test('the same seed gives the same weights on WebGPU', { skip: longOnly }, async (t) => {
   const backend = await webgpu(t);
   if (backend === undefined) return;
   const start = (args: readonly string[]): Promise<Run> =>

@@ -162,7 +162,7 @@ describe('GPU failures on the stand-in', { skip: withoutCuda }, () => {
   ] as const)
     test(
       `a ${what} that does not fit fails without fallback; the advised --shards works`,
-      { skip: what === 'workspace' && longOnly },
+      { skip: longOnly },
       async (t) => {
         const { code, output, counts } = await train(t, machine, '--steps 2');
         assert.deepEqual([code, counts.fallbackConvolutions], [12, 0], output);
@@ -182,14 +182,18 @@ describe('GPU failures on the stand-in', { skip: withoutCuda }, () => {
     assert.match(output, /workspace/);
   });
 
-  test('a run without pinsCudnnEngine falls back to a cuDNN engine that fits', async (t) => {
-    const { code, output, counts } = await train(
-      t,
-      neverFits,
-      `${oneSmallStep} --arithmetic-without pinsCudnnEngine`,
-    );
-    assert.ok(code === 0 && counts.fallbackConvolutions > 0, output);
-  });
+  test(
+    'a run without pinsCudnnEngine falls back to a cuDNN engine that fits',
+    { skip: longOnly },
+    async (t) => {
+      const { code, output, counts } = await train(
+        t,
+        neverFits,
+        `${oneSmallStep} --arithmetic-without pinsCudnnEngine`,
+      );
+      assert.ok(code === 0 && counts.fallbackConvolutions > 0, output);
+    },
+  );
 
   test(
     'a failing cuDNN engine suggests an option with which the run trains',

@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict';
 import { join } from 'node:path';
 import { test } from 'node:test';
+import { longOnly } from '../../support/form.ts';
 import {
   root,
   type Run,
@@ -14,7 +15,7 @@ import { standIn, withoutCuda } from './stand-in.ts';
 
 test(
   'a sweep outlives a trial that diverges and one that does not fit the GPU',
-  { skip: withoutCuda },
+  { skip: withoutCuda || longOnly },
   async (t) => {
     const directory = await temporaryDirectory(t);
     const machine = await standIn(directory, { gpus: 2, computes: true, memoryMebibytes: 1000 });
