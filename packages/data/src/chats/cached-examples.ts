@@ -13,7 +13,7 @@ interface CachedExamples<Chat = unknown> {
 }
 
 /** To be raised when the same files give other examples than before, within a release. */
-const conversion = 'chats 1';
+const conversion = 'chats 2';
 /** So many chats or texts make a frame, so that writing takes little further memory. */
 const itemsPerFrame = 2000;
 /** A token takes five bytes, and stands for at least one byte of its file. */

@@ -6,7 +6,7 @@ import { parseJson, shellWord } from '@lockstep/shared';
 import { refuseData } from '../common/refuse-data.ts';
 import { conversationNames } from '../text/texts-of-files.ts';
 import { answerNames, canonicalRecord, severalRejected, taskNames } from './canonical-record.ts';
-import { isObject, type Json, jsonText, presentIn } from './exact-json.ts';
+import { isObject, type Json, jsonText, parsedCell, presentIn } from './exact-json.ts';
 import { reasoningColumns } from './usual-names.ts';
 
 export interface ToolCall {
@@ -252,7 +252,7 @@ function renamed(record: Json, renames: string, location: string): Json {
 /** Whether a field is what comes before a prompt. A `history` that is no list is something else. */
 const isContext = (name: string, value: unknown): boolean =>
   /^system(_prompt)?$/i.test(name) ||
-  (/^(history|tools)$/i.test(name) && Array.isArray(parsedIfJson(value)));
+  (/^(history|tools)$/i.test(name) && Array.isArray(parsedCell(value)));
 
 /** The turns of a record. Undefined if it has neither a conversation nor a task with its answer. */
 function turnsOf(record: Json, location: string): Message[] | undefined {

@@ -105,6 +105,30 @@ describe('preference pairs', () => {
     assert.deepEqual(read({ ...record, history: 'asthma' }, { renames }), ['S Q A', 'S Q no']);
   });
 
+  test('--fields keeps a history and tools that pandas has written as Python prints them', () => {
+    const renames = 'prompt=q,completion=a';
+    const turns = [
+      { role: 'user', content: "It's P" },
+      { role: 'assistant', content: 'B' },
+    ];
+    for (const [name, value, cell] of [
+      ['history', [['P', 'B']], "[['P', 'B']]"],
+      ['History', [['P', 'B']], " [['P', 'B']]"],
+      [
+        'history',
+        turns,
+        `[{'role': 'user', 'content': "It's P"}, {'role': 'assistant', 'content': 'B'}]`,
+      ],
+      ['tools', [{ name: 'f', strict: true }], "[{'name': 'f', 'strict': True}]"],
+      ['history', [], '[]'],
+      ['history', undefined, '[none given]'],
+    ] as const) {
+      const readWith = (field: unknown) =>
+        exampleOf({ q: 'Q', a: 'A', [name]: field }, 'line 1', { renames });
+      assert.deepEqual(readWith(cell), readWith(value), cell);
+    }
+  });
+
   test('does not report a field as unread if it repeats trained content', () => {
     const record = { prompt: 'Q', chosen: good, rejected: bad, messages: good, source: 'web' };
     assert.deepEqual(unreadFields(record, { hasPairs: true }), ['source']);
