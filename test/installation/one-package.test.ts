@@ -15,6 +15,7 @@ import { promisify } from 'node:util';
 import { isLong, longOnly } from '../support/form.ts';
 import { copyProject, linkPackages } from '../support/clean-copy.ts';
 import { root, type Summary } from '../support/harness.ts';
+import { allowSeconds } from '../support/watchdog.ts';
 import { lockedVersions } from './locked-versions.ts';
 
 const pnpm = ['--yes', '--package=pnpm@12.31.0', '--', 'pnpm'];
@@ -22,6 +23,8 @@ const yarn = ['--yes', '--package=@yarnpkg/cli-dist@4.18.1', '--', 'yarn'];
 /** The oldest TypeScript that the manual names. An alias escapes the pinned versions. */
 const oldestTypeScript = 'oldest-typescript@npm:typescript@5.9.3';
 const timeout = 840_000;
+// One test builds, packs and installs, which takes more than five minutes on slow cores.
+allowSeconds(timeout / 1000);
 const train =
   `--workers ${isLong ? 2 : 1} --spawn --backend wasm --steps 4 --grid-every 0 --bind tcp://127.0.0.1:0 --metrics-port 0 --run-dir run`.split(
     ' ',
