@@ -17,7 +17,7 @@ export const releases = [
   { version: '0.17.0', commit: '457bedde206130a919d2fc76571b2fcb8b8404f1' },
   { version: '0.18.0', commit: '09ab4fb7db190735a287018683acf340b97c6e42' },
   { version: '0.19.0', commit: '7d475f74a97c8d814327f990fa7998be9223da2c' },
-  { version: '0.20.0', commit: '57d16684f7797e543f7898247f6d03c89ba5bba3' },
+  { version: '0.20.0', commit: 'f620840b9118200c13fb3ee72c1923469d6d610b' },
 ] as const;
 
 export type Release = (typeof releases)[number];
